@@ -309,7 +309,7 @@ wasm: ## Builds the verifier as a WebAssembly module
 	cargo build --profile wasm --target $(WASM_TARGET) --locked --package cairn-verifier-wasm
 	@wc -c $(WASM)
 
-VERIFY_PAGE := node/verifier/js/embed.mjs node/verifier/js/page.html $(WASM)
+VERIFY_PAGE := node/rules/verifier/js/embed.mjs node/rules/verifier/js/page.html $(WASM)
 
 .PHONY: verify-page
 verify-page: wasm ## Writes docs/verify.html, a page that verifies receipts without a network
@@ -364,8 +364,8 @@ CORPUS = $(abspath $(TARGET))/fuzz/corpus/$(PARSER)
 # The parsers have no unsafe code, so no sanitizer is needed, and with it no nightly compiler.
 .PHONY: fuzz
 fuzz: $(CARGO_FUZZ) ## Fuzzes PARSER=json, conditions, frames, blocks, journal, proofs, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler
-	@cp Cargo.lock node/fuzz/targets/ && mkdir -p "$(CORPUS)"
-	CAIRN_FUZZ_CORPUS="$(CORPUS)" $(CARGO_FUZZ) run --fuzz-dir node/fuzz/targets --target-dir "$(TARGET)/fuzz" \
+	@cp Cargo.lock node/testkit/fuzz/targets/ && mkdir -p "$(CORPUS)"
+	CAIRN_FUZZ_CORPUS="$(CORPUS)" $(CARGO_FUZZ) run --fuzz-dir node/testkit/fuzz/targets --target-dir "$(TARGET)/fuzz" \
 	  --dev --sanitizer none $(if $(filter blocks filters journal,$(PARSER)),--features storage) $(PARSER) "$(CORPUS)" \
 	  -- -max_total_time=$(FUZZ_SECONDS) -max_len=16384 -timeout=60 -print_final_stats=1
 

@@ -101,7 +101,7 @@ def plan(
     add(nearness(paths, commits) / 4, groups)
     for name, minutes in LONG_SCENARIOS.items():
         near = of_scenario(name) + nearness(
-            ["node/primitives/src/protocol.rs"], commits
+            ["node/rules/ledger/src/protocol.rs"], commits
         )
         add(near, [scenarios([name], minutes)])
 

@@ -11,7 +11,7 @@ TARGETS = list(tomllib.loads(Path(__file__).with_name("suites.toml").read_text()
 
 class Suites(unittest.TestCase):
     def test_tikv_comes_first_and_then_what_was_changed_last(self):
-        commits = [["node/explorer/src/lib.rs"], ["packages/deb.sh"]]
+        commits = [["node/interfaces/explorer/src/lib.rs"], ["packages/deb.sh"]]
         suites = [str(it) for it in plan(TARGETS, ["install", "tikv"], commits, "")]
         self.assertEqual(suites[:3], ["e2e SCENARIO=tikv", "test-explorer", "test-deb"])
         self.assertIn("e2e SCENARIO=install", suites)

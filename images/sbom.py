@@ -66,7 +66,7 @@ def of_explorer(root: str) -> Iterator[dict[str, object]]:
     """The npm packages in the explorer's script, which ends with the name and the licence of each."""
     with open(os.path.join(root, "clients/typescript/package-lock.json"), "rb") as file:
         locked = json.load(file)["packages"]
-    with open(os.path.join(root, "node/explorer/files/library.min.js"), encoding="utf-8") as file:
+    with open(os.path.join(root, "node/interfaces/explorer/files/library.min.js"), encoding="utf-8") as file:
         names = re.findall(r"^/\* (\S+)$", file.read(), re.M)
     for name in names:
         package = locked[f"node_modules/{name}"]

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { build } from 'esbuild'
 
-const FILE = new URL('../../node/explorer/files/library.min.js', import.meta.url)
+const FILE = new URL('../../node/interfaces/explorer/files/library.min.js', import.meta.url)
 const contents = `
   export { Http } from './src/http.js'
   export { newGrants, open } from './src/opening.js'

@@ -17,4 +17,4 @@ write('api.ts', astToString(await openapi(document, { transform, emptyObjectsUnk
 
 const [, module] = read('docs/verify.html').match(/id="module">([^<]+)</)
 write('module.ts', `export const MODULE: string = '${module}'\n`)
-write('verifier.mjs', read('node/verifier/js/index.mjs'))
+write('verifier.mjs', read('node/rules/verifier/js/index.mjs'))

@@ -18,7 +18,7 @@ fn text() -> String {
     let most: usize = validator.iter().map(Described::series_max).sum();
     format!(
         "# Metrics\n\n\
-         Generated from the lists in `node/telemetry/src/metrics.rs` and `operator/src/metrics.rs` by `make dashboards`.\n\n\
+         Generated from the lists in `node/platform/telemetry/src/metrics.rs` and `operator/src/metrics.rs` by `make dashboards`.\n\n\
          Both endpoints serve OpenMetrics to clients that accept it, as Prometheus does, and the older text format of\n\
          Prometheus to others. A histogram has the series `_bucket`, `_sum` and `_count`. Counters start at zero with each\n\
          process.\n\n\

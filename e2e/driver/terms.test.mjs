@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import driver from 'bigchaindb-driver'
-import { summary } from '../../node/verifier/js/summary.mjs'
+import { summary } from '../../node/rules/verifier/js/summary.mjs'
 
 const { Connection, Ed25519Keypair, Transaction } = driver
 const [url, ...otherUrls] = (process.env.CAIRN_URLS ?? 'http://127.0.0.1:9984').split(',')

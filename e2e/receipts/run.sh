@@ -21,7 +21,7 @@ id=$("$cairn" --output json asset create --key "$data/alice.key" --url "$url" \
 "$cairn" verify receipt "$data/receipt.json" --genesis "$data/federation/genesis.json"
 
 export CAIRN_WASM CAIRN_RECEIPT="$data/receipt.json" CAIRN_GENESIS="$data/federation/genesis.json"
-node --test node/verifier/js/verify.test.mjs
+node --test node/rules/verifier/js/verify.test.mjs
 
 sed -n 's/.*id="module">\([^<]*\)<.*/\1/p' "$page" | base64 --decode >"$data/page.wasm"
-CAIRN_WASM="$data/page.wasm" node --test --test-name-pattern vector node/verifier/js/verify.test.mjs
+CAIRN_WASM="$data/page.wasm" node --test --test-name-pattern vector node/rules/verifier/js/verify.test.mjs

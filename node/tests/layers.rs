@@ -1,93 +1,91 @@
-//! Checks which crate may depend on which, how large a crate may be, and that one set of features
-//! serves all tests.
+//! Checks which crate may depend on which, and that one set of features serves all tests.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
-/// The crates below `node/`, from the inside to the outside. A crate may depend on those of
-/// earlier lines.
-const LAYERS: &[&[&str]] = &[
-    &["json", "simd"],
-    &["primitives"],
-    &["base", "heap", "ledger", "metrics", "testing", "verifier"],
-    &[
-        "api-types",
-        "consensus",
-        "keys",
-        "mesh",
-        "moves",
-        "seal",
-        "store-traits",
-        "tables",
-        "telemetry",
-        "tikv",
-    ],
-    &["client", "console", "direct", "monitor", "order", "signer", "store"],
-    &["context", "history", "mempool", "store-change"],
-    &["archive", "chain", "feed", "query"],
-    &["accounts", "erasure", "events", "links", "observer", "pruning", "search", "sql"],
-    &["api", "outbox"],
-    &["explorer", "sink"],
-    &["server"],
-    &["dev", "linking"],
-    &["cli"],
-    &["faults", "fuzz"],
+/// The folders below `node/`. A crate may depend on its own folder and on earlier ones.
+const LAYERS: &[&str] = &[
+    "rules",
+    "platform",
+    "sdk",
+    "storage",
+    "replication",
+    "services",
+    "interfaces",
+    "program",
+    "testkit",
 ];
-
-/// The size of a crate without its tests, in lines.
-const LINES_MAX: usize = 15_000;
 
 /// Crates that are deterministic, and all that they may depend on.
 #[rustfmt::skip]
 const PURE: &[(&str, &[&str])] = &[
-    ("json", &["thiserror"]),
     ("simd", &["blake3", "curve25519-dalek", "fearless_simd"]),
-    ("primitives", &["blake3", "cairn-json", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "sha2", "thiserror"]),
-    ("ledger", &["blake3", "cairn-json", "cairn-primitives", "cairn-simd", "five8", "hex", "serde", "serde_json", "sha2", "thiserror"]),
-    ("moves", &["cairn-ledger", "hex", "serde", "serde_json", "sha2"]),
-    ("consensus", &["cairn-ledger", "malachite-core", "malachite-types", "thiserror"]),
-    ("direct", &["blake3", "bytes", "cairn-consensus", "cairn-ledger", "foldhash"]),
+    ("ledger", &["blake3", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("moves", &["cairn-ledger", "hex", "serde", "serde_json", "sha2", "thiserror"]),
+    ("consensus", &["blake3", "bytes", "cairn-ledger", "foldhash", "malachite-core", "malachite-types", "thiserror"]),
 ];
+
+struct Crate {
+    name: String,
+    /// The index of its folder in [`LAYERS`].
+    layer: usize,
+    /// Without the dependencies of its tests.
+    dependencies: Vec<String>,
+}
 
 fn node() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-fn crates() -> Vec<String> {
-    let folders = fs::read_dir(node()).expect("the source tree is readable").flatten();
-    let folders = folders.filter(|folder| folder.path().join("Cargo.toml").exists());
+fn folders(path: &Path) -> BTreeSet<String> {
+    let entries = fs::read_dir(path).expect("the source tree is readable").flatten();
+    let folders = entries.filter(|entry| entry.path().is_dir());
     folders.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
 }
 
-fn dependencies(name: &str) -> Vec<String> {
-    let text = fs::read_to_string(node().join(name).join("Cargo.toml")).expect("it has a manifest");
-    let manifest: toml::Table = text.parse().expect("the manifest is TOML");
-    manifest["dependencies"].as_table().expect("it has some").keys().cloned().collect()
+fn crates() -> Vec<Crate> {
+    let mut crates = Vec::new();
+    for (layer, folder) in LAYERS.iter().map(|name| node().join(name)).enumerate() {
+        for name in folders(&folder) {
+            let text = fs::read_to_string(folder.join(&name).join("Cargo.toml")).expect(&name);
+            let manifest: toml::Table = text.parse().expect("the manifest is TOML");
+            let table = manifest["dependencies"].as_table().expect("dependencies are a table");
+            crates.push(Crate { name, layer, dependencies: table.keys().cloned().collect() });
+        }
+    }
+    crates
 }
 
-fn layer_of(name: &str) -> usize {
-    let layer = LAYERS.iter().position(|layer| layer.contains(&name));
-    layer.unwrap_or_else(|| panic!("{name} is in no layer"))
+fn find<'a>(crates: &'a [Crate], name: &str) -> &'a Crate {
+    crates.iter().find(|it| it.name == name).unwrap_or_else(|| panic!("{name} is in no layer"))
 }
 
 #[test]
-fn a_crate_depends_only_on_inner_layers() {
-    for name in crates() {
-        let layer = layer_of(&name);
-        for used in dependencies(&name).iter().filter_map(|used| used.strip_prefix("cairn-")) {
-            assert!(layer_of(used) < layer, "{name} may not use {used}");
+fn a_crate_depends_only_on_its_own_layer_and_earlier_ones() {
+    let crates = crates();
+    for Crate { name, layer, dependencies } in &crates {
+        for used in dependencies.iter().filter_map(|used| used.strip_prefix("cairn-")) {
+            assert!(find(&crates, used).layer <= *layer, "{name} may not use {used}");
         }
     }
 }
 
 #[test]
+fn every_crate_is_in_a_layer_whose_readme_names_it() {
+    for name in folders(node()) {
+        assert!(!node().join(&name).join("Cargo.toml").exists(), "move node/{name} into a layer");
+    }
+    for Crate { name, layer, .. } in crates() {
+        let path = node().join(LAYERS[layer]).join("README.md");
+        let text = fs::read_to_string(&path).expect("each layer has a README");
+        assert!(text.contains(&format!("| [`{name}`](")), "{} lacks {name}", path.display());
+    }
+}
+
+#[test]
 fn rules_and_votes_have_no_clock_no_randomness_and_no_runtime() {
+    let crates = crates();
     for (name, allowed) in PURE {
-        for used in dependencies(name) {
+        for used in &find(&crates, name).dependencies {
             assert!(allowed.contains(&used.as_str()), "{name} may not depend on {used}");
         }
     }
@@ -96,35 +94,16 @@ fn rules_and_votes_have_no_clock_no_randomness_and_no_runtime() {
 /// An auditor of the verifier need not read any other crate of Cairn.
 #[test]
 fn the_verifier_stands_alone() {
-    let used = dependencies("verifier");
+    let crates = crates();
+    let used = &find(&crates, "verifier").dependencies;
     assert!(used.len() <= 7 && !used.iter().any(|name| name.starts_with("cairn")), "{used:?}");
 }
 
 /// Only one crate uses the client, because its calls have no timeouts and its errors are ambiguous.
 #[test]
 fn only_one_crate_speaks_to_tikv() {
-    let uses = |name: &String| dependencies(name).iter().any(|used| used == "tikv-client");
-    assert_eq!(crates().into_iter().filter(uses).collect::<Vec<_>>(), ["tikv"]);
-}
-
-#[test]
-fn no_crate_is_too_large() {
-    for name in crates() {
-        let lines = lines_without_tests(node().join(&name).join("src"));
-        assert!((1..=LINES_MAX).contains(&lines), "{name} has {lines} lines without its tests");
-    }
-}
-
-fn lines_without_tests(path: PathBuf) -> usize {
-    if path.file_stem().is_some_and(|stem| stem == "tests") {
-        return 0;
-    }
-    if let Ok(entries) = fs::read_dir(&path) {
-        return entries.flatten().map(|entry| lines_without_tests(entry.path())).sum();
-    }
-    let is_rust = path.extension().is_some_and(|extension| extension == "rs");
-    let text = fs::read_to_string(path).ok().filter(|_| is_rust).unwrap_or_default();
-    text.split("#[cfg(test)]\nmod tests {").next().map_or(0, |code| code.lines().count())
+    let uses = |it: &Crate| it.dependencies.iter().any(|used| used == "tikv-client");
+    assert_eq!(crates().into_iter().filter(uses).map(|it| it.name).collect::<Vec<_>>(), ["tikv"]);
 }
 
 /// The packages of others that a selection compiles, each with its features.

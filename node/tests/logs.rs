@@ -113,9 +113,9 @@ fn root() -> &'static Path {
 fn lines() -> Vec<Line> {
     let mut files = Vec::new();
     collect(&root().join("operator/src"), &mut files);
-    for folder in fs::read_dir(root().join("node")).expect("the source tree is readable").flatten()
-    {
-        collect(&folder.path().join("src"), &mut files);
+    let folders = |path| fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.path());
+    for folder in folders(root().join("node")).flat_map(folders) {
+        collect(&folder.join("src"), &mut files);
     }
     assert!(files.len() > 200, "the source trees are readable");
     files.iter().flat_map(|(path, text)| read(path, text)).collect()

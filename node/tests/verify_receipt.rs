@@ -1,5 +1,5 @@
 //! Runs `cairn verify receipt` on the receipts of `docs/receipt-vectors`, and on copies in which
-//! one field is changed. `node/verifier/tests/bytes.rs` changes every byte, with the library that
+//! one field is changed. `node/rules/verifier/tests/bytes.rs` changes every byte, with the library that
 //! the command calls.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]

@@ -72,7 +72,7 @@ def test_an_invalid_share_is_refused(share):
 
 
 def test_signatures_follow_zip_215():
-    for it in load(ROOT / "node/ledger/tests/vectors/taming-eddsas.json"):
+    for it in load(ROOT / "node/rules/ledger/tests/vectors/taming-eddsas.json"):
         assert (
             ed25519.holds(*(bytes.fromhex(it[name]) for name in ("pub_key", "message", "signature")))
             == it["zip215"]

@@ -15,7 +15,7 @@ const INTRODUCTION: &str = "\
 
 Every code of the HTTP API and every exit code of `cairn`, with cause and remedy.
 
-Generated from `node/api-types/src/codes.rs` and `node/base/src/exit.rs` by
+Generated from `node/sdk/api-types/src/codes.rs` and `node/platform/base/src/exit.rs` by
 `UPDATE_GOLDENFILES=1 cargo test -p cairn-node --test docs`.
 
 API v2 answers errors as `application/problem+json` (RFC 9457). Programs rely on `code`, which is

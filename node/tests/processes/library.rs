@@ -14,7 +14,7 @@ use super::federation::{Federation, until};
 
 /// The program of the library's first page.
 mod first_page {
-    include!("../../client/examples/pay/program.rs");
+    include!("../../sdk/client/examples/pay/program.rs");
 
     pub(super) fn run() {
         main().unwrap();
@@ -64,8 +64,11 @@ fn the_program_of_the_first_page_runs() {
     if std::env::var_os(IS_PROGRAM).is_some() {
         return first_page::run();
     }
-    let program = include_str!("../../client/examples/pay/program.rs");
-    assert!(include_str!("../../client/README.md").contains(program), "the page has another text");
+    let program = include_str!("../../sdk/client/examples/pay/program.rs");
+    assert!(
+        include_str!("../../sdk/client/README.md").contains(program),
+        "the page has another text"
+    );
     assert!(program.lines().count() < 40);
     let (federation, client) = start("first-page", 1);
     let mut command = Command::new(std::env::current_exe().unwrap());

@@ -149,7 +149,7 @@ fn an_import_that_an_earlier_version_began_continues_without_second_assets() {
         "18834cd333f1412f112465d5692032279dab607bf21b8a3ea73549bbf66ac19a",
     ];
     for (ending, expected) in [("xlsx", of_excel), ("xls", of_excel), ("ods", of_ods)] {
-        let file = format!("{}/tables/fixtures/shown.{ending}", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/program/tables/fixtures/shown.{ending}", env!("CARGO_MANIFEST_DIR"));
         assert_eq!(ids(&[&file, "--sheet", "plain"]), expected, "{ending}");
     }
 

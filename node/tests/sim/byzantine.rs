@@ -5,12 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::under_test::chain::{
-    journal::SimulatedDisk,
-    message::{Message, SignedProposal, SignedVote, Status},
-    reports::{Report, ReportResponse},
-};
-use cairn_direct::{BatchId, Note, SignedBatch};
+use cairn_consensus::direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body},
     ids::{Hash, Height},
@@ -19,7 +14,14 @@ use cairn_ledger::{
 };
 use cairn_mesh::Peer;
 
-use crate::network::{Event, Network};
+use crate::{
+    network::{Event, Network},
+    under_test::chain::{
+        journal::SimulatedDisk,
+        message::{Message, SignedProposal, SignedVote, Status},
+        reports::{Report, ReportResponse},
+    },
+};
 
 /// The messages that a peer receives instead of a correct one: often the same, or another one, or
 /// both.

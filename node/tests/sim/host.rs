@@ -3,17 +3,7 @@
 
 use std::{io, sync::Arc};
 
-use crate::under_test::{
-    chain::{
-        executor::Stored,
-        journal::{OwnSignature, SignKind, SimulatedDisk},
-        machine::Record,
-        message::{Evidence, Message},
-        shell::{Host, ProposedBodies},
-    },
-    traces::DecisionTimes,
-};
-use cairn_direct::Action;
+use cairn_consensus::direct::Action;
 use cairn_ledger::{
     block::{Block, Body, Header, Tip},
     federation::FederationTip,
@@ -22,7 +12,19 @@ use cairn_ledger::{
 use cairn_mesh::Peer;
 use parking_lot::Mutex;
 
-use crate::hardware::Power;
+use crate::{
+    hardware::Power,
+    under_test::{
+        chain::{
+            executor::Stored,
+            journal::{OwnSignature, SignKind, SimulatedDisk},
+            machine::Record,
+            message::{Evidence, Message},
+            shell::{Host, ProposedBodies},
+        },
+        traces::DecisionTimes,
+    },
+};
 
 /// Something that a chain has done. Peers are indexes of its roster.
 #[derive(Debug)]

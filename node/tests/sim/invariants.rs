@@ -5,11 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use crate::under_test::chain::{
-    journal::{OwnSignature, SignKind},
-    message::Evidence,
-};
-use cairn_direct::SignedBatch;
+use cairn_consensus::direct::SignedBatch;
 use cairn_ledger::{
     block::{Block, Body, Tip},
     execution::Outcome,
@@ -28,6 +24,10 @@ use crate::{
     federation::{admitted, corpus},
     roster::Roster,
     terms::Model,
+    under_test::chain::{
+        journal::{OwnSignature, SignKind},
+        message::Evidence,
+    },
 };
 
 type Slot = (Peer, SignKind, Height, u32);

@@ -7,14 +7,12 @@ use std::{
     time::Duration,
 };
 
-use crate::under_test::chain::{message::Message, reports::ReportResponse};
-use cairn_direct::{BatchId, Note, SignedBatch};
+use cairn_consensus::direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body, Header},
     ids::{BlockId, Height},
 };
 use cairn_mesh::Peer;
-
 use cairn_order::Batch;
 
 use crate::{
@@ -22,6 +20,7 @@ use crate::{
     links::{DIRECT, LastingFaults},
     random::Random,
     terms::TERMS,
+    under_test::chain::{message::Message, reports::ReportResponse},
 };
 
 /// The first seed whose federation changes.

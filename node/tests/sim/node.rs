@@ -13,21 +13,7 @@ use std::{
     time::Duration,
 };
 
-use crate::under_test::{
-    chain::{
-        ValidatorIndex,
-        executor::{Executor, prepare},
-        identity::{NewestSignatures, SignatureCheck},
-        journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
-        message::{self, Message},
-        reports::ReportResponse,
-        role::{Role, Signer},
-        shell::{AbstentionRequest, Chain, ChainStart, Event as ChainEvent, Fatal, ProposedBodies},
-    },
-    history::History,
-    metrics::Metrics,
-};
-use cairn_direct::SignedBatch;
+use cairn_consensus::direct::SignedBatch;
 use cairn_ledger::{
     block::{Block, Body, Header, Tip},
     genesis::Validator,
@@ -49,6 +35,22 @@ use crate::{
     network::{Event, Network, Silence},
     plants::Planted,
     roster::Roster,
+    under_test::{
+        chain::{
+            ValidatorIndex,
+            executor::{Executor, prepare},
+            identity::{NewestSignatures, SignatureCheck},
+            journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
+            message::{self, Message},
+            reports::ReportResponse,
+            role::{Role, Signer},
+            shell::{
+                AbstentionRequest, Chain, ChainStart, Event as ChainEvent, Fatal, ProposedBodies,
+            },
+        },
+        history::History,
+        metrics::Metrics,
+    },
     volume::{Volume, Volumes, luck},
     world::Log,
 };
@@ -351,7 +353,11 @@ impl Node {
             history: Arc::clone(history),
             set: Arc::clone(&self.roster.set),
             tip,
-            log_wait: if has_log { cairn_direct::LOG_WAIT_DEFAULT } else { Duration::ZERO },
+            log_wait: if has_log {
+                cairn_consensus::direct::LOG_WAIT_DEFAULT
+            } else {
+                Duration::ZERO
+            },
             executor,
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),

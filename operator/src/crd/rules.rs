@@ -4,7 +4,6 @@
 mod observers;
 
 use kube::core::Rule;
-
 pub(super) use observers::*;
 
 fn rule(rule: &str, message: &str) -> Rule {
@@ -220,7 +219,7 @@ pub(super) fn keyspace_stays() -> Rule {
     )
 }
 
-/// The range of the validator's `log_wait_ms`, which ends at `cairn_direct::LOG_WAIT_MAX`.
+/// The range of the validator's `log_wait_ms`, which ends at `cairn_consensus::direct::LOG_WAIT_MAX`.
 pub(super) fn log_wait() -> Rule {
     rule(
         "self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')",

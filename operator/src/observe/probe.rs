@@ -168,9 +168,10 @@ mod tests {
         value.as_object().unwrap().clone()
     }
 
-    const OLDEST: &str = include_str!("../../../node/api-types/released/02436c9-status.json");
-    const NEWEST: &str = include_str!("../../../node/api-types/released/fca89d8-status.json");
-    const IDENTITY: &str = include_str!("../../../node/api-types/released/02436c9-identity.json");
+    const OLDEST: &str = include_str!("../../../node/sdk/api-types/released/02436c9-status.json");
+    const NEWEST: &str = include_str!("../../../node/sdk/api-types/released/fca89d8-status.json");
+    const IDENTITY: &str =
+        include_str!("../../../node/sdk/api-types/released/02436c9-identity.json");
 
     fn report_of(status: &str, changes: Value) -> Result<NodeReport, String> {
         let mut status: JsonObject = serde_json::from_str(status).unwrap();

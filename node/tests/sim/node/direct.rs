@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::under_test::chain::shell::DirectEvent;
-use cairn_direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch};
+use cairn_consensus::direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch};
 use cairn_ledger::execution::candidates;
 use cairn_order::Batch;
 
 use super::*;
-use crate::{federation::member_key, links::Orders};
+use crate::{federation::member_key, links::Orders, under_test::chain::shell::DirectEvent};
 
 /// A batch that a proposer has held for so long is due, whatever it has waited for.
 const DUE_MS: u64 = 110;

@@ -107,7 +107,8 @@ impl Node {
                     && scene.network.blaming.contains(&proposal.header.id())
                 {
                     let batches = self.process.as_ref().unwrap().batches.proposed.clone();
-                    let note = cairn_direct::Note::Contents(proposal.header.id(), batches);
+                    let note =
+                        cairn_consensus::direct::Note::Contents(proposal.header.id(), batches);
                     scene.network.send(from, to, Event::Note { to, from, note });
                 }
                 scene.network.send(from, to, Event::Message { to, from, message, epoch });

@@ -1,7 +1,7 @@
 //! The direct path in a run: the leader of the log, a member that floods, changes of the order, and what
 //! must hold in spite of the faults that last.
 
-use cairn_direct::BatchId;
+use cairn_consensus::direct::BatchId;
 use cairn_ledger::ids::Hash;
 
 use super::*;
@@ -76,7 +76,8 @@ impl World {
     /// A member sends full batches without regard to its window, and a client of another one a transaction.
     fn flood(&mut self, flooder: Peer) {
         let (nodes, mut scene) = self.scene();
-        let count = cairn_direct::Limits::of(scene.federation.genesis.set()).transactions();
+        let count =
+            cairn_consensus::direct::Limits::of(scene.federation.genesis.set()).transactions();
         for number in 0..FLOOD_BATCHES * nodes.len() / 4 {
             let junk = (0..count).map(|at| format!("{number} {at}").as_bytes().into()).collect();
             let batch = nodes[usize::from(flooder)].sign(junk, &mut scene);

@@ -1,8 +1,0 @@
-//! `cairn openapi`: prints the OpenAPI document, from which tools generate clients.
-
-use super::print::Printed;
-
-/// The document is JSON in either output format.
-pub(super) fn run() -> Printed {
-    Printed { table: cairn_server::openapi(), json: None }
-}

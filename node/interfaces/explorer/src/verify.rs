@@ -1,0 +1,65 @@
+//! The page that verifies receipts in the browser: the same file as `docs/verify.html`, which needs no
+//! server. With an id in the path, it has the receipt of that transaction. It also has the recoveries
+//! of this chain, to show whether a receipt's are among them; only the reader's trust file makes one count.
+
+use axum::{
+    extract::State,
+    http::{HeaderValue, StatusCode},
+    response::Response,
+};
+use cairn_api::{Api, ApiState, PathSegment, pages::ApiError};
+use cairn_base::{clock, text::bare};
+use cairn_ledger::ids::TransactionId;
+
+use crate::{html, respond_failure};
+
+const PAGE: &str = include_str!("../../../../docs/verify.html");
+
+/// The part of the page before which a receipt is put.
+const BEFORE: &str = "<script type=\"text/plain\" id=\"module\">";
+
+/// The beginning of the page's script.
+const SCRIPT: &str = "<script type=\"module\"";
+
+pub(super) async fn page(State(api): ApiState) -> Response {
+    shown(&api, None)
+}
+
+pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
+    let Ok(id) = bare(&id).parse::<TransactionId>() else {
+        return respond_failure(&api, &ApiError::NotFound);
+    };
+    match api.read(move |query| query.receipt(&id)).await {
+        Ok(answer) => match answer.found {
+            Some(receipt) => shown(&api, Some(&receipt)),
+            None if api.mempool.is_pending(&id) => {
+                respond_failure(&api, &ApiError::StillPending(id))
+            }
+            None => respond_failure(&api, &ApiError::NotFound),
+        },
+        Err(failure) => respond_failure(&api, &failure),
+    }
+}
+
+fn shown(api: &Api, receipt: Option<&str>) -> Response {
+    // Only the script that has it runs.
+    let nonce = hex::encode(clock::random::<16>());
+    let mut page = PAGE.replacen(SCRIPT, &format!("{SCRIPT} nonce=\"{nonce}\""), 1);
+    page = page.replacen("<main>", "<nav><a href=\"/explorer\">The ledger</a></nav>\n<main>", 1);
+    let recoveries: Vec<_> =
+        api.query.history().tip().recoveries().iter().map(ToString::to_string).collect();
+    let known =
+        format!("<script type=\"text/plain\" id=\"known\">{}</script>\n", recoveries.join(" "));
+    page = page.replacen(BEFORE, &format!("{known}{BEFORE}"), 1);
+    if let Some(receipt) = receipt {
+        // In JSON, `<` occurs only in strings, where the escape has the same meaning.
+        let receipt = receipt.replace('<', "\\u003c");
+        let given = format!("<script type=\"application/json\" id=\"given\">{receipt}</script>\n");
+        page = page.replacen(BEFORE, &format!("{given}{BEFORE}"), 1);
+    }
+    let policy = format!(
+        "default-src 'none'; style-src 'unsafe-inline'; script-src 'nonce-{nonce}' 'wasm-unsafe-eval'; img-src data:; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    );
+    html(StatusCode::OK, page, HeaderValue::from_str(&policy).expect("it is plain text"))
+}

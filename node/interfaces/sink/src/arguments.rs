@@ -1,0 +1,106 @@
+//! The command line of `cairn sink`. `C` has the flags with which every command reaches validators.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+use clap::{Args, Subcommand};
+
+use crate::{
+    events::{nats, webhook},
+    sections::checked_name,
+};
+
+/// The subcommands.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "flattened fields have their help in their own types")]
+pub enum SinkCommand<C: Args> {
+    /// Keep the ledger in PostgreSQL, and settle the outbox and prepared transactions there
+    #[command(after_help = "Examples:\n  \
+        cairn sink postgres --database postgresql://cairn@db.example/shop --genesis genesis.json\n  \
+        cairn sink postgres --database-file database.url --once")]
+    Postgres {
+        #[command(flatten)]
+        settings: crate::sql::Settings,
+        /// Only copy the ledger; leave the outbox and prepared transactions to cairn sink resolve
+        #[arg(long)]
+        no_resolve: bool,
+        #[command(flatten)]
+        flags: RunFlags<C>,
+    },
+    /// Compare the tables in PostgreSQL with the ledger; exit code 1 if they differ
+    #[command(after_help = "Example:\n  cairn sink check --database-file database.url --repair")]
+    Check {
+        #[command(flatten)]
+        settings: crate::sql::CheckSettings,
+        #[command(flatten)]
+        ledger: LedgerFlags<C>,
+    },
+    /// Only settle the outbox and prepared transactions, by the tables of cairn sink postgres
+    #[command(after_help = "Example:\n  cairn sink resolve --database-file database.url")]
+    Resolve {
+        #[command(flatten)]
+        settings: crate::sql::Settings,
+        #[command(flatten)]
+        flags: RunFlags<C>,
+    },
+    /// Send signed events to an HTTP endpoint
+    #[command(after_help = "Example:\n  \
+        cairn sink webhook --endpoint https://shop.example/hook --secret-file hook.secret --state-dir hook")]
+    Webhook {
+        #[command(flatten)]
+        settings: Box<webhook::Settings>,
+        #[command(flatten)]
+        flags: RunFlags<C>,
+    },
+    /// Publish events in NATS JetStream
+    #[command(after_help = "Example:\n  cairn sink nats --server nats://127.0.0.1:4222")]
+    Nats {
+        #[command(flatten)]
+        settings: Box<nats::Settings>,
+        #[command(flatten)]
+        flags: RunFlags<C>,
+    },
+    /// List, resend or discard the events that a webhook has given up
+    #[command(subcommand)]
+    DeadLetters(Box<webhook::DeadLetterCommand>),
+}
+
+/// The flags of every sink.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Running")]
+pub struct RunFlags<C: Args> {
+    /// Catch up with the present end of the chain, and exit
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// If the chain was restored to an earlier block, go back to the last common block
+    #[arg(long)]
+    pub(crate) rewind: bool,
+    /// Serve /metrics, /status, /readyz and /livez at this address
+    #[arg(long, value_name = "IP:PORT", value_parser = address)]
+    pub(crate) listen: Option<SocketAddr>,
+    /// Its name in metrics and logs [default: that of the subcommand]
+    #[arg(long, value_parser = checked_name)]
+    pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) ledger: LedgerFlags<C>,
+}
+
+/// The flags that name the ledger.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Connection")]
+pub struct LedgerFlags<C: Args> {
+    /// Your trust file, or the genesis of the chain that you trust [default: the genesis that --url serves]
+    #[arg(long, visible_alias = "trust", value_name = "FILE")]
+    pub genesis: Option<PathBuf>,
+    /// A file with the API key or token, which may be replaced while the sink runs
+    #[arg(long, env = "CAIRN_API_KEY_FILE", value_name = "FILE")]
+    pub api_key_file: Option<PathBuf>,
+    /// How to reach the sources.
+    #[command(flatten)]
+    pub connection: C,
+}
+
+fn address(text: &str) -> Result<SocketAddr, &'static str> {
+    let text = text.trim().replace("localhost:", "127.0.0.1:");
+    let address = text.parse().or_else(|_| format!("127.0.0.1:{text}").parse());
+    address.map_err(|_| "must be a port, or an IP address and a port such as 0.0.0.0:9988")
+}

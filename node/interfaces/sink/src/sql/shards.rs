@@ -1,0 +1,124 @@
+//! The views over the schemas of several shards.
+//!
+//! Each sink enters its schema into the table `members` of the merged schema, and writes the views for all members.
+//! No sink waits for another: the views choose heights at which the shards fit together.
+
+use cairn_ledger::ids::ChainId;
+
+use crate::sql::{
+    Connection, Error, Schema, Settings,
+    migration::{LEDGER, LEDGER_STEPS, applied, begin_change, migrate},
+};
+
+/// The component of the merged schema, and its steps. A step that changes the views drops the view `shards`.
+const SHARDS: &str = "shards";
+const STEPS: [&str; 1] = [include_str!("../../migrations/shards/1-members.sql")];
+const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
+
+/// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.
+/// A ledger that is no shard can give its asset the id of any other, so its vouchers keep their own ids.
+const ASSETS: [&str; 2] = [
+    "(SELECT id, id AS asset_id, coalesce(home_chain, @chain@) AS home_chain FROM @shard@.assets \
+      WHERE home_chain IS NULL OR NOT home_chain = ANY (@chains@))",
+    "(SELECT id, home_id AS asset_id, home_chain FROM @shard@.assets \
+      WHERE home_id IS NOT NULL AND home_chain = ANY (@chains@))",
+];
+
+/// Fails if the views would get the schema of a ledger's tables.
+pub(crate) async fn check_settings(
+    connection: &Connection,
+    settings: &Settings,
+) -> Result<(), Error> {
+    let Some(merged) = &settings.merge_into else { return Ok(()) };
+    if *merged == settings.schema
+        || applied(connection, merged, LEDGER, &LEDGER_STEPS).await? > Some(0)
+    {
+        return Err(Error::Config(format!(
+            "the schema {} is for the tables of one ledger: give each shard its own `schema`, and all of them \
+             a further one to merge into",
+            merged.name()
+        )));
+    }
+    Ok(())
+}
+
+/// Fails if the tables of a ledger would get the schema of the views.
+pub(crate) async fn reject_merged(connection: &Connection, schema: &Schema) -> Result<(), Error> {
+    if applied(connection, schema, SHARDS, &STEPS).await? > Some(0) {
+        return Err(Error::Config(format!(
+            "the schema {0} has the views over all shards: name the `schema` of this shard, which {0}.shards lists",
+            schema.name()
+        )));
+    }
+    Ok(())
+}
+
+/// Adds the sink's schema to the views. If they have it already, it takes no lock for which a reader would wait.
+pub(crate) async fn merge(
+    connection: &Connection,
+    settings: &Settings,
+    chain: ChainId,
+) -> Result<(), Error> {
+    let Some(merged) = &settings.merge_into else { return Ok(()) };
+    let name = settings.schema.name();
+    migrate(connection, merged, SHARDS, &STEPS).await?;
+    begin_change(connection, merged).await?;
+    let is_current = format!(
+        "SELECT FROM members WHERE (shard, chain_id) = ('{name}', '{chain}') AND to_regclass('shards') IS NOT NULL"
+    );
+    if connection.rows(&is_current).await?.is_empty() {
+        let members = register(connection, name, chain).await?;
+        let written = connection.script(&views(&members)).await;
+        written.map_err(|it| {
+            it.context(format!("cannot add {name} to the views of {}", merged.name()))
+        })?;
+    }
+    connection.commit().await
+}
+
+/// Enters a schema and forgets the dropped ones. Returns all members.
+async fn register(
+    connection: &Connection,
+    name: &str,
+    chain: ChainId,
+) -> Result<Vec<Schema>, Error> {
+    let change = format!(
+        "DELETE FROM members WHERE shard = '{name}' OR to_regclass(format('%I.position', shard)) IS NULL; \
+         INSERT INTO members VALUES ('{name}', '{chain}') ON CONFLICT DO NOTHING"
+    );
+    connection.script(&change).await?;
+    let twin =
+        format!("SELECT shard FROM members WHERE chain_id = '{chain}' AND shard <> '{name}'");
+    if let Some(twin) = connection.texts(&twin).await?.pop() {
+        return Err(Error::Config(format!(
+            "the schema {twin} has this shard already, and its shares would count twice: set `schema` to {twin}, \
+             or drop the schema {name} and let the sink read the right shard"
+        )));
+    }
+    let names = connection.texts("SELECT shard FROM members ORDER BY shard").await?;
+    names
+        .iter()
+        .map(|it| it.parse().map_err(|why| Error::Config(format!("members has {it:?}: {why}"))))
+        .collect()
+}
+
+/// Repeats each query between double braces for all members.
+fn views(members: &[Schema]) -> String {
+    let parts = VIEWS.split("{{").map(|part| {
+        let Some((query, rest)) = part.split_once("}}") else { return part.to_owned() };
+        let mut queries = Vec::from(ASSETS.map(|assets| query.replace("@assets@", assets)));
+        queries.dedup();
+        let query = queries
+            .join("UNION ALL")
+            .replace("@chains@", "ARRAY(SELECT chain_id FROM heights)")
+            .replace("@chain@", "(SELECT chain_id FROM @shard@.position)")
+            .replace("@height@", "(SELECT height FROM heights WHERE shard = @name@)");
+        let each = members.iter().map(|it| {
+            query
+                .replace("@shard@", &it.to_string())
+                .replace("@name@", &format!("text '{}'", it.name()))
+        });
+        each.collect::<Vec<_>>().join("UNION ALL") + rest
+    });
+    parts.collect()
+}

@@ -1,0 +1,267 @@
+//! `cairn balance`, `cairn statement`, `cairn asset holders` and `cairn asset supply`.
+
+mod shards;
+mod sheet;
+pub(super) mod statement;
+
+use std::{thread, time::Duration};
+
+use cairn_accounts::csv::{amount_cells, line};
+use cairn_base::{
+    clock::unix_ms,
+    exit::{ExitCode, Failure},
+};
+use cairn_client::{
+    ErrorCode, Height, PublicKey, Query,
+    api::accounts::{Balance, Cutoff, Holding, Supply, SupplyAt},
+};
+use clap::Args;
+use serde_json::{Value, json};
+
+use self::sheet::Sheet;
+use crate::{
+    asset::signers,
+    certified::ReadSource,
+    console::print::Printed,
+    context::{
+        Context,
+        client::{Client, failure},
+        dates::{
+            Moment, {self},
+        },
+        ledgers::Ledgers,
+        names::{
+            AssetName, {self},
+        },
+        profile::Signer,
+    },
+};
+
+const PAGE_ROWS: u64 = 1000;
+const BALANCE_HEAD: [&str; 6] = ["asset", "own", "joint", "escrow_in", "escrow_out", "asset_id"];
+const HOLDERS_HEAD: [&str; 3] = ["amount", "held", "holder"];
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    cairn balance --key buyer.key\n  \
+    cairn balance --owner buyer --asset KWH --at 2026-12-31 -o csv")]
+pub(super) struct BalanceArguments {
+    #[command(flatten)]
+    account: Account,
+    #[command(flatten)]
+    when: When,
+}
+
+/// The arguments of `cairn asset holders` and `cairn asset supply`.
+#[derive(Debug, Args)]
+pub(super) struct AssetArguments {
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    asset: AssetName,
+    #[command(flatten)]
+    when: When,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+#[derive(Debug, Args)]
+struct Account {
+    /// Public key or name of the owner [default: that of --key]
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    owner: Option<PublicKey>,
+    /// Only this asset: its id, CLASS/VALUE, or a class with one asset
+    #[arg(long)]
+    asset: Option<AssetName>,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+#[derive(Debug, Args)]
+struct When {
+    /// The state at this moment, or at the end of this day; UTC unless it has a zone [default: now]
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
+    at: Option<Moment>,
+    /// The state after the block at this height
+    #[arg(long, value_name = "HEIGHT")]
+    as_of: Option<u64>,
+}
+
+pub(super) fn balance(
+    BalanceArguments { account, when }: &BalanceArguments,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let (ledgers, owner) = account.open(context)?;
+    if when.merges(&ledgers) {
+        return shards::balance(&ledgers.parts(account.asset.as_ref())?, (owner, when), context);
+    }
+    let (client, query) = account.on_one(&ledgers, "--as-of")?;
+    // The head of a statement has the height of a date, and whether it is final.
+    let first = when.select(query.clone().page_size(1), "--at");
+    let cutoff = when_indexed(|| client.library().account_statement(&owner, first.clone()))?.cutoff;
+    explain(cutoff, when.last_ms());
+
+    let mut sheet = Sheet::new(&client, context, &BALANCE_HEAD);
+    let pages = || client.library().balances(&owner, query.clone().as_of(cutoff.as_of));
+    sheet.add(pages, |sheet, balance: &Balance| {
+        let (name, id) = (sheet.asset_name(&balance.asset_id)?, balance.asset_id.to_string());
+        let cells = [&[name][..], &amount_cells(balance.amounts), &[id]].concat();
+        Ok((cells, merged([json!({ "owner": owner }), json!(balance), json!(cutoff)])))
+    })?;
+    sheet.flush().map(|()| Printed::nothing())
+}
+
+pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    if arguments.when.merges(&ledgers) {
+        return shards::holders(&ledgers.parts(Some(&arguments.asset))?, &arguments.when, context);
+    }
+    let (client, SupplyAt { cutoff, supply }) = arguments.supply(&ledgers)?;
+    let mut sheet = Sheet::new(&client, context, &HOLDERS_HEAD);
+    let query = Query::new().as_of(cutoff.as_of).page_size(PAGE_ROWS);
+    sheet.add(
+        || client.library().holders(&supply.asset_id, query.clone()),
+        |_, holding| Ok((holding_cells(holding), merged([json!(holding), json!(cutoff)]))),
+    )?;
+    sheet.flush().map(|()| Printed::nothing())
+}
+
+fn holding_cells(holding: &Holding) -> Vec<String> {
+    let Holding { public_keys, signatures, escrow_receiver, amount } = holding;
+    let keys = public_keys.iter().filter(|key| Some(**key) != *escrow_receiver);
+    let keys = keys.map(names::shown).collect::<Vec<_>>().join(", ");
+    let (held, holder) = match (escrow_receiver, public_keys.len()) {
+        (Some(receiver), _) => {
+            ("in escrow".to_owned(), format!("from {keys} for {}", names::shown(receiver)))
+        }
+        (None, 1) => ("alone".to_owned(), keys),
+        (None, all) => (format!("jointly, {signatures} of {all}"), keys),
+    };
+    vec![amount.to_string(), held, holder]
+}
+
+pub(super) fn supply(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let (supply, json) = match arguments.when.merges(&ledgers) {
+        true => shards::supply(&ledgers.parts(Some(&arguments.asset))?, &arguments.when)?,
+        false => arguments.supply(&ledgers).map(|(_, answer)| (answer.supply, json!(answer)))?,
+    };
+    let Supply { asset_id, issued, retired, circulating, holders, moved_out, moved_in, .. } =
+        supply;
+    let mut fields = vec![
+        ("asset_id", asset_id.to_string()),
+        ("issued", issued.to_string()),
+        ("retired", retired.to_string()),
+        ("circulating", circulating.to_string()),
+        ("holders", holders.to_string()),
+    ];
+    if (moved_out, moved_in) != (0, 0) {
+        fields.extend([("moved_out", moved_out.to_string()), ("moved_in", moved_in.to_string())]);
+    }
+    if !context.is_csv {
+        return Ok(Printed::fields(&fields, json));
+    }
+    let (head, cells): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
+    Ok(Printed { table: line(&head) + &line(&cells), json: None })
+}
+
+/// Repeats a call while the validators build their index of accounts. The client reports the progress.
+pub(super) fn when_indexed<T>(
+    mut call: impl FnMut() -> cairn_client::Result<T>,
+) -> Result<T, Failure> {
+    loop {
+        match call() {
+            Err(error) if error.code() == Some(&ErrorCode::IndexBehind) => {
+                thread::sleep(Duration::from_secs(1))
+            }
+            Err(error) if error.code() == Some(&ErrorCode::NotFound) => {
+                return Err(
+                    failure(error).advise("this validator may be too old to serve accounts")
+                );
+            }
+            answer => return answer.map_err(failure),
+        }
+    }
+}
+
+impl AssetArguments {
+    fn supply(&self, ledgers: &Ledgers) -> Result<(Client, SupplyAt), Failure> {
+        let client = ledgers.only("--as-of")?;
+        let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));
+        let supply = when_indexed(|| client.library().supply(&asset, query.clone()))?;
+        explain(supply.cutoff, self.when.last_ms());
+        Ok((client, supply))
+    }
+}
+
+impl Account {
+    /// The ledgers, and the owner.
+    fn open(&self, context: &Context) -> Result<(Ledgers, PublicKey), Failure> {
+        let owner = match self.owner {
+            Some(owner) => owner,
+            None => match &signers(&self.signer, context)
+                .map_err(|it| it.advise("or name the account with --owner"))?[..]
+            {
+                [only] => only.public(),
+                _ => {
+                    return Err(Failure::new(
+                        ExitCode::Usage,
+                        "an account has one key: name it with --owner",
+                    ));
+                }
+            },
+        };
+        Ok((self.source.ledgers(context, Ledgers::reading)?, owner))
+    }
+
+    /// The only ledger, and a query for the asset.
+    fn on_one(&self, ledgers: &Ledgers, subject: &str) -> Result<(Client, Query), Failure> {
+        let client = ledgers.only(subject)?;
+        let mut query = Query::new().page_size(PAGE_ROWS);
+        if let Some(asset) = &self.asset {
+            query = query.asset(&asset.resolve(&client)?);
+        }
+        Ok((client, query))
+    }
+}
+
+impl When {
+    /// A height has a meaning on one shard only.
+    fn merges(&self, ledgers: &Ledgers) -> bool {
+        ledgers.shards().is_some() && self.as_of.is_none()
+    }
+
+    fn select(&self, query: Query, flag: &str) -> Query {
+        match (self.at, self.as_of) {
+            (Some(at), _) => {
+                at.note_zone(flag);
+                query.until_ms(at.end_ms() - 1)
+            }
+            (None, Some(height)) => query.as_of(Height(height)),
+            (None, None) => query,
+        }
+    }
+
+    fn last_ms(&self) -> Option<u64> {
+        self.at.map(|at| at.end_ms() - 1)
+    }
+}
+
+/// Names the height of the answer on stderr.
+fn explain(Cutoff { as_of, is_final }: Cutoff, date_ms: Option<u64>) {
+    match date_ms.filter(|_| !is_final) {
+        None => note!("as of block {as_of}"),
+        Some(end) if end > unix_ms() => {
+            note!("as of block {as_of}, and not final: {} is in the future", dates::utc(end))
+        }
+        Some(end) => note!(
+            "as of block {as_of}, and not final until there is a block after {}",
+            dates::utc(end)
+        ),
+    }
+}
+
+/// One JSON object with the members of several.
+fn merged<const N: usize>(objects: [Value; N]) -> Value {
+    Value::Object(objects.iter().filter_map(Value::as_object).flat_map(Clone::clone).collect())
+}

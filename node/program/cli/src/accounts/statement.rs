@@ -1,0 +1,117 @@
+//! `cairn statement`: the opening balances of a key, its movements, and its closing balances.
+
+use cairn_accounts::csv;
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::api::accounts::{AccountStatement, Amounts, Balance, Movement};
+use clap::Args;
+use serde_json::json;
+
+use super::{Account, When, explain, sheet::Sheet, when_indexed};
+use crate::{
+    console::print::Printed,
+    context::{
+        Context,
+        dates::{
+            Moment, {self},
+        },
+        names,
+    },
+};
+
+const TABLE_HEAD: [&str; 7] =
+    ["time", "kind", "asset", "amount", "balance", "counterparties", "transaction"];
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    cairn statement --key buyer.key\n  \
+    cairn statement --owner buyer --asset KWH --since 2026-12-01 --until 2026-12-31 -o csv")]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    account: Account,
+    /// The first day or moment; UTC unless it has a zone [default: the beginning of the chain]
+    #[arg(long, value_name = "DATE", value_parser = dates::moment)]
+    since: Option<Moment>,
+    /// The last day or moment, which is included [default: now]
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
+    until: Option<Moment>,
+    /// End with the block at this height
+    #[arg(long, value_name = "HEIGHT")]
+    as_of: Option<u64>,
+}
+
+pub(crate) fn run(
+    Arguments { account, since, until, as_of }: &Arguments,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    if since.zip(*until).is_some_and(|(since, until)| since.start_ms() >= until.end_ms()) {
+        return Err(Failure::new(ExitCode::Usage, "--since is after --until"));
+    }
+    let (ledgers, owner) = account.open(context)?;
+    let (client, query) = account.on_one(&ledgers, "a statement with its running balance")?;
+    let mut first = query.clone().page_size(1);
+    if let Some(since) = since {
+        since.note_zone("--since");
+        first = first.since_ms(since.start_ms());
+    }
+    let (library, end) = (client.library(), When { at: *until, as_of: *as_of });
+    let first = end.select(first, "--until");
+    let AccountStatement { cutoff, opening_height, .. } =
+        when_indexed(|| library.account_statement(&owner, first.clone()))?;
+    explain(cutoff, end.last_ms().or(since.map(Moment::start_ms)));
+    let head: &[&str] = if context.is_csv { &csv::STATEMENT_HEAD } else { &TABLE_HEAD };
+    let mut sheet = Sheet::new(&client, context, head);
+    let add_balances = |sheet: &mut Sheet<'_>, kind: &str, height| {
+        sheet.add(|| library.balances(&owner, query.clone().as_of(height)), |sheet, balance: &Balance| {
+            let Balance { asset_id, amounts, .. } = balance;
+            let name = sheet.asset_name(asset_id)?;
+            let cells = match context.is_csv {
+                true => csv::balance_cells(kind, height, balance, &name),
+                false => ["", kind, &with_id(&name, asset_id), "", &described(*amounts, "")].map(str::to_owned).into(),
+            };
+            let is_final = cutoff.is_final || height < cutoff.as_of;
+            Ok((cells, json!({ "kind": kind, "asset_id": asset_id, "height": height, "balance": amounts, "final": is_final })))
+        })
+    };
+    add_balances(&mut sheet, "opening", opening_height)?;
+    let period = query.clone().parameter("opening_height", opening_height).as_of(cutoff.as_of);
+    sheet.add(
+        || library.movements(&owner, period.clone()),
+        |sheet, movement: &Movement| {
+            let name = sheet.asset_name(&movement.asset_id)?;
+            let cells = match context.is_csv {
+                true => csv::movement_cells(movement, &name, &names::shown),
+                false => table_cells(movement, &name),
+            };
+            Ok((cells, json!(movement)))
+        },
+    )?;
+    add_balances(&mut sheet, "closing", cutoff.as_of)?;
+    sheet.flush().map(|()| Printed::nothing())
+}
+
+fn table_cells(movement: &Movement, asset_name: &str) -> Vec<String> {
+    let group = movement.group.map(|hash| format!(" in group {:.8}", hash.to_string()));
+    vec![
+        dates::utc(movement.decided.time_ms / 1000 * 1000),
+        movement.kind.name().to_owned() + &group.unwrap_or_default(),
+        with_id(asset_name, &movement.asset_id),
+        described(movement.net, "+"),
+        described(movement.balance, ""),
+        csv::counterparties(movement, &names::shown),
+        movement.transaction_id.to_string(),
+    ]
+}
+
+/// Several assets can have one name.
+fn with_id(name: &str, id: &impl ToString) -> String {
+    format!("{name} {:.8}", id.to_string())
+}
+
+/// The amounts that are not zero, such as `-30, +30 escrow out`.
+fn described(amounts: Amounts, plus: &str) -> String {
+    let parts =
+        <[i128; 4]>::from(amounts).into_iter().zip(["", " joint", " escrow in", " escrow out"]);
+    let part = |(amount, name)| format!("{}{amount}{name}", if amount > 0 { plus } else { "" });
+    let parts: Vec<_> = parts.filter(|(amount, _)| *amount != 0).map(part).collect();
+    if parts.is_empty() { "0".to_owned() } else { parts.join(", ") }
+}

@@ -1,0 +1,117 @@
+//! Table cells for the class and the issuers of an asset, for its free-form data, and for what the terms say about outputs.
+
+use cairn_client::seal::Sealed;
+use cairn_tables::json::Json;
+use serde_json::json;
+
+use crate::{
+    console::print::cell,
+    context::{client::text, dates, names::cell as key},
+};
+
+/// Free-form data is an object or null, so no sender can imitate this.
+const ERASED: &str = "(erased)";
+
+/// The time of a block.
+pub(crate) fn time(ms: &Json) -> String {
+    ms.as_u64().map_or_else(|| "-".to_owned(), |ms| dates::utc(ms - ms % 1000))
+}
+
+/// Public keys, or their names in the profile.
+pub(crate) fn keys(keys: &Json) -> String {
+    let keys: Vec<_> = keys.elements().iter().map(key).collect();
+    if keys.is_empty() { "-".to_owned() } else { keys.join(" and ") }
+}
+
+/// The class of an asset. No name of a class has parentheses.
+pub(crate) fn class(asset: &Json) -> String {
+    match (asset["class"]["name"].as_str(), asset["kind"].as_str()) {
+        (Some(name), _) => name.to_owned(),
+        (None, Some("asset")) => "(none)".to_owned(),
+        (None, Some(kind)) => format!("({kind})"),
+        (None, None) => "-".to_owned(),
+    }
+}
+
+/// What a transaction does.
+pub(crate) fn operation(transaction: &Json) -> String {
+    transaction["action"]
+        .as_str()
+        .map_or_else(|| cell(&transaction["operation"]), str::to_uppercase)
+}
+
+/// Who can spend an output in escrow, and when.
+pub(crate) fn escrow(output: &Json) -> Option<String> {
+    let escrow = &output["escrow"];
+    let until = dates::utc(escrow["until_ms"].as_u64()?);
+    Some(format!(
+        "in escrow for {} until {until}, then {}",
+        key(&escrow["receiver"]),
+        key(&escrow["sender"])
+    ))
+}
+
+/// An attached file.
+pub(super) fn file(file: &Json) -> String {
+    format!("{}, {} bytes, SHA-256 {}", file["name"], file["size"], text(&file["sha256"]))
+}
+
+/// When and on whose word the data of an item was erased.
+pub(crate) fn erasure(of: &Json) -> Option<String> {
+    let erased = &of["erased"];
+    let (id, ground) = (erased["erasure"].as_str()?, erased["ground"].as_str());
+    let by = ground.map(|ground| {
+        format!(" by {}", crate::erasure::authority(ground, &keys(&erased["signers"])))
+    });
+    Some(format!("{}{}, erasure {id}", time(&erased["time_ms"]), by.unwrap_or_default()))
+}
+
+/// The data of an asset or a statement, for [`cell`] or [`whole`].
+pub(crate) fn data(of: &Json) -> Json {
+    if of["erased"].is_null() { readable(&of["data"]) } else { ERASED.into() }
+}
+
+/// The same for metadata, without its terms, which other cells describe.
+pub(crate) fn own_metadata(of: &Json) -> Json {
+    if of["erased"].is_null() {
+        readable(&without(&of["metadata"], &["$cairn"]))
+    } else {
+        ERASED.into()
+    }
+}
+
+/// The same with the terms, but without the salt.
+pub(crate) fn metadata(of: &Json) -> Json {
+    if of["erased"].is_null() {
+        readable(&without(&of["metadata"], &["$cairn", "salt"]))
+    } else {
+        ERASED.into()
+    }
+}
+
+/// Free-form data at its full length.
+pub(crate) fn whole(value: &Json) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Free-form data with the names of the readers in place of each envelope.
+pub(crate) fn readable(value: &Json) -> Json {
+    let Json::Object(members) = value else { return value.clone() };
+    let shown = |value: &Json| match Sealed::readers_in(&value.to_string())[..] {
+        [] => readable(value),
+        ref readers => Json::String(format!("(sealed for {})", keys(&json!(readers).into()))),
+    };
+    Json::Object(members.iter().map(|(name, value)| (name.clone(), shown(value))).collect())
+}
+
+/// Leaves out a nested member, and the objects that have no other.
+fn without(value: &Json, path: &[&str]) -> Json {
+    let [first, rest @ ..] = path else { return Json::Null };
+    let Json::Object(members) = value else { return value.clone() };
+    let kept = members.iter().filter_map(|(name, value)| match name == first {
+        true => Some((name.clone(), without(value, rest))).filter(|it| !it.1.is_null()),
+        false => Some((name.clone(), value.clone())),
+    });
+    let kept: Vec<_> = kept.collect();
+    if kept.is_empty() && !members.is_empty() { Json::Null } else { Json::Object(kept) }
+}

@@ -1,0 +1,371 @@
+//! `cairn asset import`: creates an asset from each row of a table.
+
+mod class;
+mod differences;
+mod faults;
+mod flags;
+mod issuer;
+mod preview;
+mod survey;
+
+use std::path::PathBuf;
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::api::Report;
+use cairn_ledger::{signature::SigningKey, terms::Terms};
+use cairn_tables::{Doubts, Options, Plan, json::Json, named_rows};
+use clap::Args;
+use serde_json::json;
+
+use self::{
+    class::TargetClass,
+    differences::Difference,
+    faults::Faults,
+    flags::TableFlags,
+    issuer::Issuer,
+    survey::{Existing, Survey, Surveyed},
+};
+use super::{recipient::Recipient, signers};
+use crate::{
+    console::{
+        interrupt::Interrupt,
+        number,
+        print::{Printed, Row, Rows, cell, harmless},
+        progress::Progress,
+    },
+    context::{
+        Context,
+        bulk::{Bulk, Item},
+        client::{Client, failure, text},
+        ledgers::Ledgers,
+        names,
+        profile::{Connection, Signer},
+        seals::SealFlags,
+    },
+};
+
+/// How many assets are signed and sent together.
+const WINDOW: usize = 1000;
+
+const HEAD: [&str; 5] = ["row", "asset", "status", "block", "reason"];
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The file may be CSV with any separator, an Excel or OpenDocument sheet, or JSON: an array, or one object a
+line. The first complete row has the names of the columns, which become the fields of the asset. Numbers
+become JSON numbers if the whole column has them, and dates become 2026-12-31; empty cells are left out.
+Where a column or a row can mean two things, nothing is sent, and the message has the flags that decide it.
+
+The same row makes the same asset each time. So after a stop the same command continues, and a longer file
+adds only what is new. Data that was erased is not written again.
+
+With --class, cells get the types of its schema, and all rows are checked first. If the class has a unique field,
+an edited row makes no second asset: the command names what differs, writes nothing, and fails.
+
+Examples:
+  cairn asset import bikes.csv --key shop.key --dry-run
+  cairn asset import bikes.xlsx --key shop.key --field 'Serial no=bicycle.serial' --field 'Remarks=' > ids.txt
+  cairn asset import tickets.csv --key shop.key --text Gate --to alice
+  cairn asset import stones.csv --key mine.key --class diamond --owner-column Owner")]
+pub(crate) struct Arguments {
+    /// The table
+    file: PathBuf,
+    #[command(flatten)]
+    signer: Signer,
+    /// The class of the assets
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Import the new rows, also if others differ from the assets that have their unique values
+    #[arg(long, requires = "class")]
+    skip_changed: bool,
+    #[command(flatten)]
+    table: TableFlags,
+    /// Owner of the assets, as for `cairn asset create` [default: the issuer]
+    #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", conflicts_with = "owner_column")]
+    to: Vec<Recipient>,
+    /// Amount for each --to that names none
+    #[arg(long, default_value_t = 1, value_parser = number::amount, conflicts_with = "amount_column")]
+    amount: u64,
+    /// Metadata of each transaction: a JSON object, or @FILE
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    metadata: String,
+    #[command(flatten)]
+    sealed: SealFlags,
+    /// Show what would be created, and send nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// With --dry-run: show every row
+    #[arg(long, requires = "dry_run")]
+    all: bool,
+    /// With --dry-run: ask the ledger, and show only the rows that it does not have
+    #[arg(long, requires = "dry_run")]
+    new: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// On a shard each asset names its chain, or anybody could copy it to another.
+fn terms_of(class: Option<&TargetClass>, client: Option<&Client>) -> Result<Terms, Failure> {
+    let shard = client.map(Client::library).filter(|it| it.shard_name().is_some());
+    let chain = shard.map(|it| it.chain_for_terms()).transpose().map_err(failure)?;
+    Ok(class.map_or(Terms { chain, ..Terms::default() }, |it| it.terms(it.rules.version)))
+}
+
+/// A repeated import must meet its first run, so only a class with unique fields finds its shard.
+fn target(arguments: &Arguments, context: &Context) -> Result<Client, Failure> {
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let class =
+        ledgers.shards().zip(arguments.class.as_ref()).map(|(all, name)| all.current_class(name));
+    let client = match class.transpose().map_err(failure)?.filter(|class| !class.unique.is_empty())
+    {
+        Some(class) => ledgers.choose(|shards| shards.home_of_class(&class)),
+        None => ledgers.only("an import without unique fields"),
+    }?;
+    if let Some((name, _)) = arguments.class.as_ref().zip(client.library().shard_name()) {
+        client.library().newest_class(name).map_err(failure)?;
+    }
+    Ok(client)
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let Arguments { table, to, dry_run, new, .. } = arguments;
+    if table.amount_column.is_some() && !matches!(to[..], [] | [Recipient { amount: None, .. }]) {
+        return Err(Failure::new(
+            ExitCode::Usage,
+            "--amount-column needs one --to at most, without an amount",
+        ));
+    }
+    let uses_ledger = !dry_run || *new || arguments.class.is_some();
+    let client = uses_ledger.then(|| target(arguments, context)).transpose()?;
+    let class = arguments.class.as_ref().zip(client.as_ref());
+    let class = class.map(|(name, client)| TargetClass::fetch(name, client)).transpose()?;
+    let plan = plan(arguments, class.as_ref())?;
+    let key = key(arguments, class.as_ref(), context)?;
+    let client = client.as_ref().filter(|_| key.is_some());
+    // A dry run without a key checks the rows with any key.
+    let mut issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
+    protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
+    let terms = terms_of(class.as_ref(), client)?;
+    let survey = Survey {
+        issuer: &issuer,
+        class: class.as_ref(),
+        terms: &terms,
+        client,
+        asks_for_ids: *new,
+    };
+    let rows = checked_rows(&plan, &survey, arguments)?;
+    check_unchanged(&rows, arguments, context)?;
+    let Some(client) = client.filter(|_| !dry_run) else {
+        let missing = rows.iter().filter(|(_, existing)| existing.is_none());
+        let new = new.then(|| missing.map(|(draft, _)| draft.asset).collect());
+        return Ok(preview::printed(&plan, new, arguments.all));
+    };
+    if let Some(header) = &plan.header {
+        note!("{header}");
+    }
+    send(&rows, (&issuer, &terms), client, context)
+}
+
+/// Reads the file. The sentences that quote it are made safe for a terminal.
+fn plan(
+    Arguments { file, table, .. }: &Arguments,
+    class: Option<&TargetClass>,
+) -> Result<Plan, Failure> {
+    let schema = class.map(|class| class.schema.clone()).unwrap_or_default();
+    let plan =
+        Plan::read(file, &Options { schema, ..table.options() }).map_err(|Doubts(doubts)| {
+            let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
+            Failure::general(format!("{}: {doubts}", file.display()))
+        })?;
+    Ok(Plan { header: plan.header.as_deref().map(harmless), ..plan })
+}
+
+/// The key of the issuer. A dry run needs it only to compare the rows with the ledger.
+fn key(
+    arguments: &Arguments,
+    class: Option<&TargetClass>,
+    context: &Context,
+) -> Result<Option<SigningKey>, Failure> {
+    if arguments.dry_run && !arguments.new {
+        if class.is_none() {
+            return Ok(None);
+        }
+        if context.profile.keys(&arguments.signer).is_err() {
+            note!("without --key, the rows are not compared with the assets of the ledger");
+            return Ok(None);
+        }
+    }
+    let Ok([key]) = <[SigningKey; 1]>::try_from(signers(&arguments.signer, context)?) else {
+        return Err(Failure::general("an asset has one issuer: give one --key"));
+    };
+    class.map_or(Ok(()), |class| class.check_issuer(&key.public()))?;
+    Ok(Some(key))
+}
+
+/// Finds the reader keys. Without a client it only checks the names of the fields.
+fn protect(
+    issuer: &mut Issuer<'_>,
+    (plan, arguments): (&Plan, &Arguments),
+    class: Option<&TargetClass>,
+    client: Option<&Client>,
+) -> Result<(), Failure> {
+    let (seals, rules) = (arguments.sealed.seals()?, class.map(|class| &class.rules));
+    let contents: Vec<_> = plan.assets.iter().map(|asset| issuer.content(asset)).collect();
+    let Some(client) = client.map(Client::library) else {
+        return seals.paths_in(&contents).map(drop).map_err(failure);
+    };
+    issuer.protection = client.protection(&contents, rules, &seals).map_err(failure)?;
+    Ok(())
+}
+
+/// All rows, or an error that names each invalid one.
+fn checked_rows<'p>(
+    plan: &'p Plan,
+    survey: &Survey<'_>,
+    arguments: &Arguments,
+) -> Result<Vec<Surveyed<'p>>, Failure> {
+    let mut faults = Faults::default();
+    let drafts = survey.issuer.drafts(&plan.assets, &mut faults);
+    let mut rows: Vec<_> = drafts.into_iter().map(|draft| (draft, None)).collect();
+    if let Some(class) = survey.class {
+        class.check_metadata(&survey.issuer.metadata)?;
+        class.note_unmatched_columns(&plan.columns);
+        class.check_repetitions(&plan.assets, &mut faults);
+    }
+    // Other rows differ only in their data, which the plan has checked.
+    let seals = !arguments.sealed.seals()?.is_empty();
+    if survey.class.is_some() || seals || arguments.new || arguments.table.owner_column.is_some() {
+        survey.run(&mut rows, &mut faults)?;
+    }
+    faults.check(&arguments.file).map(|()| rows)
+}
+
+/// Prints the rows that differ from their assets and fails, unless they are to be skipped.
+fn check_unchanged(
+    rows: &[Surveyed<'_>],
+    arguments: &Arguments,
+    context: &Context,
+) -> Result<(), Failure> {
+    let found = rows.iter().filter_map(|(draft, it)| Some((draft.asset.row, it.as_ref()?)));
+    let changed = found.filter(|(_, existing)| !existing.differences.is_empty());
+    let (numbers, lines): (Vec<_>, Vec<_>) =
+        changed.map(|(row, it)| (row, line_of_existing(row, it))).unzip();
+    if numbers.is_empty() {
+        return Ok(());
+    }
+    let same = if arguments.class.is_some() { "unique value" } else { "data" };
+    let what =
+        format!("{}: the ledger has a different asset with the same {same}", named_rows(&numbers));
+    if arguments.skip_changed {
+        note!("{what}, which stays as it is");
+        return Ok(());
+    }
+    Rows::new(context.output, &HEAD).print(lines)?;
+    Err(Failure::general(format!(
+        "{}: {what}; nothing was written.\nThe data of an asset never changes: `cairn attest asset` adds a correction, \
+         and `cairn asset transfer` changes the owner. --skip-changed imports the new rows.",
+        arguments.file.display()
+    )))
+}
+
+fn send(
+    surveyed: &[Surveyed<'_>],
+    (issuer, terms): (&Issuer<'_>, &Terms),
+    client: &Client,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let (mut bulk, interrupt) = (Bulk::new(client, None)?, Interrupt::listen_while_sending()?);
+    let progress = Progress::items("importing", surveyed.len() as u64);
+    let mut rows = Rows::new(context.output, &HEAD);
+    let (mut sent, mut has_reader, mut advice) = (0, true, "");
+    for window in surveyed.chunks(WINDOW) {
+        let stopped = |failure: Failure| Failure {
+            message: format!("{failure}; the same command continues"),
+            ..failure
+        };
+        interrupt.check().map_err(stopped)?;
+        if !has_reader {
+            return Err(stopped(Failure::general(format!(
+                "the output was closed after {sent} rows"
+            ))));
+        }
+        let mut printed = Vec::with_capacity(window.len());
+        let items = missing(window, (issuer, terms), client, &mut printed).map_err(stopped)?;
+        bulk.send(&items, |item, report| {
+            advice = match report["reason"]["code"].as_str() {
+                Some("CLASS_REQUIRED") => ": this chain allows only assets of a class; add --class with one of cairn class list",
+                Some("IDEMPOTENCY_KEY_USED") => ", because another run was faster: the same command lists the assets",
+                _ => advice,
+            };
+            printed.push((item.from, line(item.from, report)));
+        })?;
+        printed.sort_by_key(|(row, _)| *row);
+        sent += window.len() as u64;
+        progress.at(sent);
+        has_reader = rows.print(printed.into_iter().map(|(_, line)| line).collect())?;
+    }
+    progress.done();
+    match bulk.counts.refused() {
+        0 => Ok(Printed::nothing()),
+        1 => Err(Failure::general(format!("one row was refused{advice}"))),
+        refused => Err(Failure::general(format!("{refused} rows were refused{advice}"))),
+    }
+}
+
+/// Signs the rows that the ledger lacks, and adds the others to `printed`.
+fn missing(
+    rows: &[Surveyed<'_>],
+    (issuer, terms): (&Issuer<'_>, &Terms),
+    client: &Client,
+    printed: &mut Vec<(u64, Row)>,
+) -> Result<Vec<Item>, Failure> {
+    let (mut numbers, mut writes, mut items) = (Vec::new(), Vec::new(), Vec::new());
+    for (draft, existing) in rows {
+        let from = draft.asset.row;
+        if let Some(existing) = existing {
+            printed.push((from, line_of_existing(from, existing)));
+        } else {
+            numbers.push(from);
+            writes.push(issuer.sign(draft, terms)?);
+        }
+    }
+    let found = client.library().find_repeated(&writes).map_err(failure)?;
+    for ((from, write), report) in numbers.into_iter().zip(writes).zip(found) {
+        match report.map(|it| json!(Report { resubmitted: true, ..it })) {
+            Some(report) => printed.push((from, line(from, &report.into()))),
+            None => items.push(Item { from, line: write.signed }),
+        }
+    }
+    Ok(items)
+}
+
+fn line_of_existing(row: u64, Existing { id, differences, erased }: &Existing) -> Row {
+    if differences.is_empty() {
+        let mut report = json!({ "id": id, "status": "committed", "resubmitted": true });
+        if erased.is_some() {
+            report["erased"] = json!(erased);
+        }
+        return line(row, &report.into());
+    }
+    let mut json = Json::from(json!({ "row": row, "id": id, "status": "differs" }));
+    json.set("differences", Json::Array(differences.iter().map(Difference::json).collect()));
+    let cells = |it: &Difference| {
+        vec![row.to_string(), id.to_string(), "differs".to_owned(), "-".to_owned(), it.to_string()]
+    };
+    Row::lines(differences.iter().map(cells).collect(), &json)
+}
+
+fn line(row: u64, report: &Json) -> Row {
+    let status = match report["resubmitted"] == true && report["status"] == "committed" {
+        true => "was there already".to_owned(),
+        false => cell(&report["status"]),
+    };
+    let reason = match report["erased"].is_null() {
+        true => report["reason"]["message"].as_str().unwrap_or_default().to_owned(),
+        false => "its data was erased, and is not written again".to_owned(),
+    };
+    let mut json = report.clone();
+    json.set("row", Json::Number(row.to_string()));
+    let cells = vec![row.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];
+    Row::line(cells, &json)
+}

@@ -1,0 +1,147 @@
+//! Checks the rows of a file by the rules of their class.
+
+use std::collections::{BTreeSet, HashMap};
+
+use cairn_base::exit::Failure;
+use cairn_ledger::{
+    class::{Class, Schema, unique_form},
+    ids::{ChainId, PublicKey},
+    json::{
+        Strictness, {self},
+    },
+    terms::{ClassReference, Terms},
+};
+use cairn_tables::{Asset, Column, json::Json, quoted};
+
+use super::{differences, faults::Faults};
+use crate::{
+    console::print::harmless,
+    context::{
+        client::{Client, failure, json_of},
+        names,
+    },
+};
+
+/// The current version of the class into which a file is imported.
+pub(super) struct TargetClass {
+    pub(super) rules: Class,
+    /// The schema of the data, with a property for each unique field.
+    pub(super) schema: Json,
+    chain: ChainId,
+}
+
+impl TargetClass {
+    pub(super) fn fetch(name: &str, client: &Client) -> Result<Self, Failure> {
+        let chain = client.library().chain_for_terms().map_err(failure)?;
+        let Some(version) = client.library().class(name).map_err(failure)? else {
+            return Err(Failure::general(format!(
+                "this chain has no class {name}: `cairn class list` shows its classes"
+            )));
+        };
+        let rules = version.parse().map_err(Failure::general)?;
+        let object = |it: &Json| {
+            if matches!(it, Json::Object(_)) { it.clone() } else { Json::Object(Vec::new()) }
+        };
+        let mut schema = object(&json_of(&version.definition)["data_schema"]);
+        let mut properties = object(&schema["properties"]);
+        for field in &rules.unique {
+            if properties[field.as_str()].is_null() {
+                properties.set(field, object(&schema["additionalProperties"]));
+            }
+        }
+        schema.set("properties", properties);
+        Ok(Self { rules, schema, chain })
+    }
+
+    /// The terms of an asset of one of its versions.
+    pub(super) fn terms(&self, version: u32) -> Terms {
+        let class = ClassReference { version, ..self.rules.reference() };
+        Terms { chain: Some(self.chain), class: Some(class), ..Terms::default() }
+    }
+
+    pub(super) fn check_issuer(&self, key: &PublicKey) -> Result<(), Failure> {
+        if self.rules.issuers.contains(key) {
+            return Ok(());
+        }
+        let (key, name) = (names::shown(key), &self.rules.name);
+        Err(Failure::general(format!(
+            "{key} is no issuer of the class {name} (CLASS_ISSUER): `cairn class show {name}` lists them; nothing was written"
+        )))
+    }
+
+    pub(super) fn check_metadata(&self, metadata: &str) -> Result<(), Failure> {
+        let checked = check(self.rules.metadata_schema.as_ref(), metadata, "metadata");
+        checked.map_err(|why| Failure::general(format!("--metadata: {why}; nothing was written")))
+    }
+
+    pub(super) fn check_data(&self, data: &str) -> Result<(), String> {
+        check(self.rules.data_schema.as_ref(), data, "asset.data")
+    }
+
+    /// Names the flags for columns that the schema forbids, and for fields that it needs. These are no errors,
+    /// because the rows may be assets of an earlier version.
+    pub(super) fn note_unmatched_columns(&self, columns: &[Column]) {
+        let required = self.schema["required"].elements().iter().filter_map(Json::as_str);
+        let needed: BTreeSet<_> =
+            required.chain(self.rules.unique.iter().map(String::as_str)).collect();
+        let filled: Vec<_> =
+            columns.iter().filter_map(|it| Some(it.path.first()?.as_str())).collect();
+        for field in needed.into_iter().filter(|it| !columns.is_empty() && !filled.contains(it)) {
+            let flag = quoted(&format!("COLUMN={}", harmless(field)));
+            note!("no column fills {field:?}, which the class needs: --field {flag} names one");
+        }
+        let is_forbidden = |field: &String| {
+            self.schema["additionalProperties"] == false
+                && self.schema["properties"][field.as_str()].is_null()
+        };
+        for column in columns.iter().filter(|it| it.path.first().is_some_and(is_forbidden)) {
+            let name = harmless(&column.name);
+            let (rename, omit) = (quoted(&format!("{name}=FIELD")), quoted(&format!("{name}=")));
+            note!(
+                "the class has no field for column {name:?}: --field {rename} names one, --field {omit} leaves it out"
+            );
+        }
+    }
+
+    /// Finds the rows that repeat a unique value of a row above them.
+    pub(super) fn check_repetitions(&self, assets: &[Asset], faults: &mut Faults) {
+        for field in &self.rules.unique {
+            let mut first = HashMap::new();
+            for asset in assets {
+                let Some(value) = unique_value(asset, field) else { continue };
+                let above = *first.entry(value).or_insert(asset);
+                if !std::ptr::eq(above, asset) {
+                    faults.add(asset.row, repetition(field, above, asset));
+                }
+            }
+        }
+    }
+}
+
+/// The value of a unique field, in the form in which the ledger compares it.
+pub(super) fn unique_value(asset: &Asset, field: &str) -> Option<String> {
+    unique_form(json::parse(asset.data.as_bytes(), Strictness::Strict).ok()?.get(field)?)
+}
+
+fn check(schema: Option<&Schema>, text: &str, name: &str) -> Result<(), String> {
+    let Some(schema) = schema else { return Ok(()) };
+    let value = json::parse(text.as_bytes(), Strictness::Strict).map_err(|it| it.to_string())?;
+    schema.check(&value, name).map_err(|refusal| refusal.detail())
+}
+
+fn repetition(field: &str, above: &Asset, asset: &Asset) -> String {
+    let [first, second] =
+        [above, asset].map(|it| Json::parse(it.data.as_bytes()).unwrap_or_default());
+    let mut fields: Vec<_> = differences::of_values("asset.data", &second, &first)
+        .into_iter()
+        .map(|it| it.field)
+        .collect();
+    fields.extend((above.owner != asset.owner).then(|| "the owner".to_owned()));
+    fields.extend((above.amount != asset.amount).then(|| "the amount".to_owned()));
+    let rest = if fields.is_empty() {
+        "are equal".to_owned()
+    } else {
+        format!("differ in {}", fields.join(", "))
+    };
+    format!("`{field}` is unique, and row {} has {} too; the rows {rest}", above.row, first[field])
+}

@@ -1,0 +1,96 @@
+//! Compares a row with the asset that has its unique value.
+
+use std::{collections::BTreeSet, fmt};
+
+use cairn_ledger::{ids::PublicKey, terms::Terms, transaction::Parsed};
+use cairn_tables::json::Json;
+
+use super::issuer::owners;
+use crate::context::names;
+
+/// A field with two values. A missing one is null.
+pub(super) struct Difference {
+    pub(super) field: String,
+    file: Json,
+    ledger: Json,
+}
+
+impl Difference {
+    pub(super) fn json(&self) -> Json {
+        let mut json = Json::Object(Vec::new());
+        json.set("field", self.field.as_str());
+        json.set("file", self.file.clone());
+        json.set("ledger", self.ledger.clone());
+        json
+    }
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [file, ledger] = [&self.file, &self.ledger]
+            .map(|it| if it.is_null() { "empty".to_owned() } else { it.to_string() });
+        write!(f, "{} is {file} here and {ledger} in the ledger", self.field)
+    }
+}
+
+/// Compares two CREATEs. Their metadata and the versions of their class may differ. `data` is that of
+/// the ledger, with the sealed values that the file has too.
+pub(super) fn of_creations(file: &Parsed, ledger: &Parsed, data: Json) -> Vec<Difference> {
+    let mut theirs = compared(ledger);
+    // Nothing shows that erased data was that of this row.
+    theirs[0].1 = if ledger.mark().is_some() { "erased".into() } else { data };
+    let pairs = compared(file).into_iter().zip(theirs);
+    pairs.flat_map(|((name, file), (_, ledger))| of_values(name, &file, &ledger)).collect()
+}
+
+/// A field that the ledger has in clear, or for other readers.
+pub(super) fn of_readers(path: &str, readers: &[PublicKey]) -> Difference {
+    let ledger = match readers {
+        [] => "in clear".to_owned(),
+        readers => format!("sealed for {}", names::all_shown(readers)),
+    };
+    Difference {
+        field: path.to_owned(),
+        file: "sealed for the named readers".into(),
+        ledger: Json::String(ledger),
+    }
+}
+
+pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Difference> {
+    let has_fraction = |number: &str| number.contains(['.', 'e', 'E']);
+    match (file, ledger) {
+        (Json::Object(ours), Json::Object(theirs)) => {
+            let names: BTreeSet<_> = ours.iter().chain(theirs).map(|it| it.0.as_str()).collect();
+            let member = |name| of_values(&format!("{field}.{name}"), &file[name], &ledger[name]);
+            names.into_iter().flat_map(member).collect()
+        }
+        (Json::Array(ours), Json::Array(theirs)) if ours.len() == theirs.len() => {
+            let element = |at: usize| of_values(&format!("{field}[{at}]"), &ours[at], &theirs[at]);
+            (0..ours.len()).flat_map(element).collect()
+        }
+        // A spreadsheet saves 1.50 as 1.5.
+        (Json::Number(ours), Json::Number(theirs))
+            if (has_fraction(ours) || has_fraction(theirs))
+                && ours.parse::<f64>() == theirs.parse() =>
+        {
+            Vec::new()
+        }
+        _ if file == ledger => Vec::new(),
+        _ => {
+            vec![Difference { field: field.to_owned(), file: file.clone(), ledger: ledger.clone() }]
+        }
+    }
+}
+
+fn compared(creation: &Parsed) -> [(&'static str, Json); 5] {
+    let list = |texts: Vec<String>| Json::String(texts.join(", "));
+    let outputs = creation.outputs().iter();
+    let kind = if creation.terms().is_none_or(Terms::has_shares) { "asset" } else { "statement" };
+    [
+        ("asset.data", Json::parse(creation.bytes()).unwrap_or_default()["asset"]["data"].clone()),
+        ("first owner", list(outputs.clone().map(|it| owners(&it.condition)).collect())),
+        ("first amount", list(outputs.map(|it| it.amount.to_string()).collect())),
+        ("issuer", list(creation.signers(0).map(names::shown).collect())),
+        ("kind", kind.into()),
+    ]
+}

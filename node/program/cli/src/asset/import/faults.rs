@@ -1,0 +1,39 @@
+//! Collects what is wrong with the rows of a file, for one message.
+
+use std::{collections::BTreeMap, path::Path};
+
+use cairn_base::exit::Failure;
+use cairn_tables::{named_rows, row_list};
+
+use crate::console::print::harmless;
+
+/// The rows of each fault.
+#[derive(Default)]
+pub(super) struct Faults(BTreeMap<String, Vec<u64>>);
+
+impl Faults {
+    pub(super) fn add(&mut self, row: u64, why: String) {
+        self.0.entry(why).or_default().push(row);
+    }
+
+    /// Fails if there are any.
+    pub(super) fn check(self, file: &Path) -> Result<(), Failure> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let mut faults: Vec<_> = self.0.into_iter().map(|(why, rows)| (rows, why)).collect();
+        faults.sort_unstable();
+        let (mut message, mut all) =
+            (format!("{}: nothing was written:\n", file.display()), Vec::new());
+        for (rows, why) in faults {
+            message += &format!("  {}: {}\n", named_rows(&rows), harmless(&why));
+            all.extend(rows);
+        }
+        all.sort_unstable();
+        all.dedup();
+        Err(Failure::general(format!(
+            "{message}Correct the file, or leave out the rows with --skip {}",
+            row_list(&all)
+        )))
+    }
+}

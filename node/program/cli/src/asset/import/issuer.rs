@@ -1,0 +1,147 @@
+//! Makes the transaction of a row, the same one each time.
+
+use std::collections::BTreeMap;
+
+use cairn_base::exit::Failure;
+use cairn_client::{Protection, Repeatable, seal::free_form};
+use cairn_ledger::{
+    condition::Condition,
+    idempotency::IdempotencyKey,
+    limits::AMOUNT_MAX,
+    signature::SigningKey,
+    terms::Terms,
+    transaction::build::{
+        Share, {self},
+    },
+};
+use cairn_tables::Asset;
+use sha2::{Digest, Sha256};
+
+use super::{Arguments, faults::Faults};
+use crate::{
+    asset::{json_text, recipient::Recipient},
+    context::{client::failure, names},
+};
+
+/// Signs the assets of a file.
+pub(super) struct Issuer<'a> {
+    pub(super) key: SigningKey,
+    /// The metadata without terms.
+    pub(super) metadata: String,
+    pub(super) protection: Protection,
+    arguments: &'a Arguments,
+}
+
+/// A row with its outputs.
+pub(super) struct Draft<'a> {
+    pub(super) asset: &'a Asset,
+    shares: Vec<Share>,
+    /// How many equal rows are above it. Equal rows become different assets.
+    copy: u64,
+}
+
+impl<'a> Issuer<'a> {
+    pub(super) fn new(key: SigningKey, arguments: &'a Arguments) -> Result<Self, Failure> {
+        let metadata = json_text("--metadata", &arguments.metadata)?;
+        Ok(Self { key, metadata, protection: Protection::default(), arguments })
+    }
+
+    /// The data and the metadata of a row, in clear.
+    pub(super) fn content(&self, asset: &Asset) -> Vec<u8> {
+        free_form(&asset.data, &self.metadata)
+    }
+
+    /// The rows with a valid owner and amount. The others are added to `faults`.
+    pub(super) fn drafts<'p>(&self, assets: &'p [Asset], faults: &mut Faults) -> Vec<Draft<'p>> {
+        let mut copies = BTreeMap::<_, u64>::new();
+        let draft = |asset: &'p Asset| {
+            let shares = self.shares(asset).map_err(|why| faults.add(asset.row, why)).ok()?;
+            let owner = asset.owner.as_ref().map(|_| owners(&shares[0].condition));
+            let count = copies.entry((&asset.data, owner, shares[0].amount)).or_default();
+            *count += 1;
+            Some(Draft { asset, shares, copy: *count - 1 })
+        };
+        assets.iter().filter_map(draft).collect()
+    }
+
+    pub(super) fn sign(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Repeatable, Failure> {
+        let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
+        let failed = |why: String| Failure::general(format!("row {row}: {why}"));
+        let clear = terms.add_to(&self.metadata).and_then(|metadata| {
+            build::prepare_create(data, &metadata, shares, &[self.key.public()])
+        });
+        let (clear, again) =
+            (clear.map_err(|why| failed(why.to_string()))?, self.key_of_copy(*copy));
+        let made =
+            self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
+        let mut write = made.map_err(|error| failed(failure(error).message))?;
+        if terms.class.is_none() && terms.chain.is_some() {
+            // An import without shards has named no chain.
+            let earlier = self.sign(draft, &Terms::default())?;
+            write.ids.extend(earlier.ids);
+            write.keys.extend(earlier.keys);
+        }
+        Ok(write)
+    }
+
+    /// Without salt, only the signature tells equal rows apart.
+    fn key_of_copy(&self, copy: u64) -> Option<SigningKey> {
+        let entropy =
+            Sha256::new().chain_update("cairn asset import").chain_update(copy.to_be_bytes());
+        (copy > 0).then(|| self.key.with_entropy(entropy.finalize().into()))
+    }
+
+    /// The transaction of a row in clear, and without salt.
+    pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Vec<u8>, Failure> {
+        let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
+        let again = self.key_of_copy(*copy);
+        let key = again.as_ref().unwrap_or(&self.key);
+        let made = terms.add_to(&self.metadata).and_then(|metadata| {
+            let signed = build::create(data, &metadata, shares, key)?;
+            if *copy == 0 || terms.class.is_none() {
+                return Ok(signed);
+            }
+            // The ledger commits a body with a class once, whatever its signature is.
+            let distinct = IdempotencyKey::of_text(key.public(), &String::from_utf8_lossy(&signed));
+            build::create(data, &distinct.add_to(&metadata), shares, key)
+        });
+        made.map_err(|why| Failure::general(format!("row {row}: {why}")))
+    }
+
+    fn shares(&self, asset: &Asset) -> Result<Vec<Share>, String> {
+        let Arguments { table, to, amount, .. } = self.arguments;
+        let amount = match (&table.amount_column, &asset.amount) {
+            (None, _) => *amount,
+            (Some(column), None) => return Err(format!("column {column:?} has no amount")),
+            (_, Some(text)) => {
+                text.parse().ok().filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| {
+                    format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}")
+                })?
+            }
+        };
+        match (&table.owner_column, &asset.owner) {
+            (None, _) if to.is_empty() => Ok(vec![Share::to(self.key.public(), amount)]),
+            (None, _) => Ok(to.iter().map(|to| to.share(to.amount.unwrap_or(amount))).collect()),
+            (Some(column), None) => Err(format!("column {column:?} has no owner")),
+            (_, Some(text)) => match text.parse::<Recipient>() {
+                Ok(owner) if owner.amount.is_none() => Ok(vec![owner.share(amount)]),
+                Ok(_) => {
+                    Err("the owner has an amount: --amount-column names a column for it".to_owned())
+                }
+                Err(why) => Err(format!("the owner is invalid: {why}")),
+            },
+        }
+    }
+}
+
+/// The keys of a condition. Their order does not change the text.
+pub(super) fn owners(condition: &Condition) -> String {
+    match condition {
+        Condition::Ed25519(key) => names::shown(key),
+        Condition::Threshold { threshold, subconditions } => {
+            let mut all: Vec<_> = subconditions.iter().map(owners).collect();
+            all.sort_unstable();
+            format!("{threshold} of ({})", all.join(", "))
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Checks each row, and finds what the ledger has for it, before anything is written.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    Repeatable,
+    api::{Report, TransactionStatus, erasures::Erased},
+    seal::{Sealed, in_clear},
+};
+use cairn_ledger::{
+    ids::TransactionId,
+    json::Strictness,
+    terms::Terms,
+    transaction::{
+        claimed_id, {self},
+    },
+};
+use cairn_tables::json::Json;
+
+use super::{
+    WINDOW,
+    class::{TargetClass, unique_value},
+    differences::{
+        Difference, {self},
+    },
+    faults::Faults,
+    issuer::{Draft, Issuer},
+};
+use crate::{
+    asset::cells,
+    console::progress::Progress,
+    context::client::{Client, failure},
+};
+
+/// The asset that the ledger has for a row.
+pub(super) struct Existing {
+    pub(super) id: TransactionId,
+    pub(super) differences: Vec<Difference>,
+    pub(super) erased: Option<Erased>,
+}
+
+/// A row, and its asset if one was found.
+pub(super) type Surveyed<'a> = (Draft<'a>, Option<Existing>);
+
+pub(super) struct Survey<'a> {
+    pub(super) issuer: &'a Issuer<'a>,
+    pub(super) class: Option<&'a TargetClass>,
+    /// The terms of new assets.
+    pub(super) terms: &'a Terms,
+    /// Without it, all rows count as new.
+    pub(super) client: Option<&'a Client>,
+    /// Whether to look for the very transaction of each row. Sending it shows the same.
+    /// Rows with salt are always looked for.
+    pub(super) asks_for_ids: bool,
+}
+
+impl Survey<'_> {
+    pub(super) fn run(
+        &self,
+        rows: &mut [Surveyed<'_>],
+        faults: &mut Faults,
+    ) -> Result<(), Failure> {
+        let (progress, mut done) = (Progress::items("comparing", rows.len() as u64), 0);
+        for window in rows.chunks_mut(WINDOW) {
+            let holders = self.holders(window)?;
+            let writes =
+                window.iter().map(|it| self.write(&it.0)).collect::<Result<Vec<_>, _>>()?;
+            let found = self.committed(&writes)?.into_iter().zip(holders).zip(writes);
+            for ((draft, existing), ((same, holder), write)) in window.iter_mut().zip(found) {
+                let checked = match transaction::parse(write.signed.into(), Strictness::Strict) {
+                    Ok(_) => {
+                        *existing = self.existing(draft, same, holder)?;
+                        // An asset of an earlier version need not fit the current schema.
+                        let class = self.class.filter(|_| existing.is_none());
+                        class.map_or(Ok(()), |class| class.check_data(&draft.asset.data))
+                    }
+                    Err(refusal) => Err(refusal.detail()),
+                };
+                if let Err(why) = checked {
+                    faults.add(draft.asset.row, why);
+                }
+                done += 1;
+                progress.at(done);
+            }
+        }
+        progress.done();
+        Ok(())
+    }
+
+    /// For each row, an asset that has one of its unique values.
+    fn holders(&self, rows: &[Surveyed<'_>]) -> Result<Vec<Option<TransactionId>>, Failure> {
+        let mut holders = vec![None; rows.len()];
+        let (Some(TargetClass { rules, .. }), Some(client)) = (self.class, self.client) else {
+            return Ok(holders);
+        };
+        for field in &rules.unique {
+            let value = |at: usize| Some((at, unique_value(rows[at].0.asset, field)?));
+            let (indexes, values): (Vec<_>, Vec<_>) = (0..rows.len()).filter_map(value).unzip();
+            let found =
+                client.library().unique_assets(&rules.name, field, &values).map_err(failure)?;
+            for (at, id) in indexes.into_iter().zip(found) {
+                holders[at] = holders[at].or(id);
+            }
+        }
+        Ok(holders)
+    }
+
+    fn write(&self, draft: &Draft<'_>) -> Result<Repeatable, Failure> {
+        let mut write = self.issuer.sign(draft, self.terms)?;
+        if let Some(class) =
+            self.class.filter(|it| it.rules.unique.is_empty() && !self.seals(draft))
+        {
+            // Without salt, the row has another id under each version.
+            for version in 1..=class.rules.version {
+                write.ids.extend(claimed_id(&self.issuer.unsalted(draft, &class.terms(version))?));
+            }
+        }
+        Ok(write)
+    }
+
+    fn seals(&self, draft: &Draft<'_>) -> bool {
+        self.issuer.protection.seals(&self.issuer.content(draft.asset))
+    }
+
+    /// For each row, the asset that an earlier import has made of it.
+    fn committed(&self, writes: &[Repeatable]) -> Result<Vec<Option<Report>>, Failure> {
+        let Some(client) = self.client.map(Client::library) else {
+            return Ok(vec![None; writes.len()]);
+        };
+        let mut reports = client.find_repeated(writes).map_err(failure)?;
+        for (report, write) in reports.iter_mut().zip(writes) {
+            if self.asks_for_ids
+                && write.ids.is_empty()
+                && let Some(id) = claimed_id(&write.signed)
+            {
+                *report = client
+                    .report(&id)
+                    .map_err(failure)?
+                    .filter(|it| it.status == TransactionStatus::Committed);
+            }
+        }
+        Ok(reports)
+    }
+
+    /// `same` was made of this very row, and `holder` has one of its unique values.
+    fn existing(
+        &self,
+        draft: &Draft<'_>,
+        same: Option<Report>,
+        holder: Option<TransactionId>,
+    ) -> Result<Option<Existing>, Failure> {
+        let (same, erased) = same.map_or((None, None), |it| (it.id, it.erased));
+        let (Some(client), Some(id)) = (self.client, same.or(holder)) else { return Ok(None) };
+        let mut differences = Vec::new();
+        if same.is_none() || self.seals(draft) && erased.is_none() {
+            let theirs = match client.library().transaction(&id) {
+                // The node that has found the row may have pruned its block.
+                Err(error) if same.is_some() && error.is_unconfirmed_erasure() => {
+                    let report = client.library().report(&id).map_err(failure)?;
+                    let erased = report.and_then(|it| it.erased);
+                    return Ok(Some(Existing { id, differences, erased }));
+                }
+                found => found.map_err(failure)?,
+            };
+            let own = self.issuer.unsalted(draft, self.terms)?;
+            let sealed = Sealed::read(theirs.bytes());
+            let (equal, is_certain) = sealed.compare(&own, Some(&self.issuer.key));
+            if !is_certain {
+                note!(
+                    "row {}: its sealed values cannot be compared with those of {id}",
+                    draft.asset.row
+                );
+            }
+            let unmet =
+                self.issuer.protection.unmet(&own, &sealed).filter(|_| theirs.mark().is_none());
+            differences
+                .extend(unmet.map(|path| differences::of_readers(path, &sealed.readers(path))));
+            if same.is_none() {
+                let own =
+                    transaction::parse(own.into(), Strictness::Strict).map_err(Failure::general)?;
+                let clear =
+                    Json::parse(in_clear(theirs.bytes(), &equal).as_bytes()).unwrap_or_default();
+                differences.extend(differences::of_creations(
+                    &own,
+                    &theirs,
+                    cells::readable(&clear["asset"]["data"]),
+                ));
+            }
+        }
+        Ok(Some(Existing { id, differences, erased }))
+    }
+}

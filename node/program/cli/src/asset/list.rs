@@ -1,0 +1,180 @@
+//! `cairn asset list`: what a key owns of each asset, alone, with others and in escrow.
+
+use std::collections::BTreeMap;
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    Condition, ErrorCode, PublicKey, Query, TransactionId,
+    api::{AssetOrigin, Output, OutputEscrow},
+    output_condition,
+};
+use cairn_tables::json::Json;
+use clap::Args;
+use serde_json::json;
+
+use super::{cells, show::signers_of, signers};
+use crate::{
+    certified::ReadSource,
+    console::print::{Printed, Row, Rows},
+    context::{
+        Context,
+        client::{Client, failure},
+        ledgers::Ledgers,
+        names,
+        profile::Signer,
+    },
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// Public key of the owner [default: that of --key]
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    owner: Option<PublicKey>,
+    /// Only holdings of this class; `cairn query assets --class NAME` lists the assets of all owners
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Only holdings of assets whose CREATE this key has signed
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    issuer: Option<PublicKey>,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+/// The sum and the number of some outputs.
+#[derive(Clone, Copy, Default)]
+struct Total {
+    amount: u128,
+    outputs: u64,
+}
+
+/// The unspent outputs of one asset that list a key.
+#[derive(Default)]
+struct Holding {
+    own: Total,
+    /// By the description of the condition.
+    joint: BTreeMap<String, (Condition, Total)>,
+    /// By the description of the escrow.
+    escrowed: BTreeMap<String, (OutputEscrow, Total)>,
+    /// `None` from a validator without classes.
+    origin: Option<AssetOrigin>,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let owners = match arguments.owner {
+        Some(owner) => vec![owner],
+        None => signers(&arguments.signer, context)?.iter().map(|key| key.public()).collect(),
+    };
+    let rows =
+        Rows::new(context.output, &["asset", "owner", "amount", "outputs", "class", "issued by"]);
+    ledgers.print_each(None, rows, |part, rows| {
+        for owner in &owners {
+            let mut held = holdings(&part.client, owner, arguments)?;
+            // The API's `issuer` also selects by the signer of a further issue, and so parts of holdings.
+            if let Some(key) = &arguments.issuer {
+                held.retain(|_, it| {
+                    it.origin.as_ref().is_some_and(|origin| origin.issuers.contains(key))
+                });
+            }
+            if !rows
+                .print(held.iter().map(|(asset, holding)| holding.row(asset, owner)).collect())?
+            {
+                break;
+            }
+        }
+        Ok(())
+    })
+}
+
+fn holdings(
+    client: &Client,
+    owner: &PublicKey,
+    arguments: &Arguments,
+) -> Result<BTreeMap<TransactionId, Holding>, Failure> {
+    let query = Query::new().owner(owner).spent(false).page_size(1000);
+    let query = arguments.class.as_deref().into_iter().fold(query, Query::class);
+    let read = |query| client.library().outputs(query).items().peekable();
+    let mut outputs = read(query.clone().parameter("include", "asset"));
+    let is_earlier_version = matches!(outputs.peek(), Some(Err(error)) if error.code() == Some(&ErrorCode::ParamUnknown));
+    let is_pruned = matches!(outputs.peek(), Some(Err(error)) if error.is_pruned());
+    if (is_earlier_version || is_pruned) && arguments.issuer.is_none() {
+        if is_pruned {
+            note!("the node has pruned old blocks, so classes and issuers are not shown");
+        }
+        outputs = read(query);
+    }
+    let mut held = BTreeMap::<_, Holding>::new();
+    for output in outputs {
+        let mut output = output.map_err(failure)?;
+        output.asset_id = client.home_id(output.asset_id, output.home);
+        let invalid =
+            || Failure::general(format!("{} lists an output that is invalid", client.url()));
+        held.entry(output.asset_id).or_default().add(output).ok_or_else(invalid)?;
+    }
+    // Only the home of an asset knows its issuers.
+    if let Some(shards) = client.library().shards() {
+        let origins = held.iter_mut().filter_map(|(id, it)| Some((id, it.origin.as_mut()?)));
+        for (id, origin) in origins.filter(|(_, origin)| origin.home.is_some()) {
+            match shards.home(id).and_then(|home| home.origin(id)) {
+                Ok(found) => origin.issuers = found.issuers,
+                Err(error) if arguments.issuer.is_some() => return Err(failure(error)),
+                Err(_) => {}
+            }
+        }
+    }
+    Ok(held)
+}
+
+impl Holding {
+    /// `None` if the output is invalid.
+    fn add(&mut self, output: Output) -> Option<()> {
+        let total = if let Some(escrow) = output.escrow {
+            let entry = self.escrowed.entry(cells::escrow(&json!({ "escrow": escrow }).into())?);
+            &mut entry.or_insert((escrow, Total::default())).1
+        } else if output.public_keys.len() == 1 {
+            &mut self.own
+        } else {
+            let condition = output_condition(&output)?;
+            &mut self.joint.entry(signers_of(&condition)).or_insert((condition, Total::default())).1
+        };
+        total.amount += u128::from(output.amount.parse::<u64>().ok()?);
+        total.outputs += 1;
+        self.origin = output.asset;
+        Some(())
+    }
+
+    fn row(&self, asset: &TransactionId, owner: &PublicKey) -> Row {
+        let origin = Json::from(json!(self.origin));
+        let line = |owner: &str, Total { amount, outputs }: Total| {
+            vec![
+                asset.to_string(),
+                owner.to_owned(),
+                amount.to_string(),
+                outputs.to_string(),
+                cells::class(&origin),
+                cells::keys(&origin["issuers"]),
+            ]
+        };
+        let own = (self.own.outputs > 0).then(|| line(&owner.to_string(), self.own));
+        let joint = self.joint.iter().map(|(owners, (_, total))| line(owners, *total));
+        let escrowed = self.escrowed.iter().map(|(parties, (_, total))| line(parties, *total));
+        let lines = own.into_iter().chain(joint).chain(escrowed).collect();
+        let escrowed = self.escrowed.values().map(|(escrow, total)| {
+            json!({ "escrow": escrow, "amount": total.amount.to_string(), "outputs": total.outputs })
+        });
+        let joint = self.joint.values().map(|(condition, total)| {
+            json!({
+                "public_keys": condition.keys(), "signatures": condition.signatures_needed(),
+                "amount": total.amount.to_string(), "outputs": total.outputs,
+            })
+        });
+        let json = json!({
+            "asset_id": asset, "owner": owner, "amount": self.own.amount.to_string(),
+            "outputs": self.own.outputs, "joint": joint.collect::<Vec<_>>(),
+            "escrowed": escrowed.collect::<Vec<_>>(), "asset": self.origin,
+        });
+        Row::lines(lines, &json)
+    }
+}

@@ -1,0 +1,141 @@
+//! `cairn asset move`.
+
+use std::time::Duration;
+
+use cairn_base::{clock, exit::Failure};
+use cairn_client::{Error, Move, Moved};
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::{Idempotency, json_text, recipient::Recipient, signers};
+use crate::{
+    console::{number, print::Printed},
+    context::{
+        Context,
+        client::failure,
+        dates::utc,
+        deadline,
+        ledgers::Ledgers,
+        names::AssetName,
+        profile::{Connection, Signer},
+        seals::SealFlags,
+    },
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The asset: the id that it has at its home, CLASS/VALUE, or a class with one asset
+    asset: AssetName,
+    /// The number of shares [default: all]
+    #[arg(value_name = "AMOUNT", value_parser = number::amount)]
+    shares: Option<u64>,
+    /// The same as a flag
+    #[arg(long, value_parser = number::amount, conflicts_with = "shares")]
+    amount: Option<u64>,
+    /// The name of a link or a shard
+    #[arg(long, value_name = "NAME", value_parser = crate::link::link_name)]
+    to_ledger: String,
+    /// The owner there: a public key, several joined by +, or '2 of KEY,KEY,KEY'
+    #[arg(long, value_name = "KEY[+KEY][:AMOUNT]")]
+    to: Recipient,
+    /// Deadline for the arrival, at most a day ahead: a duration, or a date [default: 15m]
+    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    until: Option<u64>,
+    /// How long to wait for the outcome; the move goes on afterwards
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
+    timeout: u64,
+    /// End when the shares are locked for that ledger
+    #[arg(long)]
+    no_wait: bool,
+    /// Metadata of the lock, which does not travel: a JSON object, or @FILE
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    metadata: String,
+    #[command(flatten)]
+    idempotency: Idempotency,
+    #[command(flatten)]
+    sealed: SealFlags,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let Arguments { asset, to, no_wait, .. } = arguments;
+    let amount = arguments.shares.or(arguments.amount);
+    if amount.is_some() && to.amount.is_some() {
+        return Err(Failure::general("--to has an amount already: leave out the other"));
+    }
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let (keys, is_chosen) = (signers(&arguments.signer, context)?, ledgers.shards().is_none());
+    let client = ledgers.home(asset)?;
+    let wanted =
+        Move::to_owners(asset.resolve(&client)?, &arguments.to_ledger, to.condition.clone())
+            .metadata(json_text("--metadata", &arguments.metadata)?, arguments.sealed.seals()?)
+            .timeout(Duration::from_millis(arguments.timeout));
+    let wanted = amount.or(to.amount).into_iter().fold(wanted, Move::amount);
+    let wanted = arguments.until.into_iter().fold(wanted, Move::until);
+    let (client, keys) = (client.library(), Vec::from_iter(&keys));
+    let wanted = client.shard_name().filter(|_| is_chosen).into_iter().fold(wanted, Move::from);
+    let name = arguments.idempotency.idempotency_key.clone().unwrap_or_else(|| {
+        let name = format!("move-{}", hex::encode(clock::random::<8>()));
+        note!("if this command is interrupted, repeat it with --idempotency-key {name}");
+        name
+    });
+    let wanted = wanted.idempotency_key(&name);
+    let hops = match (client.shards(), no_wait) {
+        (Some(shards), false) => shards.move_asset(&wanted, &keys),
+        (Some(shards), true) => shards.lock(&wanted, &keys),
+        (None, false) => client.move_asset(&wanted, &keys).map(|it| vec![it]),
+        (None, true) => client.lock(&wanted, &keys).map(|it| vec![it]),
+    };
+    Ok(printed(&hops.map_err(|error| failed(error, &name))?, *no_wait))
+}
+
+fn failed(error: Error, name: &str) -> Failure {
+    let advice = format!(
+        "the same command with --idempotency-key {name:?} goes on, and moves nothing twice"
+    );
+    match &error {
+        Error::OutcomeUnknown { .. } => failure(error).advise(&advice),
+        Error::Move(cause) if cause.is_unfinished() => failure(error).advise(&advice),
+        _ => failure(error),
+    }
+}
+
+fn printed(hops: &[Moved], is_only_locked: bool) -> Printed {
+    let (last, before) = hops.split_last().expect("a move has a hop");
+    let outcome = if is_only_locked { "locked" } else { "arrived" };
+    let mut fields = vec![
+        (
+            outcome,
+            format!(
+                "{} {} {}",
+                last.amount,
+                if is_only_locked { "for" } else { "on" },
+                last.to_ledger
+            ),
+        ),
+        ("asset", last.record.asset.to_string()),
+        ("move", last.id.to_string()),
+        ("lock", last.lock.id.to_string()),
+    ];
+    fields.extend(hops[0].from.clone().map(|shard| ("from", shard)));
+    fields.extend(
+        before
+            .iter()
+            .map(|hop| ("through", format!("its home {}, by move {}", hop.to_ledger, hop.id))),
+    );
+    fields.extend(is_only_locked.then(|| ("deadline", utc(last.record.until))));
+    fields.extend(
+        last.lock.resubmitted.then(|| ("status", "an earlier run has made this move".to_owned())),
+    );
+    let hop = |it: &Moved| json!({ "move_id": it.id, "transaction_id": it.lock.id, "shard": it.from, "to_ledger": it.to_ledger });
+    let json = json!({
+        "outcome": outcome, "move_id": last.id, "transaction_id": last.lock.id, "height": last.lock.height,
+        "asset_id": last.record.asset, "asset_id_there": last.record.asset_on(last.record.to),
+        "amount": last.amount.to_string(), "to_ledger": last.to_ledger, "until_ms": last.record.until,
+        "resubmitted": last.lock.resubmitted, "hops": Value::from_iter(hops.iter().map(hop)),
+    });
+    Printed::fields(&fields, json)
+}

@@ -1,0 +1,58 @@
+//! An amount of an asset: `EUR:9000` in a flag, or `EUR 9000` as two arguments.
+
+use std::str::FromStr;
+
+use cairn_base::{exit::Failure, text::bare};
+use cairn_client::TransactionId;
+use clap::Args;
+
+use crate::{
+    console::number,
+    context::{client::failure, ledgers::Ledgers, names::AssetName},
+};
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Quantity {
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    asset: AssetName,
+    /// The number of shares; an asset of one share needs none
+    #[arg(value_parser = number::amount)]
+    amount: Option<u64>,
+}
+
+impl Quantity {
+    pub(crate) fn resolve(&self, ledgers: &Ledgers) -> Result<(TransactionId, u64), Failure> {
+        let id = ledgers.resolve(&self.asset)?;
+        match self.amount {
+            Some(amount) => Ok((id, amount)),
+            None if has_one_share(ledgers.home(&self.asset)?.library(), &id)
+                .map_err(failure)? =>
+            {
+                Ok((id, 1))
+            }
+            None => Err(Failure::general(format!(
+                "{} can have several shares: add the amount",
+                self.asset
+            ))),
+        }
+    }
+}
+
+impl FromStr for Quantity {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some((asset, amount)) = bare(text).rsplit_once(':') else {
+            return Ok(Self { asset: text.parse()?, amount: None });
+        };
+        let wrong = |why| format!("the amount after the last colon, {amount:?}: {why}");
+        Ok(Self { asset: asset.parse()?, amount: Some(number::amount(amount).map_err(wrong)?) })
+    }
+}
+
+/// Whether an asset has one share, and can never have more.
+fn has_one_share(client: &cairn_client::Client, id: &TransactionId) -> cairn_client::Result<bool> {
+    let origin = client.origin(id)?;
+    let class = origin.class.map(|it| client.class_definition(&it.name, Some(it.version)));
+    Ok(origin.amount == 1 && class.transpose()?.is_none_or(|(class, _)| !class.reissuable))
+}

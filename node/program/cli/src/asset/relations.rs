@@ -1,0 +1,145 @@
+//! What `cairn asset show` adds to an asset from other transactions: who declared its class, what was
+//! retired for it, what was made from it, and what others have said about it.
+
+use cairn_base::exit::Failure;
+use cairn_client::{PublicKey, Query, TransactionId, ledger::terms::Subject};
+use cairn_tables::json::Json;
+use serde_json::json;
+
+use super::cells;
+use crate::{
+    console::print::{cell, table},
+    context::{
+        client::{Client, failure, json_of, text},
+        pages::Item,
+    },
+};
+
+/// Adds the fields. Anybody can make statements, so each list ends after a page, and says whether that is all.
+pub(super) fn add(
+    client: &Client,
+    id: &TransactionId,
+    asset: &mut Json,
+    statements_by: Option<&PublicKey>,
+) -> Result<(), Failure> {
+    add_declarers(client, asset)?;
+    if !asset["parents"].elements().is_empty() {
+        asset.set("parents_retired", retired_in_group(client, id, asset)?);
+    }
+    let query = Query::new().parameter("as_of", &asset["as_of"]);
+    let about =
+        statements_by.into_iter().fold(query.clone().about(Subject::Asset(*id)), Query::issuer);
+    let lists = [
+        ("statements", "/api/v2/statements", about),
+        ("children", "/api/v2/assets", query.parent(id)),
+    ];
+    let mut has_index = true;
+    for (name, path, query) in lists {
+        let first = has_index.then(|| client.library().pages::<Item>(path, query).next());
+        let page = match first.flatten().transpose() {
+            // Owners are shown also while the search index is built.
+            Err(error) if error.is_transient() && statements_by.is_none() => {
+                note!("statements and children are not known: {}", failure(error));
+                has_index = false;
+                None
+            }
+            page => page.map_err(failure)?,
+        };
+        let is_complete = page.as_ref().is_some_and(|page| page.next_cursor.is_none());
+        let items = page.map(|page| page.items.iter().map(|item| json_of(item)).collect());
+        asset.set(name, items.map_or(Json::Null, Json::Array));
+        asset.set(&format!("{name}_complete"), json!(is_complete));
+    }
+    Ok(())
+}
+
+/// A class can list any keys as its administrators, so only the signers of its declaration say whose it is.
+fn add_declarers(client: &Client, asset: &mut Json) -> Result<(), Failure> {
+    let client =
+        client.library().shards().map_or(client.clone(), |all| Client(all.first().clone()));
+    let mut class = asset["class"].clone();
+    let Some(version) = class["version"].as_u64().and_then(|it| it.try_into().ok()) else {
+        return Ok(());
+    };
+    if let Some(found) =
+        client.library().class_version(&text(&class["name"]), version).map_err(failure)?
+    {
+        let signers: Vec<_> = match client.library().transaction(&found.id) {
+            Err(error) if error.is_pruned() => {
+                note!("who declared the class is not known: {}", failure(error));
+                return Ok(());
+            }
+            // The signer of a delivery has only carried the class.
+            Ok(it) if crate::class::is_carried(&it) => return Ok(()),
+            declaration => declaration.map_err(failure)?.signers(0).copied().collect(),
+        };
+        class.set("declared_by", json!(signers));
+        asset.set("class", class);
+    }
+    Ok(())
+}
+
+/// The shares of each parent that the asset's group has retired. One of a million suffices for the rules.
+fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result<Json, Failure> {
+    let members: Vec<_> =
+        client.library().group(id).items().collect::<Result<_, _>>().map_err(failure)?;
+    let retired = |parent: String| {
+        let of_parent = members.iter().filter(|member| member.asset_id == parent.parse().ok());
+        let outputs = of_parent.flat_map(|member| &member.outputs).filter(|output| output.retired);
+        let amounts = outputs.filter_map(|output| output.amount.parse::<u64>().ok());
+        let sum = amounts.map(u128::from).sum::<u128>().to_string();
+        (parent, Json::String(sum))
+    };
+    Ok(Json::Object(asset["parents"].elements().iter().map(text).map(retired).collect()))
+}
+
+/// The tables of children and statements, each after an empty line.
+pub(super) fn described(asset: &Json) -> String {
+    let id = text(&asset["id"]);
+    let children = section(asset, "children", &["made into", "class", "issued by", "data"], child);
+    let head = ["statement", "said by", "time", "state", "class", "content"];
+    let statements = section(asset, "statements", &head, statement);
+    let more = |name: &str, command: String| match &asset[format!("{name}_complete").as_str()] {
+        Json::Bool(false) if asset[name].is_null() => format!("\n{name} are not known now\n"),
+        Json::Bool(false) => format!("there are more {name}: {command}\n"),
+        _ => String::new(),
+    };
+    [
+        children,
+        more("children", format!("cairn query assets --all --parent {id}")),
+        statements,
+        more("statements", format!("--statements-by KEY, or cairn attest list --asset {id}")),
+    ]
+    .concat()
+}
+
+fn section(asset: &Json, name: &str, head: &[&str], line: fn(&Json) -> Vec<String>) -> String {
+    let mut rows = vec![head.iter().map(|it| (*it).to_owned()).collect()];
+    rows.extend(asset[name].elements().iter().map(line));
+    if rows.len() == 1 { String::new() } else { format!("\n{}", table(&rows)) }
+}
+
+fn child(child: &Json) -> Vec<String> {
+    vec![
+        text(&child["id"]),
+        cells::class(child),
+        cells::keys(&child["issuers"]),
+        cell(&cells::data(child)),
+    ]
+}
+
+fn statement(statement: &Json) -> Vec<String> {
+    let state = match &statement["revoked"] {
+        Json::Null => "in force".to_owned(),
+        revoked => format!("revoked {}", cells::time(&revoked["time_ms"])),
+    };
+    let files = statement["files"].elements().iter().map(|file| format!("; file {}", file["name"]));
+    vec![
+        text(&statement["id"]),
+        cells::keys(&statement["issuers"]),
+        cells::time(&statement["created"]["time_ms"]),
+        state,
+        cells::class(statement),
+        cell(&cells::data(statement)) + &files.collect::<String>(),
+    ]
+}

@@ -1,0 +1,362 @@
+//! `cairn asset show`: the class, the data and the current owners of an asset.
+
+use cairn_base::exit::Failure;
+use cairn_client::{Condition, PublicKey, Query, TransactionId, condition_of};
+use cairn_tables::json::Json;
+use clap::Args;
+use serde_json::json;
+
+use super::{cells, relations};
+use crate::{
+    certified::ReadSource,
+    console::{
+        Output,
+        print::{Printed, cell, table},
+    },
+    context::{
+        Context,
+        client::{Client, failure, json_of, text},
+        ledgers::Ledgers,
+        names::{
+            AssetName, {self},
+        },
+        pages::Item,
+    },
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    asset: AssetName,
+    /// Only the statements that this key has signed
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    statements_by: Option<PublicKey>,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let (parts, is_json) = (ledgers.parts(Some(&arguments.asset))?, context.output == Output::Json);
+    let (mut asset, mut holders, mut heights) = (Json::Null, Vec::new(), Vec::new());
+    for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
+        let found = read(&part.client, &id, is_json)?;
+        for mut held in found["holders"].elements().iter().cloned() {
+            part.shard.iter().for_each(|(name, _)| held.set("shard", name.as_str()));
+            holders.push(held);
+        }
+        heights.extend(
+            part.shard
+                .iter()
+                .map(|(name, _)| json!({ "shard": name, "as_of": found["as_of"].as_u64() })),
+        );
+        if asset.is_null() {
+            asset = found;
+            // A validator that does not name the kind has neither classes nor statements.
+            if !asset["kind"].is_null() {
+                relations::add(&part.client, &id, &mut asset, arguments.statements_by.as_ref())?;
+            }
+        }
+    }
+    if let Some(home) = heights.first() {
+        asset.set("shard", home["shard"].clone());
+        asset.set("shards", json!(heights));
+        asset.set("holders", Json::Array(holders));
+    }
+    if is_json {
+        return Ok(Printed { table: format!("{asset}\n"), json: None });
+    }
+    if circulating(&asset) == 0 {
+        let links = ledgers.first()?.library().links();
+        asset.set("may_be_away", json!(!links.is_ok_and(|it| it.links.is_empty())));
+    }
+    Ok(Printed { table: described(&asset), json: None })
+}
+
+/// An asset on one ledger, with all its holders there.
+fn read(client: &Client, id: &TransactionId, is_json: bool) -> Result<Json, Failure> {
+    let path = format!("/api/v2/assets/{id}");
+    let answer = match client.find(&path)? {
+        Some(answer) => answer,
+        // The check says what has this id. It succeeds only if the asset was committed meanwhile.
+        None => client.check_asset(id).and_then(|()| client.get(&path))?,
+    };
+    let mut asset = answer.json()?;
+    let is_cut = asset["holders_complete"] == false;
+    // `holders` has no conditions, which say how many of several owners must sign.
+    let is_joint = |held: &Json| held["public_keys"].elements().len() > 1;
+    if is_json && is_cut {
+        asset.set("holders", Json::Array(unspent(client, &asset)?.iter().map(holder).collect()));
+        asset.set("holders_complete", json!(true));
+    } else if !is_json && (is_cut || asset["holders"].elements().iter().any(is_joint)) {
+        asset.set("holders", Json::Array(unspent(client, &asset)?));
+    }
+    Ok(asset)
+}
+
+/// All unspent outputs of an asset at the height of its state, newest first.
+fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
+    let query = Query::new().parameter("asset_id", text(&asset["id"])).spent(false).sort("-height");
+    let query = query.parameter("as_of", &asset["as_of"]).page_size(1000);
+    let (mut outputs, mut missing) = (Vec::new(), amount(asset));
+    for page in client.library().pages::<Item>("/api/v2/outputs", query) {
+        for item in &page.map_err(failure)?.items {
+            let mut output = json_of(item);
+            // Metadata may be large.
+            output.set("metadata", Json::Null);
+            missing = missing.saturating_sub(amount(&output));
+            outputs.push(output);
+        }
+        // Only a voucher or an asset of a class can have more shares than at its creation.
+        if missing == 0 && asset["class"].is_null() && asset["home"].is_null() {
+            break;
+        }
+    }
+    // Shares cannot be retired at a validator that does not name the kind.
+    if missing > 0 && asset["kind"].is_null() {
+        return Err(Failure::general(format!("the server lists no holders of {missing} shares")));
+    }
+    Ok(outputs)
+}
+
+fn circulating(asset: &Json) -> u128 {
+    asset["holders"].elements().iter().map(amount).fold(0, u128::saturating_add)
+}
+
+fn amount(of: &Json) -> u128 {
+    text(&of["amount"]).parse().unwrap_or_default()
+}
+
+/// The fields of an output that `holders` has.
+fn holder(output: &Json) -> Json {
+    let fields = ["amount", "escrow", "output_index", "public_keys", "transaction_id"];
+    let fields = fields.into_iter().filter(|name| !output[*name].is_null());
+    Json::Object(fields.map(|name| (name.to_owned(), output[name].clone())).collect())
+}
+
+/// Whose signatures an output needs, from the details of its condition.
+pub(crate) fn required_signers(details: &Json) -> String {
+    condition_of(&details.to_string()).map_or_else(|| "-".to_owned(), |it| signers_of(&it))
+}
+
+/// Whose signatures a condition needs.
+pub(crate) fn signers_of(condition: &Condition) -> String {
+    let (threshold, subconditions) = match condition {
+        Condition::Ed25519(key) => return key.to_string(),
+        Condition::Threshold { threshold, subconditions } => (*threshold, subconditions),
+    };
+    let inner = |condition: &Condition| match condition {
+        Condition::Ed25519(key) => key.to_string(),
+        Condition::Threshold { .. } => format!("({})", signers_of(condition)),
+    };
+    let names: Vec<_> = subconditions.iter().map(inner).collect();
+    match names.len() == threshold as usize {
+        true => names.join(" and "),
+        false => format!("{threshold} of {}: {}", names.len(), names.join(", ")),
+    }
+}
+
+fn described(asset: &Json) -> String {
+    let head: Vec<_> =
+        fields(asset).into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
+    let mut rows = vec![["held by", "amount", "output"].map(str::to_owned).to_vec()];
+    rows.extend(asset["holders"].elements().iter().map(|held| {
+        let output = format!("{}:{}", text(&held["transaction_id"]), held["output_index"]);
+        let owners = cells::escrow(held).unwrap_or_else(|| match &held["condition"]["details"] {
+            details if details["threshold"].is_null() => cells::keys(&held["public_keys"]),
+            details => required_signers(details),
+        });
+        let shard = held["shard"].as_str().map(|name| format!(" on {name}"));
+        vec![owners, cell(&held["amount"]), output + &shard.unwrap_or_default()]
+    }));
+    let has_holders = kind(asset) == "asset" && rows.len() > 1;
+    let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
+    [table(&head), holders, relations::described(asset)].concat()
+}
+
+fn kind(asset: &Json) -> &str {
+    asset["kind"].as_str().unwrap_or("asset")
+}
+
+fn fields(asset: &Json) -> Vec<(&str, String)> {
+    let (last, created) = (&asset["last_transaction"], &asset["created"]);
+    let mut head = vec![(kind(asset), text(&asset["id"]))];
+    head.extend(asset["shard"].as_str().map(|name| ("home", name.to_owned())));
+    head.extend(
+        asset["shards"]
+            .elements()
+            .iter()
+            .map(|it| ("as of", format!("block {} of {}", it["as_of"], text(&it["shard"])))),
+    );
+    if let Some(id) = asset["home"]["asset_id"].as_str() {
+        head.push((
+            "voucher for",
+            format!("asset {id} of chain {}, which has its data", text(&asset["home"]["chain_id"])),
+        ));
+        head.extend(
+            class(asset).filter(|_| !asset["class"].is_null()).map(|class| ("class", class)),
+        );
+        head.push(("amount", format!("{} on this ledger", circulating(asset))));
+        return head;
+    }
+    head.extend(class(asset).map(|class| ("class", class)));
+    head.extend([
+        ("issued by", cells::keys(&asset["issuers"])),
+        ("data", cells::whole(&cells::data(asset))),
+        ("metadata", cells::whole(&cells::own_metadata(asset))),
+    ]);
+    head.extend(cells::erasure(asset).map(|it| ("erased", it)));
+    head.extend(state(asset));
+    head.push((
+        "created",
+        format!("in block {} at {}", created["height"], cells::time(&created["time_ms"])),
+    ));
+    head.extend(asset["parents"].elements().iter().map(text).map(|parent| {
+        (
+            "made from",
+            format!(
+                "{parent}, retiring {} of it",
+                cell(&asset["parents_retired"][parent.as_str()])
+            ),
+        )
+    }));
+    head.extend(asset["files"].elements().iter().map(|file| ("file", cells::file(file))));
+    if last["id"] != asset["id"] {
+        let newest = format!("{} in block {}", text(&last["id"]), last["height"]);
+        head.extend([
+            (if asset["shard"].is_null() { "newest" } else { "newest at home" }, newest),
+            ("its metadata", cells::whole(&cells::own_metadata(last))),
+        ]);
+    }
+    head
+}
+
+fn class(asset: &Json) -> Option<String> {
+    let class = &asset["class"];
+    let Some(name) = class["name"].as_str() else {
+        let warning = "none: anybody can create an asset with this data, so check who issued it";
+        return (kind(asset) == "asset").then(|| warning.to_owned());
+    };
+    Some(format!(
+        "{name}, version {}, declared by {}",
+        class["version"],
+        cells::keys(&class["declared_by"])
+    ))
+}
+
+/// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
+fn state(asset: &Json) -> Vec<(&'static str, String)> {
+    let held = circulating(asset);
+    let (first, about) = (amount(asset), &asset["about"]);
+    match kind(asset) {
+        "asset" if held == first => vec![("amount", first.to_string())],
+        "asset" if asset["may_be_away"] == true => vec![(
+            "amount",
+            format!("0: all is retired or has moved away; {first} at its creation"),
+        )],
+        "asset" if held == 0 => {
+            vec![("amount", format!("0: all is retired; {first} at its creation"))]
+        }
+        "asset" => vec![("amount", format!("{held} in circulation; {first} at its creation"))],
+        "statement" => {
+            let of_key = || format!("key {}", names::cell(&about["key"]));
+            let subject = about["asset"].as_str().map_or_else(of_key, |id| format!("asset {id}"));
+            let state = if held == 0 { "revoked" } else { "in force" };
+            vec![("about", subject), ("state", state.to_owned())]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Joins public keys for a table cell.
+pub(crate) fn owners(keys: &Json) -> String {
+    let keys: Vec<String> = keys.elements().iter().map(text).collect();
+    if keys.is_empty() { "-".to_owned() } else { keys.join(" and ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::context::profile::Settings;
+
+    #[test]
+    fn the_table_shows_data_and_owners() {
+        let [y, z] = [1, 2].map(|byte| PublicKey([byte; 32]));
+        let either =
+            json!({ "threshold": 1, "subconditions": [{ "public_key": y }, { "public_key": z }] });
+        let mut asset = Json::from(json!({
+            "id": "a", "data": { "k": 1 }, "metadata": null, "amount": "9", "issuers": ["X"],
+            "created": { "height": 3 },
+            "last_transaction": { "id": "b", "metadata": { "m": 2 }, "height": 5 },
+            "holders": [
+                { "transaction_id": "b", "output_index": 0, "amount": "2", "public_keys": ["W"] },
+                { "transaction_id": "b", "output_index": 1, "amount": "7", "condition": { "details": either } },
+            ],
+        }));
+        let reported = described(&asset);
+        let joint = format!("1 of 2: {y}, {z}  7       b:1");
+        for said in ["none: anybody", "in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint] {
+            assert!(reported.contains(said), "{said}: {reported}");
+        }
+        asset.set("last_transaction", json!({ "id": "a" }));
+        assert!(!described(&asset).contains("newest"));
+    }
+
+    #[test]
+    fn the_table_says_who_declared_issued_and_attested() {
+        let asset = Json::from(json!({
+            "id": "a", "kind": "asset", "amount": "9", "issuers": ["MINE"],
+            "class": { "name": "stone", "version": 2, "declared_by": ["REGISTRY"] },
+            "parents": ["p"], "parents_retired": { "p": "3" },
+            "holders": [{ "amount": "4", "escrow": { "receiver": "R", "sender": "S", "until_ms": 0 } }],
+            "children": null, "children_complete": false,
+            "statements": [{ "id": "s", "issuers": ["LAB"], "revoked": { "time_ms": 1500 } }],
+            "statements_complete": false,
+        }));
+        let reported = described(&asset);
+        for said in [
+            "stone, version 2, declared by REGISTRY",
+            "MINE",
+            "4 in circulation; 9 at its creation",
+            "p, retiring 3 of it",
+            "in escrow for R until 1970-01-01T00:00:00Z, then S",
+            "children are not known",
+            "LAB",
+            "revoked 1970-01-01T00:00:01Z",
+            "there are more statements",
+        ] {
+            assert!(reported.contains(said), "{said}: {reported}");
+        }
+    }
+
+    #[test]
+    fn holders_are_read_at_one_height_until_they_have_all_shares() {
+        let pages = vec![
+            (200, r#"{"as_of":7,"items":[{"amount":"4"}],"next_cursor":"c"}"#),
+            (200, r#"{"as_of":7,"items":[],"next_cursor":"d"}"#),
+            (200, r#"{"as_of":7,"items":[{"amount":"5"}],"next_cursor":null}"#),
+        ];
+        let table = [
+            ("4", None, Some(1), 1),
+            ("9", None, Some(2), 3),
+            ("10", None, None, 3),
+            ("4", Some("energy"), Some(2), 3),
+            ("10", Some("energy"), Some(2), 3),
+        ];
+        for (shares, class, holders, requests) in table {
+            let (kind, class) = class.map(|name| ("asset", json!({ "name": name }))).unzip();
+            let stub = Stub::start(pages.clone());
+            let asset = Json::from(
+                json!({ "id": "a", "amount": shares, "as_of": 7, "kind": kind, "class": class }),
+            );
+            let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
+            let found =
+                unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());
+            let asked = stub.asked();
+            assert_eq!((found, asked.len()), (holders, requests), "{shares}");
+            assert!(asked.iter().all(|request| request.contains("&as_of=7&")), "{asked:?}");
+        }
+    }
+}

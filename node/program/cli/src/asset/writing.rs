@@ -1,0 +1,167 @@
+//! The flags that all creations and transfers share.
+
+use std::path::PathBuf;
+
+use cairn_base::exit::Failure;
+use cairn_client::{Create, PublicKey, SigningKey, Transfer, attachment};
+use cairn_ledger::{limits::FILES_MAX, terms::File};
+use clap::Args;
+
+use super::{
+    Sending,
+    idempotency::Idempotency,
+    json_text,
+    sending::{sent_by, sent_on, signed, unchanged},
+};
+use crate::{
+    console::print::Printed,
+    context::{
+        client::{Client, failure, repeatable_failure},
+        deadline,
+        ledgers::Ledgers,
+        seals::SealFlags,
+    },
+};
+
+/// Metadata, files and sealed fields.
+#[derive(Debug, Args)]
+pub(crate) struct Annotations {
+    /// Metadata of this transaction: a JSON object, or @FILE
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    metadata: String,
+    /// Record the name, size and SHA-256 of a file, which stays with you; repeat it for several
+    #[arg(long, value_name = "FILE")]
+    attach: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(super) sealed: SealFlags,
+}
+
+/// What a transaction says beside its asset and its outputs.
+#[derive(Debug, Args)]
+pub(super) struct Details {
+    #[command(flatten)]
+    annotations: Annotations,
+    /// Deadline after which the ledger refuses the transaction: a duration such as 1h, or a date
+    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    until: Option<u64>,
+    #[command(flatten)]
+    idempotency: Idempotency,
+}
+
+/// Whether a transaction is sent, or printed with or without signatures.
+#[derive(Debug, Args)]
+pub(crate) struct Delivery {
+    #[command(flatten)]
+    sending: Sending,
+    /// Print the transaction without signatures, for cairn group bind
+    #[arg(long, conflicts_with = "dry_run")]
+    prepare: bool,
+}
+
+impl Annotations {
+    pub(crate) fn on_create(&self, create: Create) -> Result<Create, Failure> {
+        Ok(self.on_part(create)?.seals(self.sealed.seals()?))
+    }
+
+    /// Without the seals, which a split has for all of its parts.
+    pub(super) fn on_part(&self, create: Create) -> Result<Create, Failure> {
+        let create = create.metadata(json_text("--metadata", &self.metadata)?);
+        Ok(self.files()?.into_iter().fold(create, Create::attach))
+    }
+
+    pub(crate) fn on_transfer(&self, transfer: Transfer) -> Result<Transfer, Failure> {
+        let transfer = transfer.metadata(json_text("--metadata", &self.metadata)?);
+        Ok(self.files()?.into_iter().fold(transfer, Transfer::attach).seals(self.sealed.seals()?))
+    }
+
+    fn files(&self) -> Result<Vec<File>, Failure> {
+        if self.attach.len() > FILES_MAX {
+            return Err(Failure::general(format!(
+                "--attach: a transaction has at most {FILES_MAX} files"
+            )));
+        }
+        let read = |path: &PathBuf| {
+            attachment(path)
+                .map_err(|why| Failure::general(format!("--attach {}: {why}", path.display())))
+        };
+        self.attach.iter().map(read).collect()
+    }
+}
+
+impl Details {
+    pub(super) fn on_create(&self, create: Create) -> Result<Create, Failure> {
+        let create =
+            self.until.into_iter().fold(self.annotations.on_create(create)?, Create::until);
+        Ok(self.idempotency.idempotency_key.iter().fold(create, Create::idempotency_key))
+    }
+
+    pub(super) fn on_transfer(&self, transfer: Transfer) -> Result<Transfer, Failure> {
+        let transfer = self.annotations.on_transfer(transfer)?;
+        let transfer = self.until.into_iter().fold(transfer, Transfer::until);
+        Ok(self.idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key))
+    }
+}
+
+impl Delivery {
+    pub(super) fn create(
+        &self,
+        ledgers: &Ledgers,
+        create: Create,
+        issuer: &SigningKey,
+    ) -> Result<Printed, Failure> {
+        let client = ledgers.choose(|shards| shards.for_create(&create, issuer))?;
+        let (client, create) = (client.library(), create.wait(self.sending.wait.into()));
+        let printed = if self.prepare {
+            client.prepare_own_create(&create, issuer).map(|it| unchanged(&it.to_json()))
+        } else if self.sending.is_dry_run() {
+            client.sign_create(&create, issuer).map(|it| signed(&it))
+        } else {
+            client.create(&create, issuer).map(|it| sent_by(client, &it))
+        };
+        printed.map_err(if create.has_idempotency_key() { repeatable_failure } else { failure })
+    }
+
+    pub(crate) fn transfer(
+        &self,
+        ledgers: &Ledgers,
+        transfer: Transfer,
+        keys: &[SigningKey],
+    ) -> Result<Printed, Failure> {
+        let (transfer, keys) = (transfer.wait(self.sending.wait.into()), Vec::from_iter(keys));
+        let owners: Vec<_> = keys.iter().map(|key| key.public()).collect();
+        let printed = if self.prepare {
+            let (client, local) = placed(ledgers, &transfer, &owners, &keys)?;
+            client.library().prepare_transfer(&local, &owners).map(|it| unchanged(&it.to_json()))
+        } else if self.sending.is_dry_run() {
+            let (client, local) = placed(ledgers, &transfer, &owners, &[])?;
+            client.library().sign_transfer(&local, &keys).map(|it| signed(&it))
+        } else if let Some(shards) = ledgers.shards() {
+            shards.transfer(&transfer, &keys).map(|it| sent_on(&it.shard, &it.value))
+        } else {
+            let Client(client) = ledgers.first()?;
+            client.transfer(&transfer, &keys).map(|it| sent_by(&client, &it))
+        };
+        printed.map_err(if transfer.has_idempotency_key() { repeatable_failure } else { failure })
+    }
+}
+
+/// The ledger of a transfer that is not sent now, and its form there. `movers` first move what they lack there.
+pub(crate) fn placed(
+    ledgers: &Ledgers,
+    transfer: &Transfer,
+    owners: &[PublicKey],
+    movers: &[&SigningKey],
+) -> Result<(Client, Transfer), Failure> {
+    let client = ledgers.choose(|shards| shards.for_transfer(transfer, owners))?;
+    let local = match client
+        .library()
+        .shards()
+        .filter(|_| ledgers.shards().is_some() || !movers.is_empty())
+    {
+        Some(shards) => {
+            shards.gather(transfer, client.library(), owners, movers).map_err(failure)?
+        }
+        None => transfer.clone(),
+    };
+    Ok((client, local))
+}

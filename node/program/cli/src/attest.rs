@@ -1,0 +1,177 @@
+//! `cairn attest`: statements about assets and keys.
+
+use cairn_base::exit::Failure;
+use cairn_client::{Create, PublicKey, Query, Subject, TransactionId};
+use cairn_tables::json::Json;
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::{
+    asset::{Annotations, cells, json_text, only_signer, sent_as, signers},
+    certified::ReadSource,
+    console::{
+        pasted::pasted,
+        print::{Printed, Rows, cell},
+    },
+    context::{
+        Context,
+        client::{failure, text},
+        ledgers::{Ledgers, Part},
+        names::{
+            AssetName, {self},
+        },
+        pages,
+        profile::{Connection, Signer},
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Make a statement about an asset, such as a laboratory's certificate
+    #[command(after_help = "Example:\n  \
+        cairn attest asset diamond/A-17 --data '{\"clarity\": \"VS1\"}' --attach report.pdf --key lab.key")]
+    Asset {
+        /// The asset: its id, CLASS/VALUE, or a class with one asset
+        asset: AssetName,
+        /// What you state: a JSON object, or @FILE
+        #[arg(long, value_name = "JSON", required_unless_present = "attach")]
+        data: Option<String>,
+        #[command(flatten)]
+        statement: Statement,
+    },
+    /// Make a statement about the holder of a key, such as a company's name
+    #[command(
+        after_help = "Example:\n  cairn attest key mine-a --name 'Mine A Ltd' --key registry.key"
+    )]
+    Key {
+        /// The public key
+        #[arg(value_name = "KEY", value_parser = names::key)]
+        subject: PublicKey,
+        /// The name of its holder; short for --data '{"name": TEXT}'
+        #[arg(long, value_name = "TEXT", conflicts_with = "data", value_parser = crate::asset::not_blank)]
+        name: Option<String>,
+        /// What you state: a JSON object, or @FILE
+        #[arg(long, value_name = "JSON", required_unless_present_any = ["name", "attach"])]
+        data: Option<String>,
+        #[command(flatten)]
+        statement: Statement,
+    },
+    /// Revoke a statement of yours; it stays in the ledger, marked as revoked
+    #[command(after_help = "Example:\n  cairn attest revoke ID --key lab.key")]
+    Revoke {
+        /// The id of the statement
+        #[arg(value_parser = pasted::<TransactionId>)]
+        id: TransactionId,
+        #[command(flatten)]
+        signer: Signer,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// List statements with their issuers, also revoked ones
+    #[command(after_help = "Example:\n  cairn attest list --asset diamond/A-17 --issuer lab")]
+    List(List),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Statement {
+    /// Class of the statement itself, which says who may make it and which shape it has
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    #[command(flatten)]
+    annotations: Annotations,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct List {
+    /// Only statements about this asset
+    #[arg(long, conflicts_with = "about_key")]
+    asset: Option<AssetName>,
+    /// Only statements about this public key
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    about_key: Option<PublicKey>,
+    /// Only statements that this key has signed; anybody can state anything
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    issuer: Option<PublicKey>,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Asset { asset, data, statement } => statement.make(
+            |ledgers| ledgers.resolve(asset).map(Subject::Asset),
+            data.clone(),
+            context,
+        ),
+        Command::Key { subject, name, data, statement } => {
+            let named = name.as_ref().map(|name| json!({ "name": name.trim() }).to_string());
+            statement.make(|_| Ok(Subject::Key(*subject)), named.or(data.clone()), context)
+        }
+        Command::Revoke { id, signer, connection } => {
+            let (client, keys) =
+                (Ledgers::open(connection, context)?.having(id)?, signers(signer, context)?);
+            let sent = client.library().revoke(id, &Vec::from_iter(&keys)).map_err(failure)?;
+            Ok(sent_as(&sent, &[("revoked", json!(id))]))
+        }
+        Command::List(arguments) => list(arguments, context),
+    }
+}
+
+impl Statement {
+    fn make(
+        &self,
+        subject: impl Fn(&Ledgers) -> Result<Subject, Failure>,
+        data: Option<String>,
+        context: &Context,
+    ) -> Result<Printed, Failure> {
+        let ledgers = Ledgers::open(&self.connection, context)?;
+        let issuer = only_signer(&self.signer, context)?;
+        let content = Create::new(json_text("--data", data.as_deref().unwrap_or("null"))?);
+        let content = self.class.iter().fold(self.annotations.on_create(content)?, Create::class);
+        let subject = subject(&ledgers)?;
+        let client =
+            ledgers.choose(|all| all.for_create(&content.clone().about(subject), &issuer))?;
+        let sent = client.library().attest(subject, &content, &issuer).map_err(failure)?;
+        Ok(sent_as(&sent, &[("statement", json!(sent.id))]))
+    }
+}
+
+fn list(
+    List { asset, about_key, issuer, source }: &List,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let rows = Rows::new(context.output, &["statement", "status", "by", "data", "files", "about"]);
+    source.ledgers(context, Ledgers::reading)?.print_each(
+        asset.as_ref(),
+        rows,
+        |Part { client, asset, .. }, rows| {
+            asset.iter().try_for_each(|id| client.check_asset(id))?;
+            let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));
+            let query = issuer
+                .iter()
+                .fold(subject.into_iter().fold(Query::new(), Query::about), Query::issuer);
+            pages::print_all(client.library().pages("/api/v2/statements", query), rows, line)
+        },
+    )
+}
+
+fn line(it: &Json) -> Vec<String> {
+    let about = &it["about"];
+    vec![
+        text(&it["id"]),
+        if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned(),
+        it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
+        cell(&cells::data(it)),
+        it["files"]
+            .elements()
+            .iter()
+            .map(|file| cell(&file["name"]))
+            .collect::<Vec<_>>()
+            .join(", "),
+        if about["key"].is_null() { text(&about["asset"]) } else { names::cell(&about["key"]) },
+    ]
+}

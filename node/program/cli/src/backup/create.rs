@@ -1,0 +1,59 @@
+//! `cairn backup create`: fetches blocks from the admin port of a validator, and adds them to a backup.
+
+use std::path::PathBuf;
+
+use cairn_archive::backup::{
+    Upstream, {self},
+};
+use cairn_base::exit::Failure;
+use clap::Args;
+
+use super::{ResultFile, open_place, report};
+use crate::{
+    admin_port::AdminPort,
+    archive::{Terminal, failure, failure_naming_chain},
+    console::{interrupt::Interrupt, number, print::Printed},
+    context::Context,
+    top::Admin,
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The backup: a directory or a URL
+    #[arg(long, value_name = "PLACE")]
+    to: PathBuf,
+    /// Admin ports of validators; the one with the most blocks is read
+    #[arg(
+        long,
+        env = "CAIRN_ADMIN",
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        default_value = "127.0.0.1:9986"
+    )]
+    admin: Vec<Admin>,
+    /// Read at most this many megabytes a second [default: no limit]
+    #[arg(long, value_name = "MB", value_parser = number::within(1, 1_000_000))]
+    rate: Option<u64>,
+    /// The certificate authority of an admin port under TLS, in PEM
+    #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
+    ca: Option<PathBuf>,
+    #[command(flatten)]
+    report: ResultFile,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let place = open_place(&arguments.to)?;
+    let mut ports = Vec::new();
+    for admin in &arguments.admin {
+        let port = AdminPort::new(admin, arguments.ca.as_deref(), context)?;
+        let get = Box::new(move |path: &str| Ok(port.get(path)?));
+        ports.push(backup::AdminPort { url: admin.url(), get });
+    }
+    let upstream = Upstream::choose(ports, arguments.rate).map_err(failure)?;
+    let terminal = Terminal::writing("backing up", Interrupt::listen()?);
+    let remedy = "use another place, or name a validator of the backup's chain with --admin";
+    let manifest = backup::create(&place, &upstream, &terminal)
+        .map_err(|error| failure_naming_chain(error, "the validator", remedy))?;
+    arguments.report.write(&manifest, &place)?;
+    Ok(report::printed("backed up", &manifest, &place, &[]))
+}

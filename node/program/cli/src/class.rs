@@ -1,0 +1,376 @@
+//! `cairn class`: declares, changes and shows classes.
+
+mod privacy;
+
+use std::thread;
+
+use cairn_base::exit::Failure;
+use cairn_client::{ClassDefinition, Error, PaymentError, PublicKey, Query, Shards, SigningKey};
+use cairn_tables::json::Json;
+use clap::{Args, Subcommand};
+use serde_json::{json, value::RawValue};
+
+use crate::{
+    asset::{json_text, sent_as, signers},
+    console::print::{Printed, Rows, cell, clip, harmless},
+    context::{
+        Context,
+        client::{Client, failure},
+        ledgers::Ledgers,
+        names, pages,
+        profile::{Connection, Signer},
+    },
+    transactions::cosign,
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Declare a class; repeating the command adds nothing
+    #[command(after_help = "Examples:\n  \
+        cairn class create diamond --issuer mine-a --issuer mine-b --schema stone.json --unique serial --key registry.key\n  \
+        cairn class create sale --seal price --for regulator --erasable-by issuer --key registry.key\n  \
+        cairn class create kwh --reissuable --key agency.key")]
+    Create(Create),
+    /// Declare the next version of a class; its assets keep the schemas of their version
+    #[command(after_help = "Examples:\n  \
+        cairn class update diamond --add-issuer mine-c --key registry.key\n  \
+        cairn class update diamond --remove-issuer mine-a --key registry.key --cosigner auditor > update.json\n  \
+        cairn tx sign update.json --key auditor.key > signed.json; cairn tx send signed.json")]
+    Update(Update),
+    /// Show the issuers, administrators and schemas of a class, and who has declared them
+    #[command(after_help = "Example:\n  cairn class show diamond")]
+    Show {
+        /// The name of the class
+        #[arg(value_parser = names::class)]
+        name: String,
+        /// An earlier version [default: the current one]
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        at_version: Option<u32>,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// List the classes
+    #[command(after_help = "Example:\n  cairn class list")]
+    List {
+        #[command(flatten)]
+        connection: Connection,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Create {
+    /// A key that may create and issue its assets; repeat it for each [default: the signers]
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    issuer: Vec<PublicKey>,
+    /// A field of the data in which no two assets have the same value; repeat it for each. These never change
+    #[arg(long, value_name = "FIELD", value_parser = field)]
+    unique: Vec<String>,
+    /// With --unique and shards: the shard that creates all its assets, for ever [default: the first]
+    #[arg(long, value_name = "SHARD", requires = "unique")]
+    home: Option<String>,
+    #[command(flatten)]
+    version: Version,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Update {
+    /// A further key that may create and issue
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    add_issuer: Vec<PublicKey>,
+    /// A key that may no longer; its assets stay valid
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    remove_issuer: Vec<PublicKey>,
+    #[command(flatten)]
+    version: Version,
+}
+
+/// The flags of any version.
+#[derive(Debug, Args)]
+struct Version {
+    /// The name of the class: letters, digits, - and _
+    #[arg(value_parser = names::class)]
+    name: String,
+    /// JSON Schema for the data of its assets
+    #[arg(long, value_name = "FILE")]
+    schema: Option<String>,
+    /// JSON Schema for the metadata of every transaction of its assets
+    #[arg(long, value_name = "FILE")]
+    metadata_schema: Option<String>,
+    /// Let the issuers issue more of an asset
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    reissuable: Option<bool>,
+    #[command(flatten)]
+    privacy: privacy::PrivacyFlags,
+    /// What the class is for
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// A key that signs the next version; repeat it to name all of them [default for a new class: the signers]
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    administrator: Vec<PublicKey>,
+    /// How many administrators must sign the next version [default for a new class: all]
+    #[arg(long, value_name = "N")]
+    threshold: Option<usize>,
+    /// Leave the class without administrators, so that it never changes
+    #[arg(long, conflicts_with_all = ["administrator", "threshold"])]
+    immutable: bool,
+    /// A key that signs later with cairn tx sign; the command prints the transaction and sends nothing
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    cosigner: Vec<PublicKey>,
+    /// Print the signed transaction instead of sending it
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Create(arguments) => create(arguments, context),
+        Command::Update(arguments) => update(arguments, context),
+        Command::Show { name, at_version, connection } => {
+            show(&Ledgers::reading(connection, context)?.first()?, name, *at_version)
+        }
+        Command::List { connection } => {
+            list(&Ledgers::reading(connection, context)?.first()?, context)
+        }
+    }
+}
+
+/// Whether a transaction has brought a class from the first shard.
+pub(super) fn is_carried(declaration: &cairn_client::Parsed) -> bool {
+    matches!(declaration.declaration(), Some(cairn_ledger::transaction::Declaration::Delivery(_)))
+}
+
+/// A version in words, for its readers and its co-signers.
+pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> {
+    let mut fields = vec![("class", class.name.clone()), ("version", class.version.to_string())];
+    fields.extend(class.description.clone().map(|text| ("description", text)));
+    fields.extend(class.issuers.iter().map(|key| ("issuer", names::shown(key))));
+    fields.extend(class.administrators.iter().map(|key| ("administrator", names::shown(key))));
+    let changes = match class.administrators.len() {
+        0 => "never".to_owned(),
+        all => format!("when {} of {all} administrators sign", class.threshold.unwrap_or(all)),
+    };
+    fields.extend([("changes", changes), ("reissuable", cell(&Json::Bool(class.reissuable)))]);
+    fields.extend(class.unique.iter().map(|field| ("unique", field.clone())));
+    fields.extend(class.home.map(|chain| ("created on", format!("chain {chain}"))));
+    fields.extend(privacy::described(class));
+    let schemas =
+        [("data schema", &class.data_schema), ("metadata schema", &class.metadata_schema)];
+    fields.extend(
+        schemas.map(|(name, it)| (name, it.as_deref().map_or("none", RawValue::get).to_owned())),
+    );
+    fields
+}
+
+fn create(
+    Create { issuer, unique, home, version }: &Create,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let client = Ledgers::open(&version.connection, context)?.first()?;
+    let keys = signers(&version.signer, context)?;
+    let home = home.as_ref().map(|name| {
+        let shards =
+            client.library().shards().ok_or_else(|| Failure::general("--home needs --shards"))?;
+        shards.shard(name.trim()).and_then(|it| it.chain_for_terms()).map_err(failure)
+    });
+    let signing = version.signing(&keys);
+    let class = version.applied_to(ClassDefinition {
+        name: version.name.clone(),
+        version: 1,
+        issuers: if issuer.is_empty() { signing.clone() } else { issuer.clone() },
+        administrators: signing,
+        unique: unique.clone(),
+        home: home.transpose()?,
+        ..ClassDefinition::default()
+    })?;
+    check_unique(&class)?;
+    version.declare(&client, &class, &keys)
+}
+
+fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
+    let Update { add_issuer, remove_issuer, version } = arguments;
+    if let Some(key) = add_issuer.iter().find(|key| remove_issuer.contains(key)) {
+        return Err(Failure::general(format!("{} is both added and removed", names::shown(key))));
+    }
+    let client = Ledgers::open(&version.connection, context)?.first()?;
+    let keys = signers(&version.signer, context)?;
+    let (current, declaration) =
+        client.library().class_to_change(&version.name).map_err(failure)?;
+    for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
+        note!("{} is no issuer of version {}", names::shown(key), current.version);
+    }
+    let mut next = version.applied_to(current.clone())?;
+    next.issuers.retain(|key| !remove_issuer.contains(key));
+    next.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
+    if next.to_json() != current.to_json() {
+        next.version += 1;
+        note!("{}", Printed::fields(&described(&next), Json::Null).table);
+        return version.declare(&client, &next, &keys);
+    }
+    let unchanged = format!("these flags change nothing in version {}", current.version);
+    if version.is_printed() {
+        return Err(Failure::general(format!("{unchanged}, so there is nothing to sign")));
+    }
+    let json = json!({
+        "outcome": "unchanged", "class": current.name, "version": current.version,
+        "transaction_id": declaration,
+    });
+    Ok(Printed::fields(&[("class", current.name), ("status", unchanged)], json))
+}
+
+impl Version {
+    fn is_printed(&self) -> bool {
+        self.dry_run || !self.cosigner.is_empty()
+    }
+
+    fn signing(&self, keys: &[SigningKey]) -> Vec<PublicKey> {
+        keys.iter().map(SigningKey::public).chain(self.cosigner.iter().copied()).collect()
+    }
+
+    fn applied_to(&self, class: ClassDefinition) -> Result<ClassDefinition, Failure> {
+        let keeps_administrators = self.administrator.is_empty() && !self.immutable;
+        self.privacy.applied_to(ClassDefinition {
+            description: self.description.clone().or(class.description),
+            administrators: if keeps_administrators {
+                class.administrators
+            } else {
+                self.administrator.clone()
+            },
+            threshold: self.threshold.or(class.threshold).filter(|_| !self.immutable),
+            data_schema: schema("--schema", self.schema.as_deref())?.or(class.data_schema),
+            metadata_schema: schema("--metadata-schema", self.metadata_schema.as_deref())?
+                .or(class.metadata_schema),
+            reissuable: self.reissuable.unwrap_or(class.reissuable),
+            ..class
+        })
+    }
+
+    fn declare(
+        &self,
+        client: &Client,
+        class: &ClassDefinition,
+        keys: &[SigningKey],
+    ) -> Result<Printed, Failure> {
+        let (client, own) = (client.library(), Vec::from_iter(keys));
+        if self.is_printed() {
+            let mut prepared = client.prepare_class(class, &self.signing(keys)).map_err(invalid)?;
+            prepared.sign(&own);
+            return Ok(cosign::printed(&prepared));
+        }
+        let sent = client.declare_class(class, &own).map_err(invalid)?;
+        client.shards().inspect(|shards| await_shards(shards, &class.name));
+        Ok(sent_as(&sent, &[("class", json!(class.name)), ("version", json!(class.version))]))
+    }
+}
+
+/// A shard applies the former version of a class, with its issuers, until it has got the new one.
+fn await_shards(shards: &Shards, name: &str) {
+    thread::scope(|scope| {
+        for shard in &shards.all()[1..] {
+            scope.spawn(move || {
+                if let Err(error) = shard.newest_class(name) {
+                    let (shard, why) = (shard.shard_name().unwrap_or_default(), error.to_string());
+                    note!("warning: this version may not hold on {shard} yet: {}", harmless(&why));
+                }
+            });
+        }
+    });
+}
+
+/// A definition stands in `asset.data`, which a person who gives flags has never seen.
+fn invalid(error: Error) -> Failure {
+    if let Error::Payment(cause) = &error
+        && let PaymentError::Invalid(cairn_ledger::refusal::Refusal::Schema { message, .. }, _) =
+            &**cause
+    {
+        let why = message
+            .replace("asset.data.", "")
+            .replace("has no member", "has the unsupported keyword");
+        return Failure::general(format!("the class is invalid, and nothing was sent: {why}"));
+    }
+    failure(error)
+}
+
+/// Reads a schema from a file, or from the flag itself.
+fn schema(flag: &str, value: Option<&str>) -> Result<Option<Box<RawValue>>, Failure> {
+    let Some(value) = value else { return Ok(None) };
+    let mark = if value.trim_start().starts_with(['{', '@']) { "" } else { "@" };
+    cairn_client::schema(&json_text(flag, &format!("{mark}{value}"))?).map(Some).map_err(failure)
+}
+
+/// `a,b` can mean two fields, or their combination.
+fn field(text: &str) -> Result<String, &'static str> {
+    let why = "give one --unique for each field; each is unique on its own";
+    if text.contains(',') { Err(why) } else { Ok(text.trim().to_owned()) }
+}
+
+/// A mistyped unique field would spoil the name of the class for ever.
+fn check_unique(class: &ClassDefinition) -> Result<(), Failure> {
+    let schema =
+        class.data_schema.as_deref().map(crate::context::client::json_of).unwrap_or_default();
+    let is_unknown = |field: &&String| {
+        let is_required = schema["required"].elements().iter().any(|it| it == field.as_str());
+        !schema["properties"].is_null()
+            && schema["properties"][field.as_str()].is_null()
+            && !is_required
+    };
+    class.unique.iter().find(is_unknown).map_or(Ok(()), |field| {
+        Err(Failure::general(format!(
+            "--unique {field}: the schema has no such property. Unique fields never change: correct it, or add it to the schema"
+        )))
+    })
+}
+
+fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Failure> {
+    let read = |version| match client.library().class_definition(name, version) {
+        Ok((class, it)) if is_carried(&it) => Ok((class, it.id(), None)),
+        Ok((class, it)) => Ok((class, it.id(), Some(Vec::from_iter(it.signers(0).copied())))),
+        Err(error) if error.is_pruned() => client
+            .library()
+            .registered_class(name, version)
+            .map(|(class, id)| (class, id, None))
+            .map_err(failure),
+        Err(error) => Err(failure(error)),
+    };
+    let current = read(None)?;
+    let last = current.0.version;
+    let (class, id, signers) = match version {
+        None => current,
+        Some(version) if version <= last => read(Some(version))?,
+        Some(_) => return Err(Failure::general(format!("the last version of `{name}` is {last}"))),
+    };
+    let mut fields = described(&class);
+    let link = class.home.and_then(|chain| client.link_names().remove(&chain.to_string()));
+    fields.extend(link.map(|name| ("home shard", name)));
+    fields.extend(signers.iter().flatten().map(|key| ("declared by", names::shown(key))));
+    fields.push(("transaction", id.to_string()));
+    let mut json = Json::from(json!({
+        "name": name, "version": class.version, "current_version": last, "id": id,
+        "declared_by": signers,
+    }));
+    json.set("definition", Json::parse(class.to_json().as_bytes()).map_err(Failure::general)?);
+    Ok(Printed::fields(&fields, json))
+}
+
+fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
+    let head = ["class", "version", "issuers", "unique", "reissuable", "description"];
+    pages::print_all(
+        client.library().pages("/api/v2/classes", Query::new()),
+        &mut Rows::new(context.output, &head),
+        |class| {
+            let definition = &class["definition"];
+            vec![
+                cell(&class["name"]),
+                cell(&class["version"]),
+                definition["issuers"].elements().len().to_string(),
+                definition["unique"].elements().iter().map(cell).collect::<Vec<_>>().join(", "),
+                cell(&Json::Bool(definition["reissuable"] == true)),
+                clip(&cell(&definition["description"])),
+            ]
+        },
+    )
+    .map(|()| Printed::nothing())
+}

@@ -1,0 +1,115 @@
+//! The rules of a class for salt, sealed fields and erasure.
+
+use cairn_base::exit::Failure;
+use cairn_client::{ClassDefinition, ErasureDefinition, SealedDefinition};
+use cairn_ledger::erasure::Ground;
+use cairn_tables::json::Json;
+use clap::Args;
+
+use crate::context::{client::json_of, deadline, names, seals::SealFlags};
+
+const DAY_SECONDS: u64 = 86_400;
+
+#[derive(Debug, Args)]
+pub(super) struct PrivacyFlags {
+    /// Refuse transactions that have data and no salt
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    salted: Option<bool>,
+    #[command(flatten)]
+    sealed: SealFlags,
+    /// A field that need no longer be sealed
+    #[arg(long, value_name = "FIELD", value_delimiter = ',')]
+    no_seal: Vec<String>,
+    /// Who may erase data without an election; name all of them
+    #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
+    erasable_by: Vec<String>,
+    /// The age at which the validators erase the data of a transaction, such as 365d; or none
+    #[arg(long, value_name = "DURATION", value_parser = seconds)]
+    retention: Option<u64>,
+}
+
+impl PrivacyFlags {
+    pub(super) fn applied_to(
+        &self,
+        mut class: ClassDefinition,
+    ) -> Result<ClassDefinition, Failure> {
+        class.salted = self.salted.unwrap_or(class.salted);
+        class.sealed.retain(|it| !self.no_seal.iter().any(|name| paths(name).contains(&it.field)));
+        for (name, readers) in self.sealed.fields()? {
+            let mut paths = paths(name);
+            paths.retain(|path| is_allowed(&class, path));
+            if paths.is_empty() {
+                return Err(Failure::general(format!(
+                    "--seal {name}: the schemas allow no such field"
+                )));
+            }
+            class.sealed.retain(|it| !paths.contains(&it.field));
+            class.sealed.extend(
+                paths.into_iter().map(|field| SealedDefinition { field, readers: readers.clone() }),
+            );
+        }
+        let mut rule = class.erasure.take().unwrap_or_default();
+        if !self.erasable_by.is_empty() {
+            rule.by = self
+                .erasable_by
+                .iter()
+                .filter_map(|it| Ground::named(&it.to_lowercase()))
+                .collect();
+            if (1..self.erasable_by.len()).contains(&rule.by.len()) {
+                return Err(Failure::general("--erasable-by: `nobody` excludes the others"));
+            }
+        }
+        rule.retention_seconds = self.retention.or(rule.retention_seconds).filter(|it| *it > 0);
+        class.erasure = Some(rule).filter(|rule| *rule != ErasureDefinition::default());
+        Ok(class)
+    }
+}
+
+/// The rules in words.
+pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> {
+    let mut fields = Vec::from_iter(class.salted.then(|| ("salt", "required".to_owned())));
+    fields.extend(class.sealed.iter().map(
+        |SealedDefinition { field, readers }| match readers[..] {
+            [] => ("sealed", field.clone()),
+            _ => ("sealed", format!("{field}, for {}", names::all_shown(readers))),
+        },
+    ));
+    let ErasureDefinition { by, retention_seconds } = class.erasure.clone().unwrap_or_default();
+    let anybody = retention_seconds.map(|seconds| match seconds % DAY_SECONDS {
+        0 => format!("anybody, after {}d", seconds / DAY_SECONDS),
+        _ => format!("anybody, after {seconds}s"),
+    });
+    fields.extend(by.iter().map(Ground::to_string).chain(anybody).map(|who| ("erasable by", who)));
+    fields
+}
+
+/// A name without `data.` or `metadata.` means that member of both.
+fn paths(name: &str) -> Vec<String> {
+    let whole = name.strip_prefix("asset.").unwrap_or(name);
+    match whole.split_once('.') {
+        Some(("data" | "metadata", _)) => vec![whole.to_owned()],
+        _ => vec![format!("data.{name}"), format!("metadata.{name}")],
+    }
+}
+
+fn is_allowed(class: &ClassDefinition, path: &str) -> bool {
+    let schema =
+        if path.starts_with("data.") { &class.data_schema } else { &class.metadata_schema };
+    let member = |schema: Json, name: &str| {
+        let inner = schema["properties"][name].clone();
+        (!inner.is_null() || schema["additionalProperties"] != false).then_some(inner)
+    };
+    path.split('.')
+        .skip(1)
+        .try_fold(schema.as_deref().map(json_of).unwrap_or_default(), member)
+        .is_some()
+}
+
+/// 0 stands for `none`.
+fn seconds(text: &str) -> Result<u64, &'static str> {
+    if text.eq_ignore_ascii_case("none") {
+        Ok(0)
+    } else {
+        Ok(deadline::duration(text)?.div_ceil(1000))
+    }
+}

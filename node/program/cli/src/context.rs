@@ -1,0 +1,28 @@
+//! What the commands that reach validators share: the profile, the client with its messages, the choice of a
+//! shard, and names and dates in flags.
+
+pub(crate) mod bulk;
+pub(crate) mod client;
+pub(crate) mod dates;
+pub(crate) mod deadline;
+pub(crate) mod ledgers;
+pub(crate) mod names;
+pub(crate) mod pages;
+pub(crate) mod profile;
+pub(crate) mod seals;
+
+use std::path::PathBuf;
+
+use crate::console::Output;
+
+/// Settings that apply to every command.
+pub(crate) struct Context {
+    /// The format of results.
+    pub output: Output,
+    /// Whether CSV takes the place of the table.
+    pub is_csv: bool,
+    /// The default settings.
+    pub profile: profile::Profile,
+    /// The file that `--profile` names; it may not exist yet.
+    pub profile_flag: Option<PathBuf>,
+}

@@ -1,0 +1,293 @@
+//! The command's sentences for the errors and notices of the library. They add flags and commands.
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{
+    Error, ErrorCode, Fault, MoveError, NotFound, Notice, PaymentError, PublicKey, SealingError,
+    SettingsError, ShardError, TermsError, TransactionId, Transient, Unspent, seal::SealError,
+};
+
+use crate::{
+    console::{interrupt, print::harmless},
+    context::{dates::utc, names},
+};
+
+/// The number of outputs that a message names.
+const NAMED_MAX: usize = 10;
+
+/// The exit code and the sentence for an error.
+pub(crate) fn failure(error: Error) -> Failure {
+    let code = match &error {
+        Error::Sealing(cause) if matches!(**cause, SealingError::File(_)) => ExitCode::Key,
+        Error::Settings(SettingsError::ApiKey | SettingsError::Authorities { .. }) => {
+            ExitCode::Config
+        }
+        _ => ExitCode::Failed,
+    };
+    Failure::new(code, sentence(&error))
+}
+
+/// The same as [`failure`], for a command that writes nothing twice when it is repeated.
+pub(crate) fn repeatable_failure(error: Error) -> Failure {
+    match &error {
+        Error::OutcomeUnknown { id, cause } if cause.is_transient() => Failure::general(format!(
+            "{}; run the same command again: it does not write transaction {id} twice",
+            sentence(cause)
+        )),
+        _ => failure(error),
+    }
+}
+
+fn sentence(error: &Error) -> String {
+    match error {
+        Error::Rejected(answer) | Error::Transient(Transient::Unavailable(answer)) => {
+            let hint = match answer.status {
+                401 => "; --api-key, CAIRN_API_KEY or `api_key` in the profile sets the API key",
+                301 | 302 | 307 | 308 => "; redirects are not followed: use the URL that it names",
+                _ => answer.code.as_ref().map_or("", remedy),
+            };
+            format!("{}{hint}", harmless(&answer.to_string()))
+        }
+        Error::OutcomeUnknown { id, cause } => outcome_unknown(id, cause),
+        Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
+        Error::Payment(error) => harmless(&payment(error)),
+        Error::Sealing(error) => harmless(&sealing(error)),
+        Error::Move(error) => harmless(&moving(error)),
+        Error::Shard(error) => harmless(&sharding(error)),
+        Error::Terms(error) => harmless(&terms(error)),
+        Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
+            harmless(&error.to_string())
+        }
+        _ => error.to_string(),
+    }
+}
+
+fn outcome_unknown(id: &TransactionId, cause: &Error) -> String {
+    if let Error::InvalidAnswer(answer) = cause {
+        match &answer.fault {
+            Fault::Report { report, .. } => {
+                return format!("the validator answered {} for transaction {id}", harmless(report));
+            }
+            Fault::ChangeOfRefused(_) => {
+                return format!(
+                    "a validator called this payment refused, and lists its change; cairn tx show {id} \
+                     at another validator prints its status"
+                );
+            }
+            _ => {}
+        }
+    }
+    format!("{}; {}", sentence(cause), may_be_committed(id))
+}
+
+fn may_be_committed(id: &TransactionId) -> String {
+    format!(
+        "transaction {id} may have been sent, and may still be committed; cairn tx show {id} prints \
+         its status. Repeat a payment or a creation only if it has --idempotency-key"
+    )
+}
+
+fn payment(error: &PaymentError) -> String {
+    match error {
+        PaymentError::MergeFailed(cause) => {
+            format!("nothing was paid, because a merge failed: {}", sentence(cause))
+        }
+        PaymentError::HeightUnknown(cause) => format!("{}; nothing was paid", sentence(cause)),
+        PaymentError::NothingHeld { asset, .. } => format!(
+            "{error}; cairn asset history {asset} shows whether it was transferred, split or retired"
+        ),
+        PaymentError::NamedTwice(_) => "--spend names one output twice".to_owned(),
+        PaymentError::NamedInsufficient { held, amount } => {
+            format!("the outputs of --spend have {held}; {amount} were asked for")
+        }
+        PaymentError::NoIdempotencyKeys(protocol) => format!(
+            "--idempotency-key needs protocol 3, and this chain has protocol {protocol}; nothing \
+             was sent. Its members can upgrade it. Until then, write the transaction to a file \
+             with --dry-run: cairn tx send can be repeated"
+        ),
+        PaymentError::NeedsOthers { .. } => format!(
+            "{error}. cairn tx prepare, with an --owner for each, makes a transaction that each signs alone"
+        ),
+        PaymentError::OwnersAmbiguous { alone, .. } => format!("{error}: {}", spend_flags(alone)),
+        _ => error.to_string(),
+    }
+}
+
+fn moving(error: &MoveError) -> String {
+    match error {
+        MoveError::UnknownLink(_) => format!("{error}: cairn link list shows its links"),
+        MoveError::UnderWay { id, .. } => format!("{error}; cairn move show {id} prints its state"),
+        _ => error.to_string(),
+    }
+}
+
+fn sharding(error: &ShardError) -> String {
+    match error {
+        ShardError::Scattered(_) => format!("{error}, with --shard NAME or cairn asset move"),
+        ShardError::Ambiguous(..) => format!("{error}; --shard NAME selects a shard"),
+        _ => error.to_string(),
+    }
+}
+
+/// The command or the flag that helps after a refusal.
+fn remedy(code: &ErrorCode) -> &'static str {
+    match code {
+        ErrorCode::ClassExists => {
+            "; cairn class show prints its definition, and cairn class update changes it"
+        }
+        ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
+        ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
+        ErrorCode::ClassIssuer => "; cairn class show lists the issuers",
+        ErrorCode::ClassRequired => "; add --class with one of cairn class list",
+        _ => "",
+    }
+}
+
+fn terms(error: &TermsError) -> String {
+    match error {
+        TermsError::Protocol(_) => {
+            format!("{error}. Its members can upgrade it: cairn federation upgrade")
+        }
+        TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
+        TermsError::EmptyClass(name) => {
+            format!(
+                "{error}: cairn asset create --class {name} --data JSON --amount N creates the first"
+            )
+        }
+        TermsError::Administrators { .. } => {
+            format!(
+                "{error}. Give a --key for each, or a --cosigner who signs later with cairn tx sign"
+            )
+        }
+        TermsError::DeadlinePassed(until) => format!("the deadline, {}, has passed", utc(*until)),
+        TermsError::Unsigned(keys) => {
+            format!(
+                "signatures are missing, by {}: cairn group sign adds them",
+                names::all_shown(keys)
+            )
+        }
+        TermsError::OtherIssuers(keys) => {
+            format!("only its issuer can revoke a statement: {}", names::all_shown(keys))
+        }
+        TermsError::NoSwap(_) => {
+            format!("{error}; nothing was signed. cairn group shows and signs any group")
+        }
+        _ => error.to_string(),
+    }
+}
+
+fn sealing(error: &SealingError) -> String {
+    match error {
+        SealingError::NoReaderKey(key) => format!(
+            "{} has published no reader key: its holder does that with cairn reader publish",
+            names::shown(key)
+        ),
+        SealingError::SecretMissing(_) => format!(
+            "{error}: name its file with --reader-key. If that is lost, cairn reader rotate makes a new key"
+        ),
+        SealingError::OtherReaders { .. } => {
+            format!("{error}. cairn reader grant adds a reader to a sealed field")
+        }
+        SealingError::Irrevocable => format!("{error}: cairn reader rotate"),
+        SealingError::Envelope(SealError::Readers(field, 0)) => {
+            format!("`{field}` needs a reader: --seal {field} --for READER names one")
+        }
+        _ => error.to_string(),
+    }
+}
+
+fn spend_flags(outputs: &[Unspent]) -> String {
+    let flags = outputs.iter().take(NAMED_MAX).map(|Unspent { amount, spend, .. }| {
+        let owners: Vec<_> = spend.owners.iter().map(PublicKey::to_string).collect();
+        let (id, index) = (spend.output.transaction, spend.output.index);
+        format!("--spend {id}:{index} ({amount} of {})", owners.join(", "))
+    });
+    let more = match outputs.len() > NAMED_MAX {
+        true => "; cairn query outputs lists the others",
+        false => "",
+    };
+    format!("{}{more}", flags.collect::<Vec<_>>().join(", "))
+}
+
+/// Prints a notice, or keeps it for the case that a signal ends the command.
+pub(crate) fn notice(notice: &Notice<'_>) {
+    match notice {
+        Notice::Sending(id) => interrupt::explain(Some(may_be_committed(id))),
+        Notice::SendingEnded(_) => interrupt::explain(None),
+        Notice::Merging(outputs) => {
+            note!("{outputs} outputs do not fit into one transaction: they are merged first");
+        }
+        Notice::MovingFirst { amount, from, to } => {
+            note!("{amount} of your shares move from {from} to {to} first, and stay yours");
+        }
+        Notice::Locked(moved) => interrupt::explain(Some(format!(
+            "the shares are locked, and will arrive or return by themselves; cairn move show {} prints their state",
+            moved.id
+        ))),
+        Notice::AlsoVoucher { voucher, link } => {
+            note!(
+                "warning: an asset with the same id has come from {}; its id here is {voucher}",
+                harmless(link)
+            );
+        }
+        Notice::JointAmountStays(amount) => {
+            note!("{amount} stay: they are held jointly, and others have to sign");
+        }
+        Notice::EscrowedAmountStays(amount) => {
+            note!("{amount} are in escrow, and stay there: cairn escrow list shows them");
+        }
+        Notice::SpendsSharedAmount(amount) => {
+            note!("it spends outputs of {amount} that other keys can spend too");
+        }
+        Notice::Unsalted => note!(
+            "warning: the data gets no salt, because no validator has told the protocol of the chain. \
+             After an erasure, data that can be guessed stays guessable"
+        ),
+        Notice::DemandedReaders { field, readers } => {
+            note!(
+                "the class demands that {} is sealed for {}",
+                harmless(field),
+                names::all_shown(readers)
+            );
+        }
+        Notice::Erased { id, erasure } => {
+            note!("the data of {id} was erased by erasure {erasure}; it is not written again");
+        }
+        Notice::NotCompared(id) => {
+            note!(
+                "warning: the sealed values of {id} were not compared with these: cairn open shows them"
+            );
+        }
+        Notice::IndexBehind(answer) => {
+            let progress = harmless(answer.detail.as_deref().unwrap_or_default());
+            note!("waiting for {}: {progress:.200}", answer.url);
+        }
+        Notice::Reconnecting { cause, after, url } => {
+            let (why, behind) = (harmless(&cause.to_string()), after.unwrap_or("nothing yet"));
+            note!("{why}; going on behind {behind} at {url}");
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_client::{Client, Wait};
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+
+    #[test]
+    fn an_answer_is_made_harmless_and_gets_the_advice_of_the_command() {
+        #[rustfmt::skip]
+        let table = [
+            (400, r#"{"detail":"a\u001b[1mb"}"#, "400: a\u{fffd}[1mb"),
+            (401, r#"{"status":401}"#,           "401: without saying why; --api-key"),
+            (503, r#"{"detail":"\u001b"}"#,      "503: \u{fffd}; transaction 0000"),
+        ];
+        for (status, body, wanted) in table {
+            let client = Client::new([Stub::start(vec![(status, body)]).url]).unwrap();
+            let said = failure(client.send(b"{}", Wait::Committed).unwrap_err()).message;
+            assert!(said.contains(wanted), "{said}");
+        }
+    }
+}

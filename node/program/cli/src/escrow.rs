@@ -1,0 +1,209 @@
+//! `cairn escrow`: outputs that their receiver can claim until a deadline, and their sender afterwards.
+
+use cairn_base::{clock, exit::Failure, text::bare};
+use cairn_client::{
+    ErrorCode, EscrowEnd, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
+    api::accounts::OpenEscrow,
+};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::{
+    accounts::when_indexed,
+    asset::{
+        Annotations, Delivery, Idempotency, Quantity, Sending, json_text, only_signer,
+        send_advising,
+    },
+    certified::ReadSource,
+    console::print::{Printed, Row, Rows},
+    context::{
+        Context,
+        client::{failure, text},
+        dates::utc,
+        deadline,
+        ledgers::{Ledgers, Part},
+        names::{
+            AssetName, {self},
+        },
+        profile::{Connection, Signer},
+        seals::SealFlags,
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Put an amount in escrow for a receiver
+    #[command(
+        after_help = "Example:\n  cairn escrow create KWH 500 --to buyer --until 7d --key seller.key"
+    )]
+    Create(Create),
+    /// Take an escrow as its receiver, before the deadline
+    #[command(after_help = "Example:\n  cairn escrow claim TX --key buyer.key")]
+    Claim(Take),
+    /// Take an escrow back as its sender, from the deadline on
+    #[command(after_help = "Example:\n  cairn escrow refund TX --key seller.key")]
+    Refund(Take),
+    /// List the open escrows from and for a key
+    #[command(after_help = "Example:\n  cairn escrow list --owner buyer")]
+    List(List),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Create {
+    #[command(flatten)]
+    quantity: Quantity,
+    /// Public key of the receiver
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    to: PublicKey,
+    /// Deadline for the receiver: a duration such as 7d, or a date
+    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    until: u64,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    annotations: Annotations,
+    #[command(flatten)]
+    idempotency: Idempotency,
+    #[command(flatten)]
+    delivery: Delivery,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Take {
+    /// The transaction that created the escrow, and the index of the output if it created several
+    #[arg(value_name = "TX[:INDEX]", value_parser = reference)]
+    escrow: (TransactionId, Option<u32>),
+    /// Metadata of this transaction: a JSON object, or @FILE
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    metadata: String,
+    #[command(flatten)]
+    sealed: SealFlags,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    sending: Sending,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct List {
+    /// Public key of the sender or the receiver [default: that of --key]
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    owner: Option<PublicKey>,
+    /// Only escrows of this asset
+    #[arg(long)]
+    asset: Option<AssetName>,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Create(arguments) => create(arguments, context),
+        Command::Claim(arguments) => take(arguments, Escrowed::claim_draft, context),
+        Command::Refund(arguments) => take(arguments, Escrowed::refund_draft, context),
+        Command::List(arguments) => list(arguments, context),
+    }
+}
+
+fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
+    let Create { quantity, to, until, signer, annotations, idempotency, delivery, connection } =
+        arguments;
+    let (ledgers, key) = (Ledgers::open(connection, context)?, only_signer(signer, context)?);
+    if key.public() == *to {
+        return Err(Failure::general(TermsError::OneParty(*to)));
+    }
+    let (asset, amount) = quantity.resolve(&ledgers)?;
+    let escrow =
+        annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, *until))?;
+    let escrow = idempotency.idempotency_key.iter().fold(escrow, Transfer::idempotency_key);
+    let mut printed = delivery.transfer(&ledgers, escrow, &[key])?;
+    if let Some(json) = &mut printed.json {
+        let output = format!("{}:0", text(&json["transaction_id"]));
+        let until = if json["resubmitted"] == true {
+            "the deadline of the first run".to_owned()
+        } else {
+            utc(*until)
+        };
+        note!("until {until}, {} can take it: cairn escrow claim {output}", names::shown(to));
+        json.set("escrow", output.as_str());
+    }
+    Ok(printed)
+}
+
+fn take(
+    arguments: &Take,
+    draft: fn(&Escrowed, &str) -> EscrowEnd,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let Take { escrow: (id, index), metadata, sealed, signer, sending, connection } = arguments;
+    let (client, key) =
+        (Ledgers::open(connection, context)?.having(id)?, only_signer(signer, context)?);
+    let mut found = client.library().escrowed_for(id, &key.public()).map_err(failure)?;
+    found.retain(|escrow| index.is_none_or(|index| index == escrow.output.index));
+    let [escrow] = &found[..] else {
+        let has = if found.is_empty() { "no such output" } else { "several outputs" };
+        return Err(Failure::general(format!(
+            "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX"
+        )));
+    };
+    let end = draft(escrow, &json_text("--metadata", metadata)?);
+    let transfer =
+        client.library().sign_escrow_end(&end, &sealed.seals()?, &key).map_err(failure)?.bytes;
+    let (until, asset) = (utc(escrow.until), escrow.asset);
+    send_advising(&client, &transfer, sending, |code| match code {
+        ErrorCode::EscrowLocked => Some(format!("a refund is possible from {until} on")),
+        ErrorCode::EscrowExpired => Some(format!("the deadline was {until}: ask the sender")),
+        ErrorCode::DoubleSpend => {
+            Some(format!("it was claimed or refunded: see cairn asset history {asset}"))
+        }
+        _ => None,
+    })
+}
+
+fn list(
+    List { owner, asset, signer, source }: &List,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let ledgers = source.ledgers(context, Ledgers::reading)?;
+    let owner = owner.map_or_else(|| only_signer(signer, context).map(|key| key.public()), Ok)?;
+    let head = ["escrow", "amount", "until", "open to", "sender", "receiver", "asset"];
+    ledgers.print_each(
+        asset.as_ref(),
+        Rows::new(context.output, &head),
+        |Part { client, asset, .. }, rows| {
+            asset.iter().try_for_each(|id| client.check_asset(id))?;
+            let mut escrows: Vec<_> =
+                when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
+            escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
+            escrows.iter_mut().for_each(|it| it.asset_id = client.home_id(it.asset_id, it.home));
+            rows.print(escrows.iter().map(row).collect()).map(drop)
+        },
+    )
+}
+
+fn row(escrow: &OpenEscrow) -> Row {
+    let cells = vec![
+        format!("{}:{}", escrow.output.transaction_id, escrow.output.output_index),
+        escrow.amount.to_string(),
+        utc(escrow.until_ms),
+        if clock::unix_ms() < escrow.until_ms { "claim" } else { "refund" }.to_owned(),
+        names::short(&escrow.sender),
+        names::short(&escrow.receiver),
+        escrow.asset_id.to_string(),
+    ];
+    Row::line(cells, &json!(escrow))
+}
+
+fn reference(text: &str) -> Result<(TransactionId, Option<u32>), String> {
+    match text.contains(':') {
+        true => crate::asset::transfer::output_reference(text)
+            .map(|it| (it.transaction, Some(it.index))),
+        false => bare(text).parse().map(|id| (id, None)).map_err(|error| format!("{error}")),
+    }
+}

@@ -1,0 +1,136 @@
+//! `cairn key`: generates and shows keys.
+
+use std::path::{Path, PathBuf};
+
+use cairn_api::access;
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_keys as keys;
+use cairn_keys::member::MemberKey;
+use cairn_ledger::{ids::PublicKey, signature::SigningKey};
+use clap::Subcommand;
+use serde_json::json;
+
+use crate::console::print::Printed;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Generate a key pair; without --out, both keys are printed and nothing is stored
+    #[command(after_help = "Example:\n  cairn key new --out alice.key")]
+    New {
+        /// File to write, readable only by its owner; an existing file is not overwritten
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
+    /// Show the public key
+    #[command(after_help = "Example:\n  cairn key show alice.key")]
+    Show {
+        /// Key file or signer file
+        file: PathBuf,
+        /// Show the private key too
+        #[arg(long)]
+        private: bool,
+    },
+    /// Check that the KMS or HSM of a signer file signs with its key; this runs the command in the file
+    #[command(after_help = "Example:\n  cairn key check member.key")]
+    Check {
+        /// Signer file or key file
+        file: PathBuf,
+    },
+    /// Generate an API key: the key for the client, and the line for the server's file of keys
+    #[command(after_help = "Example:\n  cairn key api --name alice --output json")]
+    Api {
+        /// Name of the client: letters, digits, - and _
+        #[arg(long)]
+        name: String,
+    },
+}
+
+pub(super) fn run(command: Command) -> Result<Printed, Failure> {
+    match command {
+        Command::New { out: None } => Ok(printed(&keys::generate())),
+        Command::New { out: Some(file) } => {
+            let key = keys::generate();
+            keys::write_new(&file, &key)?;
+            let public = key.public().to_string();
+            let file = file.display().to_string();
+            Ok(Printed::fields(
+                &[("public key", public.clone()), ("file", file.clone())],
+                json!({ "public_key": public, "file": file }),
+            ))
+        }
+        Command::Api { name } => api(&name),
+        Command::Show { file, private: true } => Ok(printed(&private(&file)?)),
+        Command::Show { file, private: false } => {
+            Ok(printed_public(MemberKey::read(&file)?.public()))
+        }
+        Command::Check { file } => Ok(printed_public(proven(&MemberKey::read(&file)?)?)),
+    }
+}
+
+/// Reads a key file where a signer file cannot serve.
+pub(super) fn private(file: &Path) -> Result<SigningKey, Failure> {
+    match MemberKey::read(file)? {
+        MemberKey::Local(key) => Ok(SigningKey::from_seed(key.seed())),
+        MemberKey::External(_) => Err(Failure::new(
+            ExitCode::Key,
+            format!(
+                "{} is a signer file and has no private key: it serves validators, `cairn federation` and `cairn policy`",
+                file.display()
+            ),
+        )),
+    }
+}
+
+/// The public key, once a signer has proved that it has the private one.
+pub(super) fn proven(key: &MemberKey) -> Result<PublicKey, Failure> {
+    key.signer().map_or(Ok(()), |signer| signer.check())?;
+    Ok(key.public())
+}
+
+fn printed_public(key: PublicKey) -> Printed {
+    Printed::fields(&[("public key", key.to_string())], json!({ "public_key": key.to_string() }))
+}
+
+fn api(name: &str) -> Result<Printed, Failure> {
+    if !access::is_name(name) {
+        return Err(Failure::general(format!(
+            "{name:?} is not a valid name: it must be 1 to 64 letters, digits, - and _"
+        )));
+    }
+    let (key, line) = access::generate(name);
+    let json = json!({ "key": key, "line": line });
+    Ok(Printed::fields(&[("key", key), ("line for the file of api.keys", line)], json))
+}
+
+fn printed(key: &SigningKey) -> Printed {
+    let public = key.public().to_string();
+    let secret = keys::private_text(key);
+    let json = json!({ "public_key": public, "private_key": secret });
+    Printed::fields(&[("public key", public), ("private key", secret)], json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_api_key_matches_its_line_in_the_file_of_keys() {
+        let printed = api("alice").unwrap().json.unwrap();
+        let (key, line) = (printed["key"].as_str().unwrap(), printed["line"].as_str().unwrap());
+        assert!(key.starts_with("cairn_") && line.starts_with("alice = "), "{printed}");
+        assert!(!line.contains(key), "the file tells no key");
+        for name in ["", "a b", "a\n", "é", &"a".repeat(65)] {
+            assert!(api(name).is_err(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_private_key_is_shown_only_on_request() {
+        let key = SigningKey::from_seed([7; 32]);
+        let secret = keys::private_text(&key);
+        for (printed, shown) in [(printed_public(key.public()), false), (printed(&key), true)] {
+            assert_eq!(printed.table.contains(&secret), shown);
+            assert_eq!(printed.json.unwrap().to_string().contains(&secret), shown);
+        }
+    }
+}

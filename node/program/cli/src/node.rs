@@ -1,0 +1,84 @@
+//! `cairn node`: runs one validator in the foreground.
+
+use std::path::PathBuf;
+
+use cairn_base::exit::Failure;
+use cairn_server::config::{LogFormat, Overrides};
+use clap::Args;
+use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
+
+use crate::{console::print::Printed, validator_config};
+
+/// Run one validator until SIGTERM or Ctrl-C.
+#[derive(Debug, Args)]
+#[command(after_help = "Flags override CAIRN_* variables, which override the file.\n\
+    docs/reference/configuration.md lists every field of the file.\n\n\
+    Example:\n  cairn node --config /etc/cairn/cairn.toml --log debug")]
+pub(super) struct Arguments {
+    /// Configuration file
+    #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]
+    config: PathBuf,
+    #[command(flatten)]
+    overrides: Overrides,
+    /// Exit when the process with this id, which started this one, exits
+    #[arg(long, hide = true, value_name = "PID")]
+    end_with_parent: Option<i32>,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
+    if let Some(parent) = arguments.end_with_parent {
+        end_with(parent)?;
+    }
+    let config = validator_config::load(&arguments.config, &arguments.overrides)?;
+    // The filter was checked with the configuration. Logs go to stderr, results to stdout.
+    let filter = tracing_subscriber::EnvFilter::new(filter(&config.log));
+    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let _ = match config.log_format {
+        LogFormat::Text => {
+            lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).try_init()
+        }
+        LogFormat::Json => lines.json().flatten_event(true).try_init(),
+    };
+    cairn_server::run(config)?;
+    Ok(Printed::nothing())
+}
+
+/// Default log levels of libraries. They log every vote; the node itself logs what operators need.
+const LIBRARY_LEVELS: &str =
+    "arc_malachitebft_core_consensus=warn,openraft=off,fjall=warn,lsm_tree=warn";
+
+fn filter(log: &str) -> String {
+    // The last directive for a library wins, so the configuration can raise its level again.
+    format!("{LIBRARY_LEVELS},{},{log}", cairn_sink::LIBRARY_LEVELS)
+}
+
+fn end_with(parent: i32) -> Result<(), Failure> {
+    set_parent_process_death_signal(Some(Signal::TERM))
+        .map_err(|error| Failure::general(format!("cannot follow the parent process: {error}")))?;
+    // The parent may have exited before the call above.
+    if getppid() != Pid::from_raw(parent) {
+        return Err(Failure::general("the process that started this one has ended"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_library_logs_only_when_the_filter_names_it() {
+        #[rustfmt::skip]
+        let table = [
+            ("info",                      "openraft=off", "quiet"),
+            ("info,cairn::requests=debug", "openraft=off", "quiet, though something else is named"),
+            ("debug,openraft=info",       "openraft=info", "named"),
+        ];
+        for (log, raft, why) in table {
+            let said = tracing_subscriber::EnvFilter::new(filter(log)).to_string();
+            let words: Vec<_> =
+                said.split(',').filter(|word| word.starts_with("openraft")).collect();
+            assert_eq!(words, [raft], "{why}: {said}");
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! `cairn policy`: shows and elects who may create assets and classes.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    Wait,
+    api::{PolicyFields, PolicyVotes},
+};
+use cairn_keys::member::MemberKey;
+use cairn_ledger::{
+    ids::{ChainId, PublicKey},
+    policy::Policy,
+};
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
+use serde_json::json;
+
+use crate::{
+    console::print::Printed,
+    context::{
+        Context,
+        client::{Client, failure, repeatable_failure},
+        ledgers::Ledgers,
+        names,
+        profile::{Connection, Signer},
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Show the policy in force, and the votes for the next one
+    #[command(after_help = "Example:\n  cairn policy show")]
+    Show {
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Vote for a policy, with the member key of a validator
+    #[command(after_help = "\
+What no flag names stays as it is. The policy comes into force when members with more than two thirds of the
+voting power have voted for the same one. A vote cannot be taken back. After an error, run the command again.
+
+Examples:
+  cairn policy vote --assets classes-only --class-maker registry --key member.key
+  cairn policy vote --assets any --anybody-makes-classes --key member.key")]
+    Vote(Vote),
+}
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("change").required(true).multiple(true)), group(ArgGroup::new("makers")))]
+pub(super) struct Vote {
+    /// Which new assets are allowed
+    #[arg(long, value_enum, ignore_case = true, group = "change")]
+    assets: Option<NewAssets>,
+    /// A key that may make new classes; repeat it for each, because the list replaces the one in force
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',', groups = ["change", "makers"])]
+    class_maker: Vec<PublicKey>,
+    /// Let every key make new classes
+    #[arg(long, groups = ["change", "makers"])]
+    anybody_makes_classes: bool,
+    /// Let no key make new classes
+    #[arg(long, groups = ["change", "makers"])]
+    nobody_makes_classes: bool,
+    #[command(flatten)]
+    signer: Signer,
+    /// Print the signed vote instead of sending it; cairn tx send sends it
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum NewAssets {
+    /// With or without a class
+    Any,
+    /// Only those of a class
+    ClassesOnly,
+}
+
+impl Vote {
+    /// A policy with the changes of the flags, and the same number.
+    fn applied_to(&self, policy: &Policy) -> Policy {
+        let mut keys = self.class_maker.clone();
+        keys.sort_unstable();
+        keys.dedup();
+        let class_makers = if self.anybody_makes_classes {
+            None
+        } else if self.nobody_makes_classes || !keys.is_empty() {
+            Some(keys)
+        } else {
+            policy.class_makers.clone()
+        };
+        let classes_only =
+            self.assets.map_or(policy.classes_only, |it| it == NewAssets::ClassesOnly);
+        Policy { number: policy.number, classes_only, class_makers }
+    }
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Show { connection } => show(&Ledgers::reading(connection, context)?.first()?),
+        Command::Vote(arguments) => vote(arguments, context),
+    }
+}
+
+fn show(client: &Client) -> Result<Printed, Failure> {
+    let current = client.library().policy().map_err(failure)?;
+    // Only the proposals need the search index.
+    let proposals: Result<Vec<_>, _> = client.library().policy_proposals().items().collect();
+    let proposals =
+        proposals.map_err(|error| note!("the open votes cannot be read: {}", failure(error))).ok();
+    let mut json = json!(current);
+    json["proposals"] = json!(proposals);
+    let mut text = in_force(&current.policy.into()).table;
+    for votes in proposals.iter().flatten() {
+        text += &format!("\n{}", proposed(votes).table);
+    }
+    Ok(Printed { table: text, json: Some(json.into()) })
+}
+
+fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
+    let [file] = &context.profile.keys(&arguments.signer)?[..] else {
+        return Err(Failure::general("one member votes at a time: give one --key"));
+    };
+    let (key, client) =
+        (MemberKey::read(file)?, Ledgers::open(&arguments.connection, context)?.first()?);
+    let client = client.library();
+    let chain = client.chain_for_terms().map_err(failure)?;
+    let current = || client.policy().map(|it| Policy::from(it.policy)).map_err(failure);
+    // The vote builds on the policy in force, which a validator that is behind does not know.
+    client.current_height().map_err(|error| failure(error).advise("no vote was sent"))?;
+    let before = current()?;
+    let policy = arguments.applied_to(&before);
+    if policy == before {
+        note!("this policy is in force already, and needs no vote");
+        return Ok(if arguments.dry_run { Printed::nothing() } else { in_force(&policy) });
+    }
+    let policy = Policy { number: before.number.saturating_add(1), ..policy };
+    let ballot = Ballot { client, chain, key: &key, policy: &policy };
+    if arguments.dry_run {
+        note!("{}", proposed(&ballot.votes()?.0).table.trim_end());
+        let table = format!("{}\n", String::from_utf8_lossy(&ballot.signed()?));
+        return Ok(Printed { table, json: None });
+    }
+    let result = ballot.cast();
+    // Other members may have ended the election meanwhile.
+    match current() {
+        Ok(now) if now == policy => Ok(in_force(&policy)),
+        Ok(now) if now.number >= policy.number => Err(Failure::general(
+            "another policy has come into force meanwhile: read it with `cairn policy show` before you vote again",
+        )),
+        Ok(_) | Err(_) => result,
+    }
+}
+
+/// A member's part in the election of one policy.
+struct Ballot<'a> {
+    client: &'a cairn_client::Client,
+    chain: ChainId,
+    key: &'a MemberKey,
+    policy: &'a Policy,
+}
+
+impl Ballot<'_> {
+    /// Sends what is missing: the vote, and with a quorum the declaration.
+    fn cast(&self) -> Result<Printed, Failure> {
+        let (_, has_voted) = self.votes()?;
+        if has_voted {
+            note!("this member has voted for this policy already");
+        } else {
+            self.client.send(&self.signed()?, Wait::Committed).map_err(repeatable_failure)?;
+        }
+        self.conclude().map_err(|failure| {
+            failure.advise("the vote is committed, and the same command finishes the rest")
+        })
+    }
+
+    fn conclude(&self) -> Result<Printed, Failure> {
+        let (votes, _) = self.votes()?;
+        if votes.power < votes.needed_power {
+            return Ok(proposed(&votes));
+        }
+        let declaration = self.key.sign_with(|key| self.policy.declaration(self.chain, key))?;
+        self.client
+            .send(&declaration.map_err(Failure::general)?, Wait::Committed)
+            .map_err(repeatable_failure)?;
+        Ok(in_force(self.policy))
+    }
+
+    fn signed(&self) -> Result<Vec<u8>, Failure> {
+        self.key.sign_with(|key| self.policy.vote(self.chain, key))?.map_err(Failure::general)
+    }
+
+    /// The votes, and whether that of this member is among them.
+    fn votes(&self) -> Result<(PolicyVotes, bool), Failure> {
+        let (votes, key) =
+            (self.client.policy_votes(self.policy).map_err(failure)?, self.key.public());
+        match votes.voters.iter().find(|it| it.member_key == key).map(|it| it.vote.is_some()) {
+            Some(has_voted) => Ok((votes, has_voted)),
+            None => Err(Failure::general(format!(
+                "{key} is not the member key of a validator: `cairn federation members` lists them"
+            ))),
+        }
+    }
+}
+
+fn in_force(policy: &Policy) -> Printed {
+    let state = if policy.number == 0 { "in force, because none was elected" } else { "in force" };
+    let json = json!({ "policy": PolicyFields::from(policy.clone()), "in_force": true });
+    Printed::fields(&fields(policy, state), json)
+}
+
+fn proposed(votes: &PolicyVotes) -> Printed {
+    let PolicyVotes { voters, power, needed_power, .. } = votes;
+    let policy = Policy::from(votes.policy.clone());
+    let names: Vec<_> = voters.iter().filter_map(|it| it.vote.map(|_| it.name.as_str())).collect();
+    let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
+    let mut fields = fields(&policy, "proposed, and not in force");
+    fields.push(("votes", format!("{power} of {needed_power} needed{names}")));
+    fields
+        .push((if power < needed_power { "to agree" } else { "to finish" }, command_line(&policy)));
+    let mut json = json!(votes);
+    json["in_force"] = false.into();
+    Printed::fields(&fields, json)
+}
+
+fn fields(policy: &Policy, state: &str) -> Vec<(&'static str, String)> {
+    let assets = if policy.classes_only { "only of a class" } else { "with or without a class" };
+    let makers = match policy.class_makers.as_deref() {
+        None => "anybody".to_owned(),
+        Some([]) => "nobody".to_owned(),
+        Some(keys) => keys.iter().map(names::shown).collect::<Vec<_>>().join(", "),
+    };
+    vec![
+        ("policy", format!("{}, {state}", policy.number)),
+        ("new assets", assets.to_owned()),
+        ("class makers", makers),
+    ]
+}
+
+/// The command with which a member votes for a policy.
+fn command_line(policy: &Policy) -> String {
+    let assets = if policy.classes_only { "classes-only" } else { "any" };
+    let makers = match policy.class_makers.as_deref() {
+        None => " --anybody-makes-classes".to_owned(),
+        Some([]) => " --nobody-makes-classes".to_owned(),
+        Some(keys) => keys.iter().map(|key| format!(" --class-maker {key}")).collect(),
+    };
+    format!("cairn policy vote --assets {assets}{makers} --key member.key")
+}

@@ -1,0 +1,504 @@
+//! `cairn query`: finds assets, transactions and outputs by fields or words, and prints them page by page.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    PublicKey, Query,
+    api::{Count, Explain},
+    ledger::ids::Hash,
+};
+use cairn_tables::json::Json;
+use clap::{Args, Subcommand, ValueEnum};
+use serde_json::json;
+
+use crate::{
+    asset::{cells, history, required_signers},
+    certified::ReadSource,
+    console::{
+        number,
+        pasted::pasted,
+        print::{Printed, Row, Rows, cell, harmless},
+    },
+    context::{
+        Context,
+        client::{Client, failure, json_of, query, text},
+        dates::{
+            Moment, {self},
+        },
+        ledgers::{Ledgers, Part, note_heights},
+        names::{
+            AssetName, {self},
+        },
+        pages::{Item, rows_of},
+        profile::Connection,
+    },
+};
+
+const FILTERS: &str = "\
+Filters compare fields of the asset's data (asset.…) and of the metadata (metadata.…):
+  =  !=  <  <=  >  >=  ^= (begins with)  exists PATH    joined by and, or, not, ( )
+Put strings in double quotes, and the whole filter in single quotes.";
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Find assets by their fields
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query assets --filter 'asset.kind = \"car\" and metadata.km < 1000' --sort -asset.price\n  \
+        cairn query assets --all --output json > assets.ndjson\n  \
+        cairn query assets --class diamond --issuer mine-a --count\n  \
+        cairn query assets --since 2026-12-01    created in December or later\n  \
+        cairn query assets --as-of 1042          the state at this height"))]
+    Assets(Assets),
+    /// Find committed transactions by their fields, class, issuer, date, group or file
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query transactions --class diamond --since 2026-12-01 --until 2026-12-31\n  \
+        cairn query transactions --sha256 HASH    those that attach a file"))]
+    Transactions(Transactions),
+    /// Find outputs by their fields, owner or asset
+    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
+        cairn query outputs --public-key PUBLICKEY --unspent\n  \
+        cairn query outputs --asset ID --unspent --all --output json | jq -r .amount"))]
+    Outputs(Outputs),
+    /// Find assets or metadata by words, best matches first
+    #[command(after_help = "Words match in any inflected form, regardless of case and accents; \
+        results contain every \"quoted phrase\" and no -word.\n\nExamples:\n  \
+        cairn query text assets 'red bicycle'\n  \
+        cairn query text metadata '\"spare part\" -used' --limit 5")]
+    Text(TextQuery),
+}
+
+/// Which rows to print, and how many.
+#[derive(Debug, Args)]
+pub(super) struct Selection {
+    /// Only rows that match this expression
+    #[arg(long, value_name = "EXPR")]
+    filter: Option<String>,
+    /// Only rows of assets of this class
+    #[arg(long, value_name = "NAME", value_parser = names::class)]
+    class: Option<String>,
+    /// Only rows of assets that this key has issued
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    issuer: Option<PublicKey>,
+    /// Sort by this field, or by height; a - before it reverses the order
+    #[arg(long, value_name = "FIELD", allow_hyphen_values = true)]
+    sort: Option<String>,
+    /// Most rows; with shards, of each
+    #[arg(long, default_value_t = 100, value_parser = number::within(1, u64::MAX))]
+    limit: u64,
+    /// All rows
+    #[arg(long, conflicts_with = "limit")]
+    all: bool,
+    /// The state at this height
+    #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
+    as_of: Option<u64>,
+    /// Only what was created on this day or later, newest first
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with_all = ["sort", "cursor"])]
+    since: Option<Moment>,
+    /// The state at the end of this day, or at this time
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
+    until: Option<Moment>,
+    /// Continue after the last page of another query with the same options
+    #[arg(long, value_name = "CURSOR")]
+    cursor: Option<String>,
+    /// Print on stderr which index served the query
+    #[arg(long)]
+    explain: bool,
+    #[command(flatten)]
+    source: ReadSource,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Assets {
+    /// Only assets that were made from this one
+    #[arg(long, value_name = "ASSET")]
+    parent: Option<AssetName>,
+    #[command(flatten)]
+    transactions: Transactions,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Transactions {
+    /// Only rows whose transaction attaches the file with this SHA-256
+    #[arg(long, value_name = "HASH", value_parser = pasted::<Hash>)]
+    sha256: Option<Hash>,
+    /// Only rows whose transaction is a member of this group
+    #[arg(long, value_name = "HASH", value_parser = pasted::<Hash>)]
+    group: Option<Hash>,
+    /// Only rows whose id begins with these digits, at least 8
+    #[arg(long, value_name = "DIGITS")]
+    id_prefix: Option<String>,
+    /// Print the number of rows instead of the rows
+    #[arg(long, conflicts_with_all = ["sort", "limit", "cursor", "explain"])]
+    count: bool,
+    #[command(flatten)]
+    selection: Selection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Outputs {
+    /// Only outputs that list this key among their owners
+    #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
+    public_key: Option<PublicKey>,
+    /// Only outputs of this asset
+    #[arg(long, value_name = "ASSET")]
+    asset: Option<AssetName>,
+    /// Only spent outputs
+    #[arg(long, conflicts_with = "unspent")]
+    spent: bool,
+    /// Only unspent outputs
+    #[arg(long)]
+    unspent: bool,
+    #[command(flatten)]
+    selection: Selection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TextQuery {
+    /// What to search
+    #[arg(value_enum)]
+    collection: TextCollection,
+    /// The words to search for
+    words: String,
+    /// Most results
+    #[arg(long, value_parser = number::within(1, u64::MAX))]
+    limit: Option<u64>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Data that has a text index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum TextCollection {
+    /// The data of assets.
+    Assets,
+    /// The metadata of transactions.
+    Metadata,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Assets(Assets { parent, transactions }) => {
+            let rows = Rows::new(context.output, &["height", "asset", "amount", "data", "class"]);
+
+            transactions.print("/api/v2/assets", parent.as_ref(), context, (rows, asset))
+        }
+        Command::Transactions(transactions) => {
+            let rows = Rows::new(context.output, history::HEAD);
+            transactions.print("/api/v2/transactions", None, context, (rows, history::lines))
+        }
+        Command::Outputs(outputs) => {
+            let Outputs { public_key, asset, spent, unspent, selection } = outputs;
+            let mut pairs = Vec::new();
+            pairs.extend(public_key.map(|key| ("public_key", key.to_string())));
+
+            if *spent || *unspent {
+                pairs.push(("spent", spent.to_string()));
+            }
+            let head = ["height", "output", "asset", "amount", "owners", "spent by"];
+            let rows = Rows::new(context.output, &head);
+            select(
+                &Listing { path: "/api/v2/outputs", pairs, asset: ("asset_id", asset.as_ref()) },
+                selection,
+                context,
+                (rows, output),
+            )
+        }
+        Command::Text(words) => find(words, context),
+    }
+}
+
+/// Formats an item as lines of a table.
+type RowFormat = fn(&Json) -> Vec<Vec<String>>;
+
+/// Most rows of one page; a limit of the API.
+const PAGE_MAX: u64 = 1000;
+
+/// A list of the API.
+struct Listing<'a> {
+    path: &'a str,
+    pairs: Vec<(&'static str, String)>,
+    /// A parameter with an asset, whose id differs from shard to shard.
+    asset: (&'static str, Option<&'a AssetName>),
+}
+
+impl Listing<'_> {
+    fn pairs_on(
+        &self,
+        part: &Part,
+        selection: &Selection,
+    ) -> Result<Vec<(&'static str, String)>, Failure> {
+        let asset = Vec::from_iter(part.asset.map(|id| (self.asset.0, id.to_string())));
+        Ok([self.pairs.clone(), asset, selection.conditions(&part.client)?].concat())
+    }
+}
+
+impl Transactions {
+    /// Prints the rows of a list, or their number.
+    fn print(
+        &self,
+        path: &str,
+        parent: Option<&AssetName>,
+        context: &Context,
+        format: (Rows, RowFormat),
+    ) -> Result<Printed, Failure> {
+        let Self { sha256, group, id_prefix, count, selection } = self;
+        let mut pairs = Vec::from_iter(sha256.map(|hash| ("file", hash.to_string())));
+        pairs.extend(group.map(|hash| ("group", hash.to_string())));
+        pairs.extend(id_prefix.clone().map(|digits| ("id_prefix", digits)));
+        let listing = Listing { path, pairs, asset: ("parent", parent) };
+        if !count {
+            return select(&listing, selection, context, format);
+        }
+        let (parts, mut total, mut shards) =
+            (selection.ledgers(context)?.parts(parent)?, 0_u64, Vec::new());
+        for part @ Part { client, .. } in &parts {
+            let mut pairs = listing.pairs_on(part, selection)?;
+            pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
+            if selection.as_of.is_none() && !client.library().is_certified() {
+                // A search index that lags would count fewer.
+                let status = client.library().status().map_err(failure)?;
+                pairs.push(("min_height", status.height.to_string()));
+            }
+            let answer = client.get(&format!("{path}/count{}", query(pairs)))?;
+            let Count { count, as_of } = answer.typed()?;
+            let Some((name, _)) = &part.shard else {
+                return Ok(Printed { table: format!("{count}\n"), json: Some(answer.json()?) });
+            };
+            total = total.saturating_add(count);
+            shards.push(json!({ "shard": name, "as_of": as_of, "count": count }));
+        }
+        note_heights(&parts);
+        Ok(Printed {
+            table: format!("{total}\n"),
+            json: Some(json!({ "count": total, "shards": shards }).into()),
+        })
+    }
+}
+
+impl Selection {
+    fn ledgers(&self, context: &Context) -> Result<Ledgers, Failure> {
+        self.since.inspect(|time| time.note_zone("--since"));
+        self.until.inspect(|time| time.note_zone("--until"));
+        let ledgers = self.source.ledgers(context, Ledgers::open)?;
+        let flags = [
+            ("--sort", self.sort.is_some()),
+            ("--as-of", self.as_of.is_some()),
+            ("--cursor", self.cursor.is_some()),
+        ];
+        flags.iter().filter(|it| it.1).try_for_each(|(flag, _)| ledgers.only(flag).map(drop))?;
+        Ok(ledgers)
+    }
+
+    /// The parameters that a list and its count share.
+    fn conditions(&self, client: &Client) -> Result<Vec<(&'static str, String)>, Failure> {
+        let as_of = self.until.map(|until| until.height_until(client)).transpose()?.or(self.as_of);
+        let pairs = [
+            self.filter.clone().map(|filter| ("filter", filter)),
+            self.class.clone().map(|name| ("class", name)),
+            self.issuer.map(|key| ("issuer", key.to_string())),
+            as_of.map(|height| ("as_of", height.to_string())),
+        ];
+        Ok(pairs.into_iter().flatten().collect())
+    }
+}
+
+fn select(
+    listing: &Listing<'_>,
+    selection: &Selection,
+    context: &Context,
+    (rows, show): (Rows, RowFormat),
+) -> Result<Printed, Failure> {
+    let ledgers = selection.ledgers(context)?;
+    if ledgers.shards().is_some()
+        && listing.path != "/api/v2/assets"
+        && (selection.issuer.is_some() || selection.filter.is_some())
+    {
+        note!(
+            "only the home of an asset has its issuer and its data, so these match no row on another shard"
+        );
+    }
+    ledgers.print_each(listing.asset.1, rows, |part, rows| {
+        select_on(part, listing, selection, (rows, show))
+    })
+}
+
+fn select_on(
+    part: &Part,
+    listing: &Listing<'_>,
+    selection: &Selection,
+    (rows, show): (&mut Rows, RowFormat),
+) -> Result<(), Failure> {
+    let Selection { sort, limit, all, since, cursor, explain, .. } = selection;
+    let (client, path, mut pairs) =
+        (&part.client, listing.path, listing.pairs_on(part, selection)?);
+    let since = since.map(|since| since.height_before(client)).transpose()?;
+    let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
+    let mut left = if *all { u64::MAX } else { *limit };
+    let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
+    let mut is_empty = true;
+    pairs.extend(sort.map(|sort| ("sort", sort)));
+    pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
+    pairs.extend(explain.then(|| ("explain", "true".to_owned())));
+    let query = pairs.into_iter().fold(Query::new(), |all, (name, it)| all.parameter(name, it));
+    let mut pages = client.library().pages::<Item>(path, query);
+    loop {
+        pages.set_page_size(left.min(PAGE_MAX));
+        let Some(mut page) = pages.next().transpose().map_err(failure)? else { break };
+        is_empty &= page.items.is_empty();
+        let is_old = |item: &Item| height_of(&json_of(item)) <= since;
+        if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
+            page.items.truncate(end);
+            rows.print(rows_of(&page, show))?;
+            break;
+        }
+        if let Some(explain) = &page.explain {
+            note!("{}", explained(explain));
+        }
+        left = left.saturating_sub(page.items.len() as u64);
+        if !rows.print(rows_of(&page, show))? {
+            break;
+        }
+        if left == 0 {
+            if let Some(cursor) = page.next_cursor {
+                let shard = String::from_iter(
+                    part.shard.iter().map(|(name, _)| format!("--shard {name} ")),
+                );
+                note!(
+                    "there are more: --all shows all, {shard}--cursor {} goes on",
+                    harmless(&cursor)
+                );
+            }
+            break;
+        }
+    }
+    if let Some(Ok(asset)) = of_asset.filter(|_| is_empty)
+        && let Err(why) = client.check_asset(&asset)
+    {
+        note!("{why}");
+    }
+    Ok(())
+}
+
+fn height_of(item: &Json) -> Option<u64> {
+    item["created"]["height"].as_u64().or(item["height"].as_u64())
+}
+
+fn asset(item: &Json) -> Vec<Vec<String>> {
+    let height = &item["created"]["height"];
+    vec![vec![
+        cell(height),
+        text(&item["id"]),
+        cell(&item["amount"]),
+        free(&cells::data(item)),
+        cells::class(item),
+    ]]
+}
+
+fn output(item: &Json) -> Vec<Vec<String>> {
+    let cells = vec![
+        cell(&item["created"]["height"]),
+        format!("{}:{}", text(&item["transaction_id"]), item["output_index"]),
+        text(&item["asset_id"]),
+        cell(&item["amount"]),
+        cells::escrow(item).unwrap_or_else(|| required_signers(&item["condition"]["details"])),
+        if item["retired"] == true {
+            "(retired)".to_owned()
+        } else if !item["moved_to"].is_null() {
+            "(moved)".to_owned()
+        } else {
+            cell(&item["spent_by"])
+        },
+    ];
+    vec![cells]
+}
+
+/// Free-form data as JSON, so that quotes distinguish a string from a number.
+fn free(value: &Json) -> String {
+    crate::console::print::clip(&cells::whole(value))
+}
+
+/// The index that served a page, in one line.
+fn explained(Explain { index, steps, examined }: &Explain) -> String {
+    harmless(&format!("explain: index {index}, {examined} rows examined: {}", steps.join("; ")))
+}
+
+fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = Ledgers::open(&words.connection, context)?;
+    let (path, field) = match words.collection {
+        TextCollection::Assets => ("/api/v1/assets", "data"),
+        TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
+    };
+    let mut pairs = vec![("search", words.words.clone())];
+    // One more shows whether there are more.
+    pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
+    let target = format!("{path}{}", query(pairs));
+    ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
+        let answer = part.client.get(&target)?;
+        let found = answer.json()?;
+        let shown = if field == "data" { cells::data } else { cells::metadata };
+        let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
+        let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+        let page = found.elements().iter().take(most).map(row).collect();
+        if rows.print(page)? {
+            check_end(found.elements().len(), most, answer.is_incomplete)?;
+        }
+        Ok(())
+    })
+}
+
+/// Fails if the server ended a search with fewer results than were wanted.
+fn check_end(found: usize, wanted: usize, is_incomplete: bool) -> Result<(), Failure> {
+    if found > wanted {
+        note!("there are more: a greater --limit shows them");
+    } else if is_incomplete {
+        let why = format!(
+            "the search ended at its limit after {found} results, and there may be more: use rarer words, or \
+             cairn query assets --filter EXPR --all"
+        );
+        if found < wanted {
+            return Err(Failure::general(why));
+        }
+        note!("{why}");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_search_fails_if_the_server_cut_what_was_wanted() {
+        #[rustfmt::skip]
+        let table = [
+            (10_000, usize::MAX, true,  false, "all were wanted"),
+            (10_000, 20_000,     true,  false, "more were wanted"),
+            (3,      5,          true,  false, "a phrase of frequent words"),
+            (10_000, 10_000,     true,  true,  "as many as were wanted"),
+            (6,      5,          true,  true,  "the user's own limit"),
+            (10_000, usize::MAX, false, true,  "there are no more"),
+        ];
+        for (found, wanted, is_incomplete, succeeds, why) in table {
+            assert_eq!(check_end(found, wanted, is_incomplete).is_ok(), succeeds, "{why}");
+        }
+    }
+
+    #[test]
+    fn rows_show_the_main_fields_of_an_item() {
+        let [x, y] = [1, 2].map(|byte| PublicKey([byte; 32]));
+        let shown = output(&Json::from(json!({
+            "transaction_id": "t", "output_index": 1, "asset_id": "a", "amount": "5",
+            "condition": { "details": { "threshold": 1, "subconditions": [{ "public_key": x }, { "public_key": y }] } },
+            "spent_by": null, "created": { "height": 7 },
+        })));
+        assert_eq!(shown, [["7", "t:1", "a", "5", &format!("1 of 2: {x}, {y}"), "-"]]);
+        let shown = asset(&Json::from(json!({
+            "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
+        })));
+        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}", "-"]]);
+        let explain = json!({ "index": "fields", "steps": ["one", "two"], "examined": 3 });
+        let explain = serde_json::from_value(explain).unwrap();
+        assert_eq!(explained(&explain), "explain: index fields, 3 rows examined: one; two");
+    }
+}

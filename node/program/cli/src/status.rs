@@ -1,0 +1,239 @@
+//! `cairn status`: shows height and readiness of validators.
+
+use cairn_api_types::SinkStatus;
+use cairn_base::exit::Failure;
+use cairn_tables::json::Json;
+use clap::Args;
+use serde_json::{Value, json};
+
+use crate::{
+    admin_port::AdminPort,
+    console::print::{Printed, Row, Rows, cell},
+    context::{
+        Context,
+        client::Client,
+        profile::{Connection, DEFAULT_URL, Settings},
+    },
+    top::Admin,
+};
+
+/// Show height and readiness of validators; exit code 1 if one is not ready.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    cairn status\n  \
+    cairn status --url http://127.0.0.1:9984 --url http://127.0.0.1:9994\n  \
+    cairn status --output json | jq .height        one JSON value a line, one for each URL\n\n\
+    All URLs of the profile are asked when no flag names any.\n\n\
+    lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\
+    spare: how many voting validators may fail before the quorum is lost.\n\
+    clock: how far its clock is ahead of those of its peers.")]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    connection: Connection,
+}
+
+const HEAD: [&str; 11] = [
+    "url",
+    "validator",
+    "height",
+    "lag",
+    "peers",
+    "voting",
+    "quorum",
+    "spare",
+    "clock",
+    "ready",
+    "version",
+];
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let all = context.profile.settings_by_shard(&arguments.connection)?;
+    let mut rows = Rows::new(context.output, &HEAD);
+    let mut not_ready = Vec::new();
+    for ((shard, settings), url) in
+        all.iter().flat_map(|it| it.1.urls.iter().map(move |url| (it, url)))
+    {
+        let alone = Settings { urls: vec![url.clone()], ..settings.clone() };
+        let client = Client::with(alone)?;
+        let mut status = ask(&client);
+        let is_answered =
+            status.as_ref().is_ok_and(|status| matches!(status["ready"], Json::Bool(_)));
+        if !is_answered
+            && url == DEFAULT_URL
+            && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+        {
+            status = ask_admin_port(context).or(status);
+        }
+        let status = status.unwrap_or_else(|failure| {
+            let why = failure.message;
+            json!({ "url": url, "ready": false, "not_ready_because": why }).into()
+        });
+        if status["ready"] != true {
+            let why = status["not_ready_because"].as_str().unwrap_or("it gives no reason");
+            not_ready.push(format!("{url} is not ready: {why}"));
+        }
+        shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
+        if !rows.print(vec![Row::line(cells(&status), &status)])? {
+            break;
+        }
+    }
+    if not_ready.is_empty() {
+        Ok(Printed::nothing())
+    } else {
+        Err(Failure::general(not_ready.join("\ncairn: ")))
+    }
+}
+
+fn cells(status: &Json) -> Vec<String> {
+    let peers = match &status["peers"] {
+        Json::Array(names) => names.len().to_string(),
+        other => cell(other),
+    };
+    let of = |name: &str| cell(&status[name]);
+    let lag = of("lag") + if status["lag_known"] == false { "+" } else { "" };
+    let spare = if status["quorum"] == true { of("quorum_margin") } else { "-".to_owned() };
+    let mut cells = vec![
+        of("url"),
+        of("validator"),
+        of("height"),
+        lag,
+        peers,
+        of("voting"),
+        of("quorum"),
+        spare,
+        status["clock_offset_ms"].as_i64().map_or_else(|| "-".to_owned(), seconds),
+        of("ready"),
+        cell(&status["versions"]["cairn"]),
+    ];
+    if let Some(why) = status["not_voting_because"].as_str() {
+        cells.push(format!("(does not vote: {why})"));
+    }
+    if let Some(why) = status["reads_only_because"].as_str() {
+        cells.push(format!("(takes no transactions: {why})"));
+    }
+    if let Some(why) = status["no_leader_because"].as_str().filter(|_| status["quorum"] == true) {
+        cells.push(format!("(decides without the log: {why})"));
+    }
+    for (field, note) in [
+        ("passed_over_proposers", "passed over as proposer"),
+        ("deposed_leaders", "deposed as leader"),
+    ] {
+        if let Json::Array(names) = &status[field]
+            && !names.is_empty()
+        {
+            let names: Vec<_> = names.iter().map(cell).collect();
+            cells.push(format!("({note}: {})", names.join(", ")));
+        }
+    }
+    if let Json::Array(sources) = &status["observer"]["sources"] {
+        let note = |it: &Json| {
+            Some(format!("(passes over {}: {})", cell(&it["name"]), it["why"].as_str()?))
+        };
+        cells.extend(sources.iter().filter_map(note));
+    }
+    for why in ["signer_problem", "store_change"].iter().filter_map(|it| status[it].as_str()) {
+        cells.push(format!("({why})"));
+    }
+    for field in ["no_election_because", "observers_problem", "links_problem"] {
+        cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
+    }
+    let pruning =
+        serde_json::from_str::<cairn_api_types::PruningStatus>(&status["pruning"].to_string());
+    cells.extend(pruning.map(|it| format!("({it})")));
+    let links = serde_json::from_str::<Vec<cairn_api_types::links::LinkStatus>>(
+        &status["ledger_links"].to_string(),
+    );
+    cells.extend(
+        links.iter().flatten().filter(|it| it.problem.is_some()).map(|it| format!("({it})")),
+    );
+    let sinks = serde_json::from_str::<Vec<SinkStatus>>(&status["sinks"].to_string());
+    cells.extend(sinks.iter().flatten().map(|sink| format!("({sink})")));
+    cells
+}
+
+/// Seconds with a sign, as `+0.0s`.
+fn seconds(ms: i64) -> String {
+    // The division comes first, so that the result is never "-0.0".
+    let tenths = ms / 100;
+    let sign = if tenths < 0 { '-' } else { '+' };
+    format!("{sign}{}.{}s", tenths.unsigned_abs() / 10, tenths.unsigned_abs() % 10)
+}
+
+fn ask(client: &Client) -> Result<Json, Failure> {
+    let answer = client.get("/api/v2/status")?;
+    let mut status = answer.json()?;
+    if !matches!(status, Json::Object(_)) {
+        return Err(Failure::general(format!("{} returned no status", answer.url)));
+    }
+    status.set("url", answer.url.as_str());
+    Ok(status)
+}
+
+/// In a validator's pod the API may need TLS or a key, and the admin port needs neither.
+fn ask_admin_port(context: &Context) -> Result<Json, Failure> {
+    let admin: Admin = "127.0.0.1:9986".parse().map_err(Failure::general)?;
+    let text = AdminPort::new(&admin, None, context)?.get("/status")?.0;
+    let mut status: Value = serde_json::from_slice(&text).map_err(Failure::general)?;
+    let number = |field: &str| status[field].as_u64().ok_or_else(|| Failure::general("no status"));
+    let lag = number("best_peer")?.saturating_sub(number("height")?);
+    status["versions"] = json!({ "cairn": status["version"] });
+    (status["lag"], status["url"]) = (lag.into(), json!(admin.url()));
+    Ok(status.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_is_one_row_also_without_a_response() {
+        let status = json!({
+            "url": "u", "validator": "v", "height": 7, "lag": 0, "lag_known": true, "peers": ["a", "b"],
+            "voting": true, "quorum": true, "quorum_margin": 1, "clock_offset_ms": -40, "ready": true,
+            "versions": { "cairn": "1" },
+        });
+        assert_eq!(
+            cells(&status.into()),
+            ["u", "v", "7", "0", "2", "yes", "yes", "1", "+0.0s", "yes", "1"]
+        );
+        let silent = json!({ "url": "u", "ready": false, "not_ready_because": "no answer" });
+        assert_eq!(cells(&silent.into()), ["u", "-", "-", "-", "-", "-", "-", "-", "-", "no", "-"]);
+        let released = json!({
+            "url": "u", "validator": "v", "height": 7, "lag": 0, "peers": [], "voting": true,
+            "quorum": true, "ready": true, "versions": { "cairn": "1" },
+        });
+        assert_eq!(
+            cells(&released.into())[3..10],
+            ["0", "0", "yes", "yes", "-", "-", "yes", "1"][..7]
+        );
+    }
+
+    #[test]
+    fn a_missing_leader_is_a_note_while_blocks_are_decided() {
+        let notes = |quorum: bool| {
+            let status = json!({ "quorum": quorum, "no_leader_because": "the log has no leader" });
+            cells(&status.into()).split_off(HEAD.len())
+        };
+        assert_eq!(notes(true), ["(decides without the log: the log has no leader)"]);
+        assert_eq!(notes(false), [""; 0]);
+    }
+
+    #[test]
+    fn validators_that_are_passed_over_are_named() {
+        let status = json!({ "passed_over_proposers": ["a", "b"], "deposed_leaders": [] });
+        assert_eq!(cells(&status.into())[HEAD.len()..], ["(passed over as proposer: a, b)"]);
+    }
+
+    #[test]
+    fn problems_are_shown_in_their_column() {
+        let status = json!({
+            "lag": 0, "lag_known": false, "quorum": false, "quorum_margin": -1,
+            "clock_offset_ms": 3_600_040, "voting": false, "not_voting_because": "its key is gone",
+        });
+        let cells = cells(&status.into());
+        assert_eq!(cells[3], "0+", "cut off");
+        assert_eq!(cells[7..9], ["-", "+3600.0s"]);
+        assert_eq!(cells[11], "(does not vote: its key is gone)");
+        assert_eq!(["+1.0s", "-1.5s", "+0.0s"], [1000, -1540, -99].map(seconds));
+    }
+}

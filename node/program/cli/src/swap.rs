@@ -1,0 +1,207 @@
+//! `cairn swap`: two keys exchange assets, all or nothing.
+
+use std::{
+    collections::BTreeMap,
+    io::{
+        IsTerminal, {self},
+    },
+};
+
+use cairn_base::exit::Failure;
+use cairn_client::{GroupState, PublicKey, Swap, TransactionId};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::{
+    asset::{Quantity, json_text, only_signer},
+    console::print::Printed,
+    context::{
+        Context,
+        client::failure,
+        deadline,
+        ledgers::Ledgers,
+        names::{
+            AssetName, {self},
+        },
+        profile::{Connection, Signer},
+        seals::SealFlags,
+    },
+    group::{
+        GroupFile, review, {self},
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Sign your side of a swap, and print the offer for the other party
+    #[command(after_help = "Example:\n  \
+        cairn swap offer --give diamond/A-17 --get EUR:9000 --with buyer --until 1h > offer.json\n\n\
+        An offer reserves nothing. To withdraw it, transfer all of an offered asset to yourself.")]
+    Offer(Offer),
+    /// Show who gives what in an offer, and whether it is still open
+    #[command(after_help = "Example:\n  cairn swap show offer.json")]
+    Show(GroupFile),
+    /// Show what you give and get, then sign and send the swap; accepting twice is harmless
+    #[command(after_help = "Examples:\n  \
+        cairn swap accept offer.json                                      asks first, on a terminal\n  \
+        cairn swap accept offer.json --give EUR:9000 --get diamond/A-17   for scripts: refuses any other offer")]
+    Accept(Accept),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Offer {
+    /// What you give; repeat it for several assets. An asset of one share needs no amount
+    #[arg(long, value_name = "ASSET[:AMOUNT]", required = true)]
+    give: Vec<Quantity>,
+    /// What you get; repeat it for several assets
+    #[arg(long, value_name = "ASSET[:AMOUNT]", required = true)]
+    get: Vec<Quantity>,
+    /// Public key of the other party
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    with: PublicKey,
+    /// Deadline for accepting it: a duration, or a date
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
+    until: u64,
+    /// Metadata of all transfers, or of that of one asset: a JSON object, or @FILE
+    #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
+    metadata: Vec<(Option<AssetName>, String)>,
+    #[command(flatten)]
+    sealed: SealFlags,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Accept {
+    /// Accept only if you give exactly this; repeat it for several assets
+    #[arg(long, value_name = "ASSET[:AMOUNT]", requires = "get")]
+    give: Vec<Quantity>,
+    /// Accept only if you get exactly this
+    #[arg(long, value_name = "ASSET[:AMOUNT]", requires = "give")]
+    get: Vec<Quantity>,
+    /// Do not ask, also on a terminal
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    signer: Signer,
+    #[command(flatten)]
+    file: GroupFile,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Offer(arguments) => offer(arguments, context),
+        Command::Show(file) => {
+            let (client, offer) = file.review(context)?;
+            offer.check_swap().map_err(failure)?;
+            Ok(review::swap(&offer, &offer.parties[0], false, client.library()))
+        }
+        Command::Accept(arguments) => accept(arguments, context),
+    }
+}
+
+fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let key = only_signer(&arguments.signer, context)?;
+    let (gives, gets) = (resolved(&arguments.give, &ledgers)?, resolved(&arguments.get, &ledgers)?);
+    let swap = Swap::with(arguments.with, arguments.until).seals(arguments.sealed.seals()?);
+    let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
+    let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
+    let assets: Vec<_> = gives.into_keys().chain(gets.into_keys()).collect();
+    // `None`, for all assets, is first in the order of this map.
+    let mut metadata = BTreeMap::new();
+    for (name, text) in &arguments.metadata {
+        let asset = name.as_ref().map(|name| ledgers.resolve(name)).transpose()?;
+        let is_repeated = metadata.insert(asset, json_text("--metadata", text)?).is_some();
+        if is_repeated || asset.is_some_and(|it| !assets.contains(&it)) {
+            return Err(Failure::general(
+                "give --metadata at most once for all, and once for each asset of the swap",
+            ));
+        }
+    }
+    for (only, text) in metadata {
+        let chosen = assets.iter().filter(|asset| only.is_none_or(|it| it == **asset));
+        swap = chosen.fold(swap, |swap, asset| swap.metadata(*asset, &text));
+    }
+    let client = ledgers.first()?.0;
+    let named = client.shard_name().filter(|_| ledgers.shards().is_none());
+    let offer = match client.shards() {
+        Some(shards) => shards.offer(&swap, &key, named).map_err(failure)?.value,
+        None => client.offer(&swap, &key).map_err(failure)?,
+    };
+    let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true, &client);
+    note!("{}\nthe other party accepts it with cairn swap accept FILE", shown.table);
+    Ok(Printed { table: offer.group.to_json(), json: None })
+}
+
+fn accept(
+    Accept { give, get, yes, signer, file }: &Accept,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let asks = !yes && give.is_empty();
+    if asks && file.is_stdin() {
+        return Err(Failure::general(
+            "stdin has the offer, so the command cannot ask: state the deal with --give and --get, or add --yes",
+        ));
+    }
+    let key = only_signer(signer, context)?;
+    let (client, offer) = file.review(context)?;
+    let ledgers = Ledgers::from(client.clone());
+    let side = offer.side_of(key.public()).map_err(failure)?;
+    note!("{}", review::swap(&offer, side, true, client.library()).table);
+    for (flag, expected, found) in [("--give", give, side.gives()), ("--get", get, side.gets())] {
+        let wanted = resolved(expected, &ledgers)?.into_iter().map(|(id, it)| (id, u128::from(it)));
+        if !expected.is_empty() && wanted.ne(found) {
+            return Err(Failure::general(format!(
+                "the offer differs from {flag}; nothing was signed"
+            )));
+        }
+    }
+    if offer.state == GroupState::Open {
+        if let Some(other) = offer.group.missing().iter().find(|it| **it != key.public()) {
+            let other = names::shown(other);
+            return Err(Failure::general(format!(
+                "this offer waits for {other}, who has to accept it"
+            )));
+        }
+        if asks && io::stdin().is_terminal() {
+            confirm()?;
+        }
+    }
+    let members = client.library().accept(&offer, &key);
+    let members =
+        members.map_err(|error| group::failed(error, "ask the other party for a new offer"))?;
+    Ok(group::committed(&members, json!({ "group": offer.group.hash() })))
+}
+
+fn confirm() -> Result<(), Failure> {
+    note!("Accept this swap? [y/N]");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).map_err(Failure::general)?;
+    match answer.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(Failure::general("the offer was not accepted; nothing was signed")),
+    }
+}
+
+fn resolved(all: &[Quantity], ledgers: &Ledgers) -> Result<BTreeMap<TransactionId, u64>, Failure> {
+    let amounts =
+        all.iter().map(|it| it.resolve(ledgers)).collect::<Result<BTreeMap<_, _>, _>>()?;
+    match amounts.len() == all.len() {
+        true => Ok(amounts),
+        false => Err(Failure::general(
+            "--give or --get names an asset twice: name it once, with the sum",
+        )),
+    }
+}
+
+/// Parses `JSON`, `@FILE`, and either of them after `ASSET=`.
+fn metadata(text: &str) -> Result<(Option<AssetName>, String), String> {
+    let (before, json) = text.split_at(text.find(['{', '@']).unwrap_or(0));
+    match before.trim_end().strip_suffix('=') {
+        Some(asset) => Ok((Some(asset.parse()?), json.to_owned())),
+        None => Ok((None, text.to_owned())),
+    }
+}

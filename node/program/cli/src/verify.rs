@@ -1,0 +1,242 @@
+//! `cairn verify`: verifies proofs; the only trusted input is a trust file or a genesis.
+
+mod file;
+mod read;
+mod summary;
+
+use std::{
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+};
+
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    text::without_mark,
+};
+use cairn_tables::json::Json;
+use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
+use clap::Subcommand;
+use serde_json::Value;
+
+use self::summary::Content;
+use crate::{
+    console::{
+        Output,
+        print::{
+            Printed, {self},
+        },
+    },
+    context::Context,
+    ledger,
+};
+
+/// The latest time that can be printed.
+const YEAR_9999_MS: u64 = 253_402_300_799_000;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Verify receipts: did the federation with this genesis decide these transactions?
+    #[command(
+        after_help = "The exit code is 0 if all receipts are valid, else 1. A receipt behind a recovery\n\
+        needs a trust file that names it: see cairn trust.\n\n\
+        Examples:\n  \
+        curl -s http://127.0.0.1:9984/api/v2/transactions/ID/receipt > receipt.json\n  \
+        cairn verify receipt receipt.json --genesis genesis.json\n  \
+        cairn asset receipt ID | cairn verify receipt - --genesis genesis.json\n  \
+        cairn verify receipt receipts/*.json --trust trust.json --output json"
+    )]
+    Receipt {
+        /// Receipt files; `-` reads one from stdin
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+        /// Your trust file, or the genesis of the chain that you trust
+        #[arg(long, visible_alias = "trust", value_name = "FILE")]
+        genesis: PathBuf,
+    },
+    /// Verify that a committed transaction has attached this file, byte for byte
+    #[command(
+        after_help = "The exit code is 0 if a valid receipt proves it, else 1. Online, a revoked statement does not count.\n\n\
+        Examples:\n  \
+        cairn verify file deed.pdf --trust trust.json --receipt receipt.json     offline\n  \
+        cairn verify file deed.pdf --trust trust.json --asset ID\n  \
+        cairn verify file deed.pdf --trust trust.json                            finds it by its hash"
+    )]
+    File(Box<file::Arguments>),
+    /// Verify a certified read: did validators sign this answer, and is it recent enough?
+    Read(Box<read::Arguments>),
+    /// Verify an exported ledger: every certificate, signature and rule
+    #[command(
+        after_help = "The ledger must pass through the checkpoint of the trust file, and have no recovery\n\
+        that the file does not name.\n\n\
+        Example:\n  \
+        cairn export --config validator-0/cairn.toml --out ledger.cairn\n  \
+        cairn verify ledger ledger.cairn --genesis genesis.json"
+    )]
+    Ledger {
+        /// Exported ledger
+        file: PathBuf,
+        /// Your trust file, or the genesis of the chain that you trust
+        #[arg(long, visible_alias = "trust", value_name = "FILE")]
+        genesis: PathBuf,
+        #[command(flatten)]
+        unproven: crate::archive::Unproven,
+        #[command(flatten)]
+        scratch: crate::archive::Scratch,
+    },
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
+        Command::File(arguments) => file::run(arguments, context),
+        Command::Read(arguments) => read::run(arguments),
+        Command::Ledger { file, genesis, unproven, scratch } => {
+            ledger::verify(file, genesis, unproven, scratch)
+        }
+    }
+}
+
+/// Reads a trust file or a genesis for the verifier.
+pub(super) fn read_trust(genesis: &Path) -> Result<Trust, Failure> {
+    let unsound = |why: &dyn std::fmt::Display| {
+        Failure::new(ExitCode::Genesis, format!("{}: {why}", genesis.display()))
+    };
+    let text = read(genesis).map_err(|why| unsound(&why))?;
+    Trust::read(&text).map_err(|invalid| unsound(&invalid))
+}
+
+fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed, Failure> {
+    let trust = read_trust(genesis)?;
+    let checks: Vec<ReceiptCheck> =
+        files.iter().map(|file| ReceiptCheck::on(file, &trust)).collect();
+    let bad: Vec<String> = checks.iter().filter_map(ReceiptCheck::complaint).collect();
+    let printed = print_all(&checks);
+    if bad.is_empty() {
+        return Ok(printed);
+    }
+    // Valid receipts are printed even if others are not.
+    if output == Output::Json || bad.len() < files.len() {
+        print::out(&printed.text(output))?;
+    }
+    Err(Failure::general(bad.join("\ncairn: ")))
+}
+
+/// The result for one receipt.
+struct ReceiptCheck {
+    /// Its file, or the transaction for which it was fetched.
+    source: String,
+    /// Means nothing unless the receipt is valid.
+    content: Content,
+    /// Whether the receipt has a hash in place of the free-form data.
+    without_data: bool,
+    answer: Result<Proven, ReceiptFault>,
+}
+
+/// Why a file is no proof.
+enum ReceiptFault {
+    Unreadable(String),
+    Invalid(VerifyError),
+}
+
+impl ReceiptCheck {
+    fn on(file: &Path, trust: &Trust) -> Self {
+        Self::of(file.display().to_string(), read(file).map_err(ReceiptFault::Unreadable), trust)
+    }
+
+    fn of(source: String, read: Result<Vec<u8>, ReceiptFault>, trust: &Trust) -> Self {
+        let receipt =
+            read.as_ref().ok().and_then(|text| Json::parse(text).ok()).unwrap_or_default();
+        let (content, without_data) = (Content::of(&receipt), !receipt["data_hash"].is_null());
+        let verify = |text: Vec<u8>| trust.verify(&text).map_err(ReceiptFault::Invalid);
+        Self { source, content, without_data, answer: read.and_then(verify) }
+    }
+
+    fn complaint(&self) -> Option<String> {
+        let file = &self.source;
+        match self.answer.as_ref().err()? {
+            ReceiptFault::Unreadable(why) => Some(format!("{file}: {why}")),
+            ReceiptFault::Invalid(invalid) => Some(format!("{file}: proves nothing: {invalid}")),
+        }
+    }
+
+    fn json(&self) -> Value {
+        let mut json = match &self.answer {
+            Ok(proven) => proven.to_json(),
+            Err(ReceiptFault::Invalid(invalid)) => invalid.to_json(),
+            Err(ReceiptFault::Unreadable(why)) => {
+                serde_json::json!({"valid": false, "field": "receipt", "reason": why})
+            }
+        };
+        json["file"] = self.source.clone().into();
+        if self.without_data {
+            json["without_data"] = true.into();
+        }
+        json
+    }
+}
+
+/// One result for one file, a list for several.
+fn print_all(checks: &[ReceiptCheck]) -> Printed {
+    let tables: Vec<String> = checks
+        .iter()
+        .filter_map(|check| Some(table(check, check.answer.as_ref().ok()?, checks.len() > 1)))
+        .collect();
+    let mut json: Vec<Value> = checks.iter().map(ReceiptCheck::json).collect();
+    let json = if json.len() == 1 { json.pop() } else { Some(json.into()) };
+    Printed { table: tables.join("\n"), json: json.map(Into::into) }
+}
+
+fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
+    let Proven { chain, chain_id: _, transaction_id, outcome, height, index, .. } = proven;
+    let Proven { block_id: _, time_ms, signers, signed_power, total_power, .. } = proven;
+    let mut fields = Vec::new();
+    if named {
+        fields.push(("receipt", check.source.clone()));
+    }
+    fields.push(("proven", format!("the federation of {chain} decided this transaction")));
+    let id = transaction_id.map_or_else(|| "without an id".to_owned(), hex::encode);
+    fields.push(("transaction", id));
+    match outcome {
+        Outcome::Committed => fields.push(("outcome", "committed".to_owned())),
+        Outcome::Refused { number: _, text } => {
+            fields.push(("outcome", "refused".to_owned()));
+            fields.push(("reason", text.clone()));
+        }
+    }
+    fields.extend(check.content.rows());
+    if check.without_data {
+        fields.push((
+            "data",
+            "erased or left out, with a hash in its place; if it had no salt, data that can be guessed stays guessable"
+                .to_owned(),
+        ));
+    }
+    fields.push(("block", format!("height {height}, index {index}")));
+    let time =
+        std::time::UNIX_EPOCH + std::time::Duration::from_millis((*time_ms).min(YEAR_9999_MS));
+    fields.push(("time", httpdate::fmt_http_date(time)));
+    let names = signers.join(", ");
+    fields.push(("signed by", format!("{names} ({signed_power} of {total_power} voting power)")));
+    for recovery in &proven.recoveries {
+        fields.push(("recovery", format!("{recovery}, which your trust file names")));
+    }
+    Printed::fields(&fields, Value::Null).table
+}
+
+/// Reads a file, or stdin, up to the verifier's limit.
+pub(super) fn read(file: &Path) -> Result<Vec<u8>, String> {
+    read_up_to(FILE_BYTES_MAX, file)
+}
+
+fn read_up_to(bytes_max: usize, file: &Path) -> Result<Vec<u8>, String> {
+    let fail = |error: std::io::Error| format!("cannot be read: {error}");
+    let source: Box<dyn Read> = match file.to_str() {
+        Some("-") => Box::new(std::io::stdin()),
+        _ => Box::new(File::open(file).map_err(fail)?),
+    };
+    let mut text = Vec::new();
+    // One more byte than allowed, so that the verifier rejects a file that is too large.
+    source.take(bytes_max as u64 + 1).read_to_end(&mut text).map_err(fail)?;
+    Ok(without_mark(text))
+}

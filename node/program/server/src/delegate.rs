@@ -1,0 +1,146 @@
+//! Keeps the signer of a member key off the paths of connections, batches and votes.
+//!
+//! The signer certifies a delegate key, which is kept on the volume: the validator runs and restarts
+//! without its signer until the delegation expires. Each renewal certifies a new key, so a copy of the
+//! volume cannot connect after that. The renewal also shows that the signer works.
+
+use std::{
+    fs::{self, Permissions},
+    io::Write,
+    os::unix::fs::PermissionsExt,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_base::clock::{self, Stopwatch};
+use cairn_keys::member::{MemberKey, Signer, SignerError};
+use cairn_ledger::{
+    delegation::{Credential, Delegation},
+    encoding::{Reader, Writer},
+    ids::ChainId,
+    signature::SigningKey,
+};
+use cairn_mesh::SharedCredential;
+use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
+use tokio::{task::block_in_place, time::sleep};
+
+use crate::LOG_TARGET;
+
+/// In the data directory: `seed | delegation`. A missing or damaged file is made again.
+const FILE: &str = "delegate.key";
+
+const VALID_SECONDS: u64 = 30 * 24 * 3600;
+const RENEW_AFTER_SECONDS: u64 = 3600;
+
+/// The signer has its own backoff, so most attempts send no request.
+const ATTEMPT_EVERY: Duration = Duration::from_millis(500);
+
+/// How long a first start waits for a signer that starts beside it.
+const SIGNER_WITHIN: Duration = Duration::from_secs(20);
+
+/// Gets and renews the credential of a validator.
+pub(crate) struct Delegator {
+    pub(crate) member: MemberKey,
+    pub(crate) chain: ChainId,
+    pub(crate) data: PathBuf,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+impl Delegator {
+    /// Blocks only if there is a signer, and the volume has no delegation of its key.
+    pub(crate) fn start(self) -> Result<SharedCredential, SignerError> {
+        let signer = match &self.member {
+            MemberKey::Local(key) => return Ok(SharedCredential::of(key)),
+            MemberKey::External(signer) => Arc::clone(signer),
+        };
+        let stored = self.stored();
+        let is_untried = stored.is_some();
+        let first = || retrying(|| signer.check().and_then(|()| self.certify()));
+        let credential = SharedCredential::new(stored.map_or_else(first, Ok)?);
+        tokio::spawn(self.keep_renewing(signer, credential.clone(), is_untried));
+        Ok(credential)
+    }
+
+    async fn keep_renewing(self, signer: Arc<Signer>, shared: SharedCredential, mut is_due: bool) {
+        let mut logged = None;
+        loop {
+            let (problem, metrics) = (signer.problem(), &self.metrics);
+            let expires = shared.current().delegation.map_or(0, |it| it.expires);
+            metrics.signer_failing.set(i64::from(problem.is_some()));
+            metrics.delegation_expiry.set(value_of(expires));
+            advance_to(&metrics.signer_requests, signer.requests());
+            if problem != logged {
+                log(problem.as_ref());
+            }
+            // Also after the clock was set back.
+            is_due |= problem.is_some() || next_expiry().abs_diff(expires) >= RENEW_AFTER_SECONDS;
+            logged = problem;
+            if is_due && let Ok(renewed) = block_in_place(|| self.certify()) {
+                shared.renew(renewed);
+                is_due = false;
+            }
+            sleep(ATTEMPT_EVERY).await;
+        }
+    }
+
+    fn certify(&self) -> Result<Credential, SignerError> {
+        let key = cairn_keys::generate();
+        let delegation = self
+            .member
+            .sign_with(|member| Delegation::new(self.chain, key.public(), next_expiry(), member))?;
+        let mut content = Writer::default();
+        delegation.write(content.raw(&key.seed()));
+        let stored = cairn_store::replace(&self.data.join(FILE), |file| {
+            file.set_permissions(Permissions::from_mode(0o600))?;
+            file.write_all(&content.finish())
+        });
+        if let Err(why) = stored {
+            tracing::warn!(target: LOG_TARGET, %why, "the delegate key cannot be stored");
+        }
+        Ok(Credential { key, delegation: Some(delegation) })
+    }
+
+    /// It may have expired: then the validator serves reads until its signer is back.
+    fn stored(&self) -> Option<Credential> {
+        let content = fs::read(self.data.join(FILE)).ok()?;
+        let mut reader = Reader::new(FILE, &content);
+        let key = SigningKey::from_seed(reader.array().ok()?);
+        let delegation = Delegation::read(&mut reader).ok()?;
+        let fits = delegation.member_key == self.member.public()
+            && delegation.delegate == key.public()
+            && delegation.holds(self.chain);
+        fits.then_some(Credential { key, delegation: Some(delegation) })
+    }
+}
+
+/// Checks a signer before its public key is shown, which a genesis would name for ever.
+pub(crate) fn check_signer(member: &MemberKey) -> Result<(), SignerError> {
+    member.signer().map_or(Ok(()), |signer| retrying(|| signer.check()))
+}
+
+fn retrying<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, SignerError> {
+    let (started, mut logged) = (Stopwatch::start(), None);
+    loop {
+        match ask() {
+            Err(error) if error.is_transient() && started.elapsed() < SIGNER_WITHIN => {
+                if logged.replace(error.clone()).is_none() {
+                    log(Some(&error));
+                }
+                std::thread::sleep(ATTEMPT_EVERY);
+            }
+            answer => return answer,
+        }
+    }
+}
+
+fn next_expiry() -> u64 {
+    clock::unix_ms() / 1000 + VALID_SECONDS
+}
+
+fn log(problem: Option<&SignerError>) {
+    match problem.map(SignerError::detailed) {
+        Some(why) => tracing::warn!(target: LOG_TARGET, why, "the signer of the member key fails"),
+        None => tracing::info!(target: LOG_TARGET, "the signer of the member key works again"),
+    }
+}

@@ -1,0 +1,364 @@
+//! An epoch: the time in which one set of validators votes. Connections, ordered log and chain live as
+//! long as it.
+//!
+//! When a block changes the validators or the protocol, these three end, and begin anew with the new ones. Store,
+//! mempool and API go on meanwhile. So no part of an epoch has to handle another set of validators,
+//! and no message, vote or log entry of one epoch counts in another.
+//!
+//! [`EpochOpener::begin`] has the order of the steps: [`signing`] decides the role, [`mesh`] and [`log`]
+//! are opened, the chain starts, and then the background tasks of the status, [`join`] and [`duties`].
+
+mod duties;
+pub(crate) mod join;
+mod log;
+mod mesh;
+mod quorum_height;
+pub(crate) mod signing;
+mod unconnected;
+
+use std::sync::{Arc, OnceLock, atomic::AtomicBool};
+
+use cairn_api::NodeStatus;
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_chain::{
+    role::{Role, Signer},
+    shell::{BlockInbox, End, Fatal, Parts, QuorumHeightReader, Shell, StoreRepaired},
+};
+use cairn_history::History;
+use cairn_keys::member::MemberKey;
+use cairn_ledger::{
+    genesis::Genesis,
+    ids::{Height, PublicKey},
+    protocol::Protocol,
+};
+use cairn_mempool::Mempool;
+use cairn_mesh::{Channel, Mesh, Peer, Service, SharedCredential};
+use cairn_observer::{LocalLedger, ObserverPort};
+use cairn_order::Order;
+use cairn_query::Query;
+use cairn_store::{Findings, Store};
+use cairn_telemetry::metrics::{Metrics, value_of};
+use tokio::{
+    net::TcpListener,
+    sync::watch,
+    task::{AbortHandle, block_in_place},
+};
+
+use self::{
+    duties::Duties,
+    join::{JoinAttempts, Joiner},
+    log::LogOpener,
+    mesh::{MeshOpener, set_consensus_keys},
+    quorum_height::CurrentQuorumHeight,
+    signing::{Signing, open_signing},
+};
+pub(crate) use self::{
+    log::{LogEnd, check_order, raft_of, remove_logs_before},
+    mesh::Peers,
+};
+use crate::{
+    LOG_TARGET,
+    certified::Certifier,
+    config::Config,
+    governance::ConsentSigner,
+    recovery::{ChainRecovery, RecoveryEpoch, adopt_spare_key},
+    start::Tikv,
+    status::StatusPublisher,
+    store_failure,
+};
+
+/// The configuration, the ledger and the mempool, which all epochs of a process share.
+pub(crate) struct Node {
+    pub(crate) config: Config,
+    pub(crate) genesis: Arc<Genesis>,
+    pub(crate) member_key: MemberKey,
+    /// Signs handshakes and batches.
+    pub(crate) credential: SharedCredential,
+    pub(crate) store: Arc<dyn Store>,
+    /// Set if the log or the store is in TiKV.
+    pub(crate) tikv: Option<Tikv>,
+    pub(crate) query: Arc<Query>,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) linker: Arc<cairn_links::Linker>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) certifier: Arc<Certifier>,
+    pub(crate) pruner: cairn_pruning::Pruner,
+    /// The chain of the current epoch. An observer has none.
+    pub(crate) chain_inbox: parking_lot::Mutex<Option<BlockInbox>>,
+    pub(crate) eraser: Arc<cairn_erasure::Eraser>,
+}
+
+impl Node {
+    pub(crate) fn ledger(&self) -> LocalLedger {
+        LocalLedger {
+            store: Arc::clone(&self.store),
+            query: Arc::clone(&self.query),
+            mempool: Arc::clone(&self.mempool),
+            metrics: Arc::clone(&self.metrics),
+        }
+    }
+
+    /// Repairs pass the eraser, so that a peer brings no erased data back.
+    pub(crate) fn store_repaired(&self) -> StoreRepaired {
+        let eraser = Arc::clone(&self.eraser);
+        Arc::new(move |block| eraser.repair(block))
+    }
+
+    fn consent_signer(&self) -> ConsentSigner {
+        ConsentSigner { member: self.member_key.clone(), query: Arc::clone(&self.query) }
+    }
+}
+
+/// Begins epochs, with the parts that outlive them.
+pub(crate) struct EpochOpener {
+    pub(crate) node: Arc<Node>,
+    pub(crate) recovery: Arc<ChainRecovery>,
+    pub(crate) quorum_height: Arc<CurrentQuorumHeight>,
+    mesh: MeshOpener,
+    observers: Arc<ObserverPort>,
+    status: StatusPublisher,
+    join_attempts: Arc<JoinAttempts>,
+    /// See [`EpochRuntime::fork`].
+    fork: Arc<OnceLock<Failure>>,
+}
+
+/// What is opened for one epoch before its chain and its tasks start.
+pub(crate) struct OpenedEpoch {
+    pub(crate) history: Arc<History>,
+    pub(crate) role: Role,
+    /// The address of this process in the mesh.
+    pub(crate) me: Peer,
+    /// The consensus key on the volume, whether it is the registered one or not.
+    pub(crate) consensus_key: PublicKey,
+    /// The highest block that was ever stored here, by the journal.
+    pub(crate) highest_stored_height: Height,
+    /// Whether the store had fewer blocks than that when the epoch was opened.
+    pub(crate) has_lost_blocks: bool,
+    /// Why the role is not that of a voter, in one sentence.
+    pub(crate) not_voting_because: watch::Sender<Option<String>>,
+    pub(crate) mesh: Arc<Mesh>,
+    pub(crate) order: Arc<dyn Order>,
+}
+
+/// A running epoch.
+pub(crate) struct EpochRuntime {
+    pub(crate) shell: Shell,
+    order: Arc<dyn Order>,
+    pub(crate) log_ended: watch::Receiver<Option<LogEnd>>,
+    /// Set when a snapshot should replace the blocks that this validator lacks.
+    pub(crate) wants_snapshot: Arc<AtomicBool>,
+    /// Set when the blocks here must not be served any more.
+    pub(crate) fork: Arc<OnceLock<Failure>>,
+    mesh: Arc<Mesh>,
+    tasks: Vec<AbortHandle>,
+}
+
+impl EpochOpener {
+    /// `listener` is the port of the mesh.
+    pub(crate) fn new(
+        node: Arc<Node>,
+        listener: TcpListener,
+        status: watch::Sender<NodeStatus>,
+    ) -> Self {
+        let (data, ledger) =
+            (node.config.data.clone(), (Arc::clone(&node.query), Arc::clone(&node.store)));
+        let recovery =
+            Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
+        let (key, settings) = (node.member_key.public(), node.config.observer_port.clone());
+        Self {
+            observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
+            node,
+            quorum_height: Arc::default(),
+            mesh: MeshOpener::new(listener),
+            status: StatusPublisher::new(status, Arc::clone(&recovery)),
+            recovery,
+            join_attempts: Arc::default(),
+            fork: Arc::default(),
+        }
+    }
+
+    /// Begins the epoch of the next block. `signing` is the signing state, if it is open already.
+    pub(crate) async fn begin(
+        &self,
+        history: Arc<History>,
+        signing: Option<Signing>,
+    ) -> Result<EpochRuntime, Failure> {
+        let node @ Node { config, store, .. } = &*self.node;
+        require_protocol(&history, &**store)?;
+        let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
+        let (me, tip) = (peers.me, store.tip().0);
+        node.metrics.height.set(value_of(tip.height.0));
+        let signing = match signing {
+            Some(signing) => signing,
+            None => block_in_place(|| {
+                adopt_spare_key(&config.data, &history, peers.role)?;
+                open_signing(&config.data, &history, peers.role, tip.height, &Findings::ignored())
+            })?,
+        };
+
+        let mesh = self.mesh.open(node, peers, &history);
+        set_consensus_keys(&mesh, &config.data, &history.epoch().set)?;
+        mesh.serve(Channel::Recovery, Arc::clone(&self.recovery) as Arc<dyn Service>);
+        let log = LogOpener { node, history: &history, me, mesh: &mesh };
+        let (order, log_ended) = log.order(&signing, tip.order).await?;
+
+        let Signing { mut role, consensus_key, highest_stored_height, not_because } = signing;
+        let signs_from = role.signer().map(|signer| signer.from);
+        let epoch = OpenedEpoch {
+            history,
+            role: role.plain(),
+            me,
+            consensus_key,
+            highest_stored_height,
+            has_lost_blocks: highest_stored_height > tip.height,
+            not_voting_because: watch::Sender::new(not_because),
+            mesh,
+            order,
+        };
+        node.query.set_history(Arc::clone(&epoch.history));
+        let (allow_fetching, may_fetch) = watch::channel(false);
+        let shell = self.start_chain(&epoch, role, may_fetch);
+        node.certifier.begin(config, &epoch, &shell)?;
+        self.observers.attach(shell.status(), node.certifier.service());
+        epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
+        self.mesh.start(&epoch.mesh)?;
+        self.attach(&epoch, &shell, signs_from);
+
+        let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
+        let wants_snapshot = Arc::default();
+        tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
+        let (links, wanted) =
+            (join::Links::Mesh(Arc::clone(&epoch.mesh)), Arc::clone(&wants_snapshot));
+        let pruning =
+            crate::pruning::run(Arc::clone(&self.node), links, self.status.sender(), wanted);
+        tasks.push(tokio::spawn(pruning).abort_handle());
+        let duties = Duties { node, status: &self.status, epoch: &epoch, shell: &shell };
+        tasks.extend(duties.start(&self.recovery, &self.fork));
+        let (OpenedEpoch { mesh, order, .. }, fork) = (epoch, Arc::clone(&self.fork));
+        Ok(EpochRuntime { shell, order, log_ended, wants_snapshot, fork, mesh, tasks })
+    }
+
+    /// Starts the chain, which registers its services at the mesh before that is started.
+    fn start_chain(
+        &self,
+        epoch: &OpenedEpoch,
+        mut role: Role<Signer>,
+        may_fetch: watch::Receiver<bool>,
+    ) -> Shell {
+        if let (Some(signer), Some(promised)) = (role.signer(), self.recovery.promised()) {
+            signer.from = signer.from.max(promised.next());
+        }
+        let (node, consents) = (&self.node, self.node.consent_signer());
+        let linker = Arc::clone(&node.linker);
+        let parts = Parts {
+            on_stored: Arc::new(move |stored| linker.stored(&stored.block, &stored.transactions)),
+            store_repaired: self.node.store_repaired(),
+            history: Arc::clone(&epoch.history),
+            me: epoch.me,
+            credential: node.credential.clone(),
+            store: Arc::clone(&node.store),
+            order: Arc::clone(&epoch.order),
+            log_wait: node.config.log_wait,
+            mesh: Arc::clone(&epoch.mesh),
+            mempool: Arc::clone(&node.mempool),
+            metrics: Arc::clone(&node.metrics),
+            evidence: node.config.data.join("evidence.jsonl"),
+            sign_consent: Arc::new(move |protocol| consents.sign(protocol)),
+            may_fetch,
+        };
+        let shell = Shell::start(parts, role, &tokio::runtime::Handle::current());
+        match epoch.role {
+            Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) => {}
+            // The validators compare it with the key that an election proposes.
+            Role::Removed | Role::Guest => shell.reports().set_key(epoch.consensus_key),
+        }
+        shell
+    }
+
+    /// Points mempool, reads and recovery at a new epoch.
+    fn attach(&self, epoch: &OpenedEpoch, shell: &Shell, signs_from: Option<Height>) {
+        let (mesh, set) = (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set));
+        let has_direct_path = epoch.history.rules().has_direct_path();
+        self.node.mempool.set_order((!has_direct_path).then(|| Arc::clone(&epoch.order)));
+        let reader =
+            QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), epoch.me, shell.status());
+        self.quorum_height.set(reader);
+        *self.node.chain_inbox.lock() = Some(shell.block_inbox());
+        let recovery = RecoveryEpoch {
+            chain: shell.block_inbox(),
+            mesh,
+            set,
+            me: epoch.role.index(),
+            consensus_key: epoch.consensus_key,
+            signs_from,
+            highest_stored_height: epoch.highest_stored_height,
+        };
+        self.recovery.begin(recovery, &self.node.mempool);
+    }
+
+    fn joiner(&self) -> Joiner<'_> {
+        Joiner {
+            node: &self.node,
+            mesh: &self.mesh,
+            status: &self.status,
+            attempts: &self.join_attempts,
+        }
+    }
+
+    /// Fetches and installs a snapshot, between two epochs. Returns the history for the next one.
+    pub(crate) async fn join(&self) -> Result<Arc<History>, Failure> {
+        self.joiner().join().await
+    }
+
+    /// Begins the next epoch, after the last one has ended.
+    pub(crate) async fn next(&self) -> Result<EpochRuntime, Failure> {
+        let history = block_in_place(|| self.node.query.history().followed(&*self.node.store));
+        let history = Arc::new(history.map_err(store_failure)?);
+        let names: Vec<_> =
+            history.epoch().set.validators().iter().map(|it| it.name.as_str()).collect();
+        let Height(from) = self.node.store.tip().0.height.next();
+        tracing::info!(target: LOG_TARGET, from, protocol = history.protocol(), validators = names.join(", "), "the federation has changed");
+        self.begin(history, None).await
+    }
+
+    /// Begins the same epoch again, after another process of this validator has ended.
+    pub(crate) async fn without_duplicate(&self) -> Result<EpochRuntime, Failure> {
+        tracing::info!(target: LOG_TARGET, "no other process runs as this validator any more: it signs again once its peers have said what it signed last");
+        self.begin(self.node.query.history(), None).await
+    }
+
+    /// Begins the same epoch again, after a file of its log was damaged.
+    pub(crate) async fn again(&self) -> Result<EpochRuntime, Failure> {
+        let recoveries = &self.node.metrics.log_recoveries;
+        let before = recoveries.get();
+        let epoch = self.begin(self.node.query.history(), None).await?;
+        // A log that lost no entry is not counted when it is opened.
+        recoveries.inc_by(u64::from(recoveries.get() == before));
+        Ok(epoch)
+    }
+}
+
+impl EpochRuntime {
+    /// Stops everything that belongs to it.
+    pub(crate) async fn end(self) -> Result<End, Fatal> {
+        let shell = self.shell;
+        let ended = block_in_place(|| shell.stop());
+        self.order.stop().await;
+        self.mesh.stop().await;
+        self.tasks.iter().for_each(AbortHandle::abort);
+        ended
+    }
+}
+
+/// Fails unless this program supports the protocol of the next block, and records it in the store.
+pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(), Failure> {
+    let protocol = history.rules();
+    if !protocol.is_supported() {
+        let (from, newest) = (history.epoch().made.next(), Protocol::NEWEST);
+        let why = format!(
+            "the chain has protocol {protocol} from block {from} on, and this program supports up to {newest}: install a later version"
+        );
+        return Err(Failure::new(ExitCode::FormatTooNew, why));
+    }
+    block_in_place(|| store.require(protocol)).map_err(store_failure)
+}

@@ -1,0 +1,119 @@
+//! Upgrades the chain to the next protocol: signs this validator's consent, and collects those of
+//! all validators once its member has approved. The rules are in [`cairn_ledger::upgrade`].
+
+use std::{path::PathBuf, sync::Arc};
+
+use cairn_chain::shell::ask_consent;
+use cairn_consensus::ValidatorIndex;
+use cairn_keys::member::MemberKey;
+use cairn_ledger::{
+    ids::Height,
+    protocol::Protocol,
+    transaction::claimed_id,
+    upgrade::{Consent, Upgrade, approval},
+};
+use cairn_mempool::Mempool;
+use cairn_mesh::{AskError, Mesh};
+use cairn_query::Query;
+use tokio::task::block_in_place;
+
+use super::{desired::DesiredMembers, submit};
+
+/// Signs the consents of one validator.
+pub(crate) struct ConsentSigner {
+    pub(crate) member: MemberKey,
+    pub(crate) query: Arc<Query>,
+}
+
+impl ConsentSigner {
+    /// # Errors
+    /// When this program does not support the protocol, or the store or the signer fails.
+    pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, String> {
+        if !Protocol::of(protocol).is_supported() {
+            return Err(format!("this program does not support protocol {protocol}"));
+        }
+        let approves = self.has_approved(protocol)?;
+        let chain = self.query.genesis().chain();
+        Ok(self.member.sign_with(|member| Consent::new(chain, protocol, approves, member))?)
+    }
+
+    fn approval(&self, protocol: u16) -> Result<Vec<u8>, String> {
+        Ok(self
+            .member
+            .sign_with(|member| approval(self.query.genesis().chain(), protocol, member))?)
+    }
+
+    fn has_approved(&self, protocol: u16) -> Result<bool, String> {
+        let id = claimed_id(&self.approval(protocol)?).expect("an approval has an id");
+        Ok(self.query.block_of(&id).map_err(|error| error.to_string())?.found.is_some())
+    }
+}
+
+/// Works towards one upgrade, as long as an epoch lasts.
+pub(crate) struct Upgrader {
+    /// The next protocol.
+    pub(crate) protocol: Protocol,
+    /// The file of desired members, if this validator votes by it.
+    pub(crate) desired: Option<PathBuf>,
+    pub(crate) me: ValidatorIndex,
+    pub(crate) signer: ConsentSigner,
+    pub(crate) mempool: Arc<Mempool>,
+    pub(crate) mesh: Arc<Mesh>,
+}
+
+impl Upgrader {
+    /// `unapproved_at` is a height at which the ledger had no approval of this member.
+    pub(crate) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
+        let (protocol, height) = (self.protocol.number(), self.signer.query.height());
+        if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
+            let upgrade = self.collect().await;
+            let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
+            tracing::info!(target: "cairn_node::node", protocol, "submits the upgrade of the protocol");
+            let sign = || self.signer.member.sign_with(|it| upgrade.transaction(height, it));
+            submit(block_in_place(sign)?, &self.mempool);
+            return Ok(());
+        }
+        *unapproved_at = height;
+        let Some(path) = &self.desired else { return Ok(()) };
+        let desired = block_in_place(|| DesiredMembers::read(path))?;
+        let federation = self.signer.query.history().tip();
+        if desired.approves(self.protocol) {
+            submit(block_in_place(|| self.signer.approval(protocol))?, &self.mempool);
+        } else if !federation.rules().changes_validators()
+            && !desired.changes(federation.record())?.is_empty()
+        {
+            return Err(format!(
+                "validators do not change in protocol 1: write `protocol = {}` in the first line of {}",
+                Protocol::NEWEST,
+                path.display()
+            ));
+        }
+        Ok(())
+    }
+
+    async fn collect(&self) -> Result<Upgrade, String> {
+        let (protocol, set) =
+            (self.protocol.number(), Arc::clone(&self.signer.query.history().epoch().set));
+        let mut consents = Vec::new();
+        for (peer, validator) in (0..).zip(set.validators()) {
+            let name = &validator.name;
+            if peer == self.me.peer() {
+                consents.push(block_in_place(|| self.signer.sign(protocol))?);
+                continue;
+            }
+            let answer = ask_consent(&self.mesh, peer, protocol).await;
+            let answer = answer.map_err(|error| match error {
+                AskError::Declined { .. } => {
+                    format!("the program of {name} does not support it: install a later version, or repair its signer if it has one")
+                }
+                AskError::Disconnected(_) | AskError::Silent(_) => {
+                    format!("{name} does not answer, and every validator has to run")
+                }
+            })?;
+            consents.push(serde_json::from_slice(&answer).map_err(|why| format!("{name}: {why}"))?);
+        }
+        let upgrade = Upgrade { protocol, consents };
+        upgrade.check(&set).map_err(|error| error.to_string())?;
+        Ok(upgrade)
+    }
+}

@@ -1,0 +1,236 @@
+//! Opens and deletes either store of a data directory.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_ledger::{genesis::Genesis, ids::Height};
+use cairn_store::{
+    DamagedBlocks, Directory, Findings, Store, StoreError,
+    change::{Backends, ChangingStore, Plan, Record},
+    embedded::Embedded,
+    tikv::TikvStore,
+};
+use cairn_telemetry::metrics::Metrics;
+
+use super::{Tikv, tikv::KEEP_SETTINGS};
+use crate::{
+    CannotStart, LOG_TARGET,
+    config::{Config, OrderKind, StoreKind},
+    store_failure,
+    tikv_keys::Presence,
+};
+
+/// Opens the store of a validator that does not run. During a change of the store it is the active one.
+///
+/// # Errors
+/// One sentence, and the exit code for it.
+pub fn open_store(config: &Config, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Failure> {
+    let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
+    Ok(location.open(DamagedBlocks::Refuse, &Findings::ignored())?.0)
+}
+
+/// Creates the configured store in an empty directory, whose files may be moved afterwards. In TiKV it has keys of
+/// its own, and changes no others.
+///
+/// # Errors
+/// One sentence, and the exit code for it.
+pub fn open_store_in(
+    config: &Config,
+    directory: &Path,
+    genesis: &Arc<Genesis>,
+) -> Result<Arc<dyn Store>, Failure> {
+    let (location, findings) =
+        (StoreLocation::new(config, directory, genesis, Arc::default())?, &Findings::ignored());
+    if config.store == StoreKind::Embedded {
+        return Ok(Arc::new(location.open_embedded(DamagedBlocks::Refuse, findings)?));
+    }
+    let mut store = location.open_tikv(DamagedBlocks::Refuse, findings)?;
+    store.spare_other_volumes();
+    Ok(Arc::new(store))
+}
+
+/// Deletes what a closed store of [`open_store_in`] has in TiKV.
+///
+/// # Errors
+/// One sentence, and the exit code for it.
+pub fn discard_store_in(
+    config: &Config,
+    directory: &Path,
+    genesis: &Arc<Genesis>,
+) -> Result<(), Failure> {
+    if !TikvStore::is_in(directory) {
+        return Ok(());
+    }
+    let location = StoreLocation::new(config, directory, genesis, Arc::default())?;
+    let directory = Arc::new(Directory::hold(directory).map_err(store_failure)?);
+    LockedStores { location, directory }.delete(StoreKind::Tikv).map_err(store_failure)
+}
+
+/// Where the stores of a node are.
+pub(super) struct StoreLocation {
+    path: PathBuf,
+    validator: String,
+    record: Record,
+    /// The store that the configuration names.
+    wanted: StoreKind,
+    genesis: Arc<Genesis>,
+    metrics: Arc<Metrics>,
+    /// Set if the log or a store is in TiKV.
+    pub(super) tikv: Option<Tikv>,
+}
+
+impl StoreLocation {
+    pub(super) fn new(
+        config: &Config,
+        path: &Path,
+        genesis: &Arc<Genesis>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, Failure> {
+        let record = Record::read(path, config.store).map_err(store_failure)?;
+        let is_used = config.order == OrderKind::Tikv
+            || [config.store, record.active].contains(&StoreKind::Tikv)
+            || TikvStore::is_in(path);
+        let cluster = config.tikv.as_ref().filter(|_| is_used);
+        let tikv = cluster.map(|it| Tikv::open(it, genesis.chain(), &metrics)).transpose()?;
+        let (path, validator) = (path.to_owned(), config.name.clone());
+        if let Some(tikv) = &tikv {
+            let uses_log = config.order == OrderKind::Tikv;
+            tikv.record_presence(Presence {
+                name: validator.clone(),
+                data: path.clone(),
+                uses_log,
+            });
+        }
+        Ok(Self {
+            path,
+            validator,
+            record,
+            wanted: config.store,
+            genesis: Arc::clone(genesis),
+            metrics,
+            tikv,
+        })
+    }
+
+    /// Opens the active store, which locks the directory.
+    pub(super) fn open(
+        self,
+        damaged: DamagedBlocks,
+        findings: &Findings,
+    ) -> Result<(Arc<dyn Store>, LockedStores), CannotStart> {
+        let (directory, store): (_, Arc<dyn Store>) = match self.record.active {
+            StoreKind::Embedded => {
+                let store = self.open_embedded(damaged, findings)?;
+                (store.directory(), Arc::new(store))
+            }
+            StoreKind::Tikv => {
+                let store = self.open_tikv(damaged, findings)?;
+                (store.directory(), Arc::new(store))
+            }
+        };
+        // Another process may have switched before this one had the lock.
+        if Record::read(&self.path, self.record.active)? != self.record {
+            return Err(StoreError::InUse { path: self.path.display().to_string() }.into());
+        }
+        Ok((store, LockedStores { location: self, directory }))
+    }
+
+    fn open_tikv(
+        &self,
+        damaged: DamagedBlocks,
+        findings: &Findings,
+    ) -> Result<TikvStore, CannotStart> {
+        let tikv = self.tikv.as_ref().ok_or_else(|| {
+            let why =
+                format!("the blocks of {} are in TiKV, and [tikv] is missing", self.path.display());
+            Failure::new(ExitCode::Config, why).advise(KEEP_SETTINGS)
+        })?;
+        // A change would destroy the keys of the real store, and without peers nothing fills an empty one.
+        let may_be_alone = damaged == DamagedBlocks::Refuse || self.genesis.validators().len() == 1;
+        if self.wanted != StoreKind::Tikv || may_be_alone {
+            tikv.check_has_store(&self.path, &self.validator)?;
+        }
+        tikv.store(&self.path, &self.genesis, &self.validator, findings)
+    }
+
+    fn open_embedded(
+        &self,
+        damaged: DamagedBlocks,
+        findings: &Findings,
+    ) -> Result<Embedded, CannotStart> {
+        let opened =
+            Embedded::open_recording(&self.path, Arc::clone(&self.genesis), damaged, findings);
+        let opened = opened.map_err(|error| {
+            let advice = match self.genesis.validators().len() {
+                1 => "no other validator has the blocks of this chain: put the file back from a backup, or make a new data directory of an exported ledger with `cairn import`",
+                _ => "start the validator: it fetches what is damaged from the others",
+            };
+            match error {
+                StoreError::Corrupt { .. } => CannotStart::Other(store_failure(error).advise(advice)),
+                _ => error.into(),
+            }
+        })?;
+        opened.count_snapshots(self.metrics.snapshot.clone());
+        Ok(opened)
+    }
+}
+
+/// The stores of a data directory that this process has locked.
+pub(super) struct LockedStores {
+    location: StoreLocation,
+    directory: Arc<Directory>,
+}
+
+impl LockedStores {
+    /// Starts the change to the configured store, if the active one is another.
+    pub(super) fn change_to(
+        self,
+        wanted: StoreKind,
+        active: Arc<dyn Store>,
+        highest_stored_height: Height,
+    ) -> Result<Arc<dyn Store>, Failure> {
+        let (record, directory) = (self.location.record, self.location.path.clone());
+        let plan = Plan { directory, wanted, highest_stored_height, backends: Box::new(self) };
+        ChangingStore::start(active, record, plan).map_err(|error| {
+            Failure::general(format!("no thread for the change of the store: {error}"))
+        })
+    }
+}
+
+impl Backends for LockedStores {
+    fn exists(&self, kind: StoreKind) -> bool {
+        match kind {
+            StoreKind::Embedded => Embedded::is_in(&self.location.path),
+            StoreKind::Tikv => TikvStore::is_in(&self.location.path),
+        }
+    }
+
+    fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError> {
+        let StoreLocation { validator, genesis, metrics, tikv, .. } = &self.location;
+        let (directory, genesis) = (Arc::clone(&self.directory), Arc::clone(genesis));
+        if kind == StoreKind::Tikv {
+            let space =
+                tikv.as_ref().expect("a configuration with that store has [tikv]").space()?;
+            return Ok(Arc::new(TikvStore::open_beside(space, directory, genesis, validator)?));
+        }
+        let store = Embedded::open_beside(directory, genesis)?;
+        store.count_snapshots(metrics.snapshot.clone());
+        Ok(Arc::new(store))
+    }
+
+    fn delete(&self, kind: StoreKind) -> Result<(), StoreError> {
+        let StoreLocation { validator, tikv, .. } = &self.location;
+        if kind == StoreKind::Embedded {
+            return Embedded::delete(&self.directory);
+        }
+        let has_keys = self.exists(kind);
+        if has_keys && tikv.is_none() {
+            tracing::warn!(target: LOG_TARGET, validator, "unused keys of this validator stay in TiKV, because [tikv] is missing");
+        }
+        let space = tikv.as_ref().filter(|_| has_keys).map(Tikv::space).transpose()?;
+        TikvStore::delete(space.as_ref(), &self.directory, validator)
+    }
+}

@@ -1,0 +1,408 @@
+//! Founding, before there is a chain: a validator generates its keys, shows the public keys at the admin
+//! port, and waits for the genesis that has them.
+//!
+//! *Invariant:* keys are generated only where no chain can have others: the data directory holds no chain
+//! and no pinned genesis, and there is no genesis yet, or it does not have this member. A lost key is
+//! replaced only for a member that its own file of members leaves out, and counts only after an election.
+//! A validator whose volume is lost and whose member key is not follows its chain with another
+//! consensus key, with which it signs nothing.
+
+use std::{
+    fs,
+    io::{ErrorKind, Read, Write},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_api::{Admin, Identity, NodeStatus, Phase, serve};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::in_file,
+    text::without_mark,
+};
+use cairn_consensus::ValidatorIndex;
+use cairn_history::History;
+use cairn_keys as keys;
+use cairn_keys::member::MemberKey;
+use cairn_ledger::genesis::Genesis;
+use cairn_store::{Directory, replace};
+use tokio::{net::TcpListener, sync::watch, time::sleep};
+
+use super::{
+    genesis::read_genesis,
+    http::HttpServices,
+    listeners::{clone_listener, listen},
+    shutdown::ShutdownSignal,
+};
+use crate::{
+    config::Config, delegate::check_signer, failures::create_dir_failure, governance::is_left_out,
+    store_failure,
+};
+
+pub(super) const LOG_TARGET: &str = "cairn_node::node::founding";
+
+/// Interval at which the genesis file is checked.
+const LOOK: Duration = Duration::from_millis(500);
+
+/// Larger than the genesis of the most validators.
+const GENESIS_BYTES_MAX: u64 = 1 << 20;
+
+/// Files that a chain has in a data directory.
+const TRACES: [&str; 4] = ["store.json", "blocks", "journal", "raft"];
+
+/// The genesis that a data directory was founded with.
+const PINNED: &str = "genesis.json";
+
+/// The file that marks a data directory as the replacement of a lost one. It lets a validator start
+/// with a consensus key that the genesis does not name. Its role follows from that key.
+const KEY_LOST: &str = "follower";
+const KEY_LOST_TEXT: &[u8] = b"# The volume with this validator's consensus key was lost. The key beside this file is another one:\n\
+    # the validator follows its chain with it and signs nothing.\n";
+
+/// What a validator keeps from founding when it starts.
+pub(super) struct FoundedNode {
+    pub(super) http: HttpServices,
+    pub(super) admin: TcpListener,
+    pub(super) shutdown: ShutdownSignal,
+    /// The admin port as it was while founding: it answers until this is dropped.
+    pub(super) answering: watch::Sender<bool>,
+}
+
+/// The state of a genesis file.
+#[derive(Debug, PartialEq, Eq)]
+enum GenesisFile {
+    Nothing,
+    /// It is incomplete: it is being written.
+    Half,
+    /// It is complete. The start checks whether it is valid.
+    Whole,
+}
+
+/// Whether the validator has to make its keys and to wait.
+///
+/// # Errors
+/// When there is no genesis, but a chain: what is missing then is not for this node to make.
+pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
+    if pinned(config).exists() || find(&config.genesis)? == GenesisFile::Whole {
+        return Ok(false);
+    }
+    let Some(trace) = TRACES.iter().find(|name| config.data.join(name).exists()) else {
+        return Ok(true);
+    };
+    Err(Failure::new(
+        ExitCode::Genesis,
+        format!(
+            "the genesis file {} is missing or empty, and {} says that there is a chain already; its genesis belongs there",
+            config.genesis.display(),
+            config.data.join(trace).display()
+        ),
+    ))
+}
+
+/// Makes the keys, shows them, waits. Nothing when the validator was told to end meanwhile.
+pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure> {
+    // Durably: the keys in it must not go with its name.
+    keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
+    let _directory = Directory::hold(&config.data).map_err(store_failure)?;
+    // Before the keys: a busy port must change no file.
+    let admin = listen(config.listen.admin, "admin")?;
+    let http = HttpServices::open(config)?;
+    let identity = tokio::task::block_in_place(|| make_keys(config))?;
+    let mut shutdown = ShutdownSignal::listen()?;
+
+    let said = waiting_for(config, &identity, &http);
+    tracing::info!(
+        target: LOG_TARGET,
+        validator = identity.validator,
+        consensus_key = %identity.consensus_key,
+        member_key = %identity.member_key,
+        genesis = %config.genesis.display(),
+        "founding: waits for a genesis that names these keys"
+    );
+    let (status, shown) = watch::channel(said);
+    let metrics = Arc::clone(&http.admin.metrics);
+    let router = Admin {
+        identity,
+        genesis: None,
+        status: shown,
+        metrics,
+        mempool: None,
+        query: None,
+        recovery: None,
+    }
+    .router();
+    let clone = clone_listener(&admin)?;
+    let (answering, stop) = watch::channel(false);
+    let server = tokio::spawn(serve(clone, router, http.admin.clone(), stop));
+
+    tokio::select! {
+        found = until_whole(&config.genesis, &status) => found?,
+        () = shutdown.requested() => {
+            answering.send_replace(true);
+            let _ = server.await;
+            return Ok(None);
+        }
+    }
+    tracing::info!(target: LOG_TARGET, genesis = %config.genesis.display(), "the genesis is there");
+    // Served until the store is open, which takes long when TiKV does not answer.
+    let why = "has its genesis, and opens the store".to_owned();
+    status.send_modify(|status| status.not_ready_because = Some(why));
+    Ok(Some(FoundedNode { http, admin, shutdown, answering }))
+}
+
+fn make_keys(config: &Config) -> Result<Identity, Failure> {
+    if config.observer.is_some() {
+        let key = MemberKey::read_or_make(&config.member_key)?.public();
+        return Ok(Identity {
+            validator: config.name.clone(),
+            consensus_key: key,
+            member_key: key,
+        });
+    }
+    // A start that ended between the two finds the first again.
+    let consensus = keys::read_or_make(&config.data.join("consensus.key"))?;
+    let member = MemberKey::read_or_make(&config.member_key)?;
+    check_signer(&member)?;
+    Ok(Identity {
+        validator: config.name.clone(),
+        consensus_key: consensus.public(),
+        member_key: member.public(),
+    })
+}
+
+fn waiting_for(config: &Config, identity: &Identity, http: &HttpServices) -> NodeStatus {
+    let why = format!("waits for the genesis file {}", config.genesis.display());
+    NodeStatus {
+        phase: Phase::Founding,
+        validator: identity.validator.clone(),
+        not_voting_because: Some("there is no chain yet".to_owned()),
+        no_quorum_because: Some("there is no chain yet".to_owned()),
+        not_ready_because: Some(why),
+        order: "none yet".to_owned(),
+        certificate_expiry: http.admin.metrics.tls_certificate_expiry.get(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        ..NodeStatus::default()
+    }
+}
+
+async fn until_whole(path: &Path, status: &watch::Sender<NodeStatus>) -> Result<(), Failure> {
+    let mut half = false;
+    loop {
+        match find(path)? {
+            GenesisFile::Whole => return Ok(()),
+            GenesisFile::Half if !half => {
+                half = true;
+                let why = format!("the genesis file {} ends in the middle", path.display());
+                tracing::warn!(target: LOG_TARGET, why, "waits for the rest of the genesis");
+                status.send_modify(|status| status.not_ready_because = Some(why));
+            }
+            GenesisFile::Half | GenesisFile::Nothing => {}
+        }
+        sleep(LOOK).await;
+    }
+}
+
+/// Looks at a genesis file. Kubernetes puts files there whole, and `cairn genesis new` does; `cp`
+/// and editors do not, and a file that is empty for a moment must not end a validator.
+fn find(path: &Path) -> Result<GenesisFile, Failure> {
+    let mut bytes = Vec::new();
+    let read = fs::File::open(path)
+        .and_then(|file| file.take(GENESIS_BYTES_MAX + 1).read_to_end(&mut bytes));
+    match read {
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(GenesisFile::Nothing),
+        Err(error) => {
+            let error = in_file(path)(error);
+            return Err(Failure::new(ExitCode::Genesis, format!("the genesis file {error}")));
+        }
+    }
+    let is_too_large = bytes.len() as u64 > GENESIS_BYTES_MAX;
+    match serde_json::from_slice::<serde::de::IgnoredAny>(&without_mark(bytes)) {
+        Err(error) if error.is_eof() && !is_too_large => Ok(GenesisFile::Half),
+        _ => Ok(GenesisFile::Whole),
+    }
+}
+
+fn pinned(config: &Config) -> PathBuf {
+    config.data.join(PINNED)
+}
+
+/// The genesis, or the copy of it that was pinned when there was one.
+pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
+    let pinned = pinned(config);
+    if !pinned.exists() {
+        return read_genesis(&config.genesis);
+    }
+    let kept = read_genesis(&pinned)?;
+    if find(&config.genesis)? == GenesisFile::Nothing {
+        tracing::info!(
+            target: LOG_TARGET, genesis = %pinned.display(),
+            "the genesis file is gone: the pinned copy counts"
+        );
+        return Ok(kept);
+    }
+    let given = read_genesis(&config.genesis)?;
+    if given.chain() == kept.chain() {
+        return Ok(kept);
+    }
+    Err(Failure::new(
+        ExitCode::DataDirectory,
+        format!(
+            "the genesis file {} is of chain {}, {} is of chain {}; this data directory is the latter's",
+            config.genesis.display(),
+            given.chain(),
+            pinned.display(),
+            kept.chain()
+        ),
+    ))
+}
+
+/// Whether the keys that the genesis must name are there at all. One may be missing: the consensus key
+/// on an empty volume, beside a member key that is kept elsewhere. The chain knows its owner, who may
+/// follow.
+pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
+    if config.observer.is_some() || is_new(config, genesis) || returns_without_key(config) {
+        keys::make_directory(&config.data)
+            .map_err(|error| create_dir_failure(&config.data, error))?;
+        let _directory = Directory::hold(&config.data).map_err(store_failure)?;
+        return make_keys(config).map(drop);
+    }
+    let consensus = config.data.join("consensus.key");
+    let is_key_lost = config.member_key.exists()
+        && (is_key_loss_recorded(config) || is_empty_volume(&config.data));
+    for key in [&consensus, &config.member_key] {
+        let may_lack = (is_key_lost || may_have_changed(config, genesis)) && key == &consensus;
+        if !key.exists() && !may_lack {
+            return Err(Failure::new(
+                ExitCode::Key,
+                format!(
+                    "the key file {} is missing, and chain {} is founded: a lost key is not made again; restore the volume or that file, or register a new validator",
+                    key.display(),
+                    genesis.chain()
+                ),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether this is the first start of a member that the genesis does not have. In a chain of protocol 2,
+/// an election can admit it with the keys that it makes.
+fn is_new(config: &Config, genesis: &Genesis) -> bool {
+    may_have_changed(config, genesis)
+        && is_empty_volume(&config.data)
+        && genesis.validators().iter().all(|founder| founder.name != config.name)
+}
+
+/// Whether a member has no member key, and its organisation does not count it among the validators. It has
+/// left, and an election can admit it again under its name.
+fn returns_without_key(config: &Config) -> bool {
+    let members = config.desired_members.as_ref();
+    !config.member_key.exists() && members.is_some_and(|file| is_left_out(file, &config.name))
+}
+
+/// Whether the validators may be others than those of the genesis. A genesis of protocol 1 does not say
+/// whether its chain was upgraded, so a file of desired members stands for that on an empty volume.
+pub(crate) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
+    genesis.rules().changes_validators()
+        || config.observer.is_some()
+        || config.desired_members.is_some()
+        || History::was_changed(&config.data)
+}
+
+fn is_key_loss_recorded(config: &Config) -> bool {
+    config.data.join(KEY_LOST).exists()
+}
+
+fn is_empty_volume(data: &Path) -> bool {
+    !data.join(PINNED).exists() && !has_chain(data)
+}
+
+/// Whether there are files of a chain in a data directory.
+pub(crate) fn has_chain(data: &Path) -> bool {
+    TRACES.iter().any(|name| data.join(name).exists())
+}
+
+/// Whether the genesis names the consensus key that was made here. A follower's it does not name.
+pub(super) fn check_named(
+    config: &Config,
+    genesis: &Genesis,
+    me: ValidatorIndex,
+) -> Result<(), Failure> {
+    if is_key_loss_recorded(config) {
+        return Ok(());
+    }
+    let path = config.data.join("consensus.key");
+    if !path.exists() {
+        return record_key_loss(config, genesis);
+    }
+    let own = keys::read(&path)?.public();
+    let named = me.validator(genesis.set()).consensus_key;
+    if own == named {
+        return Ok(());
+    }
+    Err(Failure::new(
+        ExitCode::Key,
+        format!(
+            "{} holds the key {own}; the genesis names {named} as the consensus key of {}",
+            path.display(),
+            config.name
+        ),
+    ))
+}
+
+/// Writes down that the key which the chain knows is lost, before another one is made: without that,
+/// the other one would be taken for a wrong one at the next start.
+fn record_key_loss(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
+    tracing::warn!(
+        target: LOG_TARGET,
+        chain = %genesis.chain(),
+        "the volume is empty and the chain is founded: the consensus key is lost, and this validator follows"
+    );
+    keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
+    let mark = config.data.join(KEY_LOST);
+    replace(&mark, |file| file.write_all(KEY_LOST_TEXT)).map_err(store_failure)
+}
+
+/// Keeps the genesis, so that the validator can start without the file. When the store was
+/// opened: from then on the directory is known to be this chain's.
+pub(super) fn pin(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
+    let pinned = pinned(config);
+    if pinned.exists() {
+        return Ok(());
+    }
+    let text = genesis.to_json();
+    replace(&pinned, |file| file.write_all(text.as_bytes())).map_err(store_failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_base::clock;
+    use cairn_ledger::{genesis::Validator, signature::SigningKey};
+
+    use super::*;
+
+    #[test]
+    fn a_genesis_file_may_begin_with_a_byte_order_mark() {
+        let validator = Validator {
+            name: "a".to_owned(),
+            consensus_key: SigningKey::from_seed([1; 32]).public(),
+            member_key: SigningKey::from_seed([2; 32]).public(),
+            power: 1,
+        };
+        let genesis = Genesis::new("test".to_owned(), [0; 16], vec![validator]).unwrap();
+        let marked = format!("\u{feff}{}", genesis.to_json());
+        let name = format!("cairn-genesis-{}", hex::encode(clock::random::<8>()));
+        let path = std::env::temp_dir().join(name);
+        let wide = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [marked.clone().into_bytes(), wide] {
+            fs::write(&path, bytes).unwrap();
+            assert_eq!(read_genesis(&path).unwrap().chain(), genesis.chain());
+            assert_eq!(find(&path).unwrap(), GenesisFile::Whole);
+        }
+        fs::write(&path, &marked[..marked.len() / 2]).unwrap();
+        assert_eq!(find(&path).unwrap(), GenesisFile::Half, "it is being written");
+        fs::remove_file(&path).unwrap();
+    }
+}

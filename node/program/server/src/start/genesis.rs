@@ -1,0 +1,59 @@
+//! Reads the genesis, and finds this validator in it.
+
+use std::path::Path;
+
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::advise,
+    text,
+};
+use cairn_consensus::ValidatorIndex;
+use cairn_keys::member::MemberKey;
+use cairn_ledger::genesis::Genesis;
+
+use super::founding;
+use crate::config::Config;
+
+/// The genesis of a validator's chain.
+///
+/// # Errors
+/// One sentence, and the exit code for it.
+pub fn genesis_of(config: &Config) -> Result<Genesis, Failure> {
+    if config.create_keys { founding::genesis(config) } else { read_genesis(&config.genesis) }
+}
+
+pub(super) fn read_genesis(path: &Path) -> Result<Genesis, Failure> {
+    let failed = |why: String| {
+        Failure::new(ExitCode::Genesis, format!("the genesis file {}: {why}", path.display()))
+    };
+    let text = text::read(path).map_err(|error| failed(advise(error).to_string()))?;
+    Genesis::from_json(&text).map_err(|error| failed(error.to_string()))
+}
+
+pub(super) fn find_me(
+    genesis: &Genesis,
+    config: &Config,
+    member_key: &MemberKey,
+) -> Result<ValidatorIndex, Failure> {
+    let failed = |why: String| Failure::new(ExitCode::Genesis, why);
+    let found = genesis.validators().iter().find(|validator| validator.name == config.name);
+    let Some(validator) = found else {
+        let names: Vec<_> = genesis.validators().iter().map(|v| v.name.as_str()).collect();
+        let (name, names) = (&config.name, names.join(", "));
+        return Err(failed(format!(
+            "the genesis names no validator {name}; it names {names}; to join a chain that was upgraded to protocol 2, set `federation.members`"
+        )));
+    };
+    let named = validator.member_key;
+    if named != member_key.public() {
+        let (file, own) = (config.member_key.display(), member_key.public());
+        return Err(Failure::new(
+            ExitCode::Key,
+            format!(
+                "{file} holds the key {own}; the genesis names {named} as the member key of {}",
+                config.name
+            ),
+        ));
+    }
+    Ok(ValidatorIndex::of_member_key(genesis.set(), &named).expect("the genesis names the key"))
+}

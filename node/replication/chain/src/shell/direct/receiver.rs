@@ -1,0 +1,45 @@
+//! Receives the batches of peers.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_consensus::direct::SignedBatch;
+use cairn_ledger::validator_set::ValidatorSet;
+use cairn_mesh::{Peer, Service};
+use tokio::sync::Semaphore;
+
+use super::DirectEvent;
+use crate::shell::Inbox;
+
+/// The load of one peer's batches that may wait for the chain's thread. Further ones are acknowledged
+/// later, which slows their sender.
+const WAITING_LOAD_MAX: usize = 8 << 20;
+
+/// The service of [`cairn_mesh::Channel::Batches`].
+pub(super) struct BatchReceiver {
+    set: Arc<ValidatorSet>,
+    inbox: Inbox,
+    room: Vec<Arc<Semaphore>>,
+}
+
+impl BatchReceiver {
+    pub(super) fn new(set: Arc<ValidatorSet>, inbox: Inbox) -> Self {
+        let room = set.validators().iter().map(|_| Arc::new(Semaphore::new(WAITING_LOAD_MAX)));
+        Self { room: room.collect(), set, inbox }
+    }
+}
+
+#[async_trait::async_trait]
+impl Service for BatchReceiver {
+    fn notify(&self, _from: Peer, _message: Bytes) {}
+
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+        let room = self.room.get(usize::from(from)).ok_or("only validators send batches")?;
+        let batch = SignedBatch::verify(request, &self.set)?;
+        let load = u32::try_from(batch.load()).expect("a batch is far below 4 GiB");
+        let place = Arc::clone(room).acquire_many_owned(load).await;
+        let place = place.expect("the semaphore is never closed");
+        self.inbox.put_direct(DirectEvent::Batch(from, Arc::new(batch)), place);
+        Ok(Bytes::new())
+    }
+}

@@ -1,0 +1,137 @@
+//! Makes the batches of this validator from its mempool.
+//!
+//! A transaction leaves at once while no own batch waits for a block. Otherwise transactions are gathered
+//! for an eighth of the time that the last batch took to its block, so batches grow with the distance and
+//! with the load.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::clock::{self, Stopwatch};
+use cairn_consensus::direct::{BatchId, Limits, Origin, SignedBatch};
+use cairn_ledger::{block::Tip, execution::Candidate, ids::Peer, validator_set::ValidatorSet};
+use cairn_mempool::{Mempool, Outgoing};
+use cairn_mesh::SharedCredential;
+use cairn_telemetry::metrics::Metrics;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, mpsc, watch};
+
+use super::DirectEvent;
+use crate::shell::{Event, Inbox, PeerReports};
+
+const GATHER_MIN: Duration = Duration::from_millis(1);
+const GATHER_MAX: Duration = Duration::from_millis(25);
+
+/// An own batch that is in no block yet. When it is dropped, the mempool queues its transactions that are
+/// still pending again.
+struct Sent {
+    id: BatchId,
+    load: usize,
+    since: Stopwatch,
+    _transactions: Option<Outgoing>,
+}
+
+#[derive(Default)]
+struct WindowState {
+    /// The oldest first.
+    sent: Vec<Sent>,
+    /// The time that the last batch took.
+    took: Duration,
+}
+
+/// The own batches that are in no block yet.
+#[derive(Default)]
+pub(super) struct Window {
+    state: Mutex<WindowState>,
+    shrunk: Notify,
+    wants_empty_batch: Notify,
+}
+
+impl Window {
+    pub(super) fn ended(&self, id: BatchId) {
+        let mut state = self.state.lock();
+        let Some(at) = state.sent.iter().position(|sent| sent.id == id) else { return };
+        state.took = state.sent.remove(at).since.elapsed();
+        self.shrunk.notify_one();
+    }
+
+    pub(super) fn ask_for_empty_batch(&self) {
+        self.wants_empty_batch.notify_one();
+    }
+
+    async fn until(&self, holds: impl Fn(&[Sent]) -> bool) {
+        while !holds(&self.state.lock().sent) {
+            self.shrunk.notified().await;
+        }
+    }
+}
+
+/// What making batches needs.
+pub(super) struct Sender {
+    pub(super) set: Arc<ValidatorSet>,
+    pub(super) me: Peer,
+    pub(super) credential: SharedCredential,
+    pub(super) mempool: Arc<Mempool>,
+    pub(super) window: Arc<Window>,
+    pub(super) tip: watch::Receiver<Tip>,
+    pub(super) reports: Arc<PeerReports>,
+    pub(super) inbox: Inbox,
+    /// For the log, if there is one.
+    pub(super) references: Option<mpsc::Sender<BatchId>>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+impl Sender {
+    /// Runs until it is aborted.
+    pub(super) async fn run(self) {
+        let limits = Limits::of(&self.set);
+        let has_room = |sent: &[Sent]| {
+            sent.len() < Limits::WINDOW_BATCHES
+                && sent.iter().map(|sent| sent.load).sum::<usize>() + limits.batch <= limits.window
+        };
+        // By the clock, so that the batches of an earlier process come first.
+        for sequence in clock::unix_ms().saturating_mul(1000).. {
+            self.window.until(has_room).await;
+            let outgoing = tokio::select! {
+                outgoing = self.mempool.next_batch(limits.transactions(), limits.batch) => {
+                    Some(outgoing)
+                }
+                () = self.window.wants_empty_batch.notified() => None,
+            };
+            if 2 * self.send(sequence, outgoing) < limits.batch {
+                let gather = (self.window.state.lock().took / 8).clamp(GATHER_MIN, GATHER_MAX);
+                let _ = tokio::time::timeout(gather, self.window.until(<[Sent]>::is_empty)).await;
+            }
+        }
+    }
+
+    /// Returns the load of the batch.
+    fn send(&self, sequence: u64, outgoing: Option<Outgoing>) -> usize {
+        let admitted = outgoing.iter().flat_map(Outgoing::transactions);
+        let candidates: Vec<_> = admitted.cloned().map(Candidate::Admitted).collect();
+        let origin = Origin {
+            validator: self.me,
+            // A validator that is behind must not make batches that have expired at its peers.
+            height: self.reports.height().max(self.tip.borrow().height),
+            sequence,
+            previous: self.window.state.lock().sent.last().map(|sent| sent.id),
+        };
+        let body: Vec<_> = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
+        self.metrics.appended_bytes.inc_by(body.iter().map(|bytes| bytes.len() as u64).sum());
+        let batch = Arc::new(SignedBatch::sign_with(
+            self.set.chain(),
+            &self.credential.current(),
+            origin,
+            body,
+        ));
+        let (id, load) = (batch.id(), batch.load());
+        outgoing.iter().for_each(Outgoing::sent);
+        let sent = Sent { id, load, since: Stopwatch::start(), _transactions: outgoing };
+        self.window.state.lock().sent.push(sent);
+        self.inbox.put(Event::Direct(DirectEvent::Own(batch, candidates), None));
+        if let Some(references) = &self.references {
+            // The queue is full only while the log hangs, and then no proposer waits for it.
+            let _ = references.try_send(id);
+        }
+        load
+    }
+}

@@ -1,0 +1,119 @@
+//! What a pool remembers of the recent past, within bounds.
+
+use std::collections::{HashMap, VecDeque};
+
+use cairn_ledger::{block::Body, ids::Height};
+
+use crate::direct::{
+    LIFETIME,
+    batch::{BatchId, SignedBatch, fingerprints},
+};
+
+/// The number of batches in a [`RecentBatches`].
+const BATCHES_MAX: usize = 8192;
+
+/// A value for each of the batches that were added last.
+pub(crate) struct RecentBatches<T> {
+    values: HashMap<BatchId, T>,
+    by_age: VecDeque<BatchId>,
+}
+
+impl<T> Default for RecentBatches<T> {
+    fn default() -> Self {
+        Self { values: HashMap::new(), by_age: VecDeque::new() }
+    }
+}
+
+impl<T> RecentBatches<T> {
+    /// Keeps the first value of a batch.
+    pub(crate) fn add(&mut self, id: BatchId, value: T) {
+        if self.values.contains_key(&id) {
+            return;
+        }
+        self.values.insert(id, value);
+        self.by_age.push_back(id);
+        if self.by_age.len() > BATCHES_MAX
+            && let Some(oldest) = self.by_age.pop_front()
+        {
+            self.values.remove(&oldest);
+        }
+    }
+
+    pub(crate) fn get(&self, id: &BatchId) -> Option<&T> {
+        self.values.get(id)
+    }
+}
+
+/// The transactions of the last blocks. A block does not name its batches, so a batch is recognised by its
+/// transactions, also in a block that a peer has sent.
+#[derive(Default)]
+pub(crate) struct RecentBlocks(VecDeque<RecentBlock>);
+
+struct RecentBlock {
+    height: Height,
+    /// The fingerprints of its transactions.
+    sorted: Vec<u64>,
+    /// The rolling hash of each prefix of the fingerprints in the block's order, from the empty one on.
+    prefixes: Vec<u64>,
+}
+
+/// The base of the rolling hash (Karp and Rabin), with which the search for a batch takes linear time.
+const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
+
+fn roll(hash: u64, fingerprint: &u64) -> u64 {
+    hash.wrapping_mul(BASE).wrapping_add(*fingerprint)
+}
+
+impl RecentBlocks {
+    pub(crate) fn add(&mut self, height: Height, body: &Body) {
+        let (mut sorted, mut prefixes) = (fingerprints(body), vec![0; body.len() + 1]);
+        for (at, fingerprint) in sorted.iter().enumerate() {
+            prefixes[at + 1] = roll(prefixes[at], fingerprint);
+        }
+        sorted.sort_unstable();
+        self.0.push_front(RecentBlock { height, sorted, prefixes });
+        self.0.truncate(LIFETIME.into());
+    }
+
+    /// Whether one of the last `blocks` blocks came after a batch was made, and has it.
+    pub(crate) fn have(&self, batch: &SignedBatch, blocks: usize) -> bool {
+        let last = self.0.iter().take(blocks);
+        let mut later = last.take_while(|block| block.height > batch.origin().height);
+        later.any(|block| block.has(batch.fingerprints()))
+    }
+}
+
+impl RecentBlock {
+    /// Whether it has these transactions next to each other and in order. Otherwise a liar could end the
+    /// batch of a group by putting the members into blocks apart, where they are refused.
+    fn has(&self, batch: &[u64]) -> bool {
+        if !batch.iter().all(|one| self.sorted.binary_search(one).is_ok()) {
+            return false;
+        }
+        let wanted = batch.iter().fold(0, roll);
+        let shift = batch.iter().fold(1, |power, _| BASE.wrapping_mul(power));
+        let mut ends = self.prefixes.iter().zip(self.prefixes.iter().skip(batch.len()));
+        ends.any(|(before, after)| after.wrapping_sub(before.wrapping_mul(shift)) == wanted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_block_has_a_batch_only_in_one_piece() {
+        let body = |letters: &str| -> Body { letters.bytes().map(|it| [it].into()).collect() };
+        #[rustfmt::skip]
+        let table = [
+            ("abc", true), ("xabcx", true), ("ababc", true),
+            ("cba", false), ("abxc", false), ("abxbc", false), ("ab", false),
+        ];
+        for (block, expected) in table {
+            let mut blocks = RecentBlocks::default();
+            blocks.add(Height(1), &body(block));
+            assert_eq!(blocks.0[0].has(&fingerprints(&body("abc"))), expected, "{block}");
+            assert!(blocks.0[0].has(&[]));
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The ledger's rules: pure functions that validate transactions, execute blocks, and verify votes.
+//!
+//! This crate does no I/O, reads no clock and draws no random numbers. The same inputs give the
+//! same outputs on every validator, which is what lets them agree on a block.
+//!
+//! Read in this order:
+//!
+//! 1. [`limits`]: the maximum size of everything that comes from outside.
+//! 2. [`ids`]: identifiers: transactions, blocks, chains, keys, heights.
+//! 3. [`json`]: the JSON parser, and the canonical form that is hashed and signed.
+//! 4. [`condition`]: crypto-conditions: who may spend an output, and the signatures that fulfil
+//!    them.
+//! 5. [`signature`]: Ed25519 verification by the rules of ZIP-215, single and in batches.
+//!    [`delegation`]: a key that signs handshakes and batches for a member key.
+//! 6. [`transaction`]: stateless validation: bytes → [`transaction::Parsed`] →
+//!    [`transaction::Admitted`].
+//! 7. [`refusal`]: every reason for which a transaction is refused, with its stable number and
+//!    code.
+//! 8. [`rules`] and [`election`]: validation against the state: which rows to read, double spends,
+//!    amounts, owners, and who may propose and vote in elections. [`idempotency`]: keys that name a
+//!    payment. [`terms`]: deadlines, groups, escrow and all else that a transaction can ask for;
+//!    [`class`] and [`policy`]: who may create what; [`registry`]: what the state keeps of these.
+//! 9. [`execution`] and [`state`]: the outcomes and state changes of a block, and the hash over all
+//!    unspent outputs. [`cores`]: how a caller spreads that work.
+//! 10. [`encoding`] and [`merkle`]: the binary layouts and the Merkle tree that are signed and
+//!     hashed.
+//! 11. [`genesis`]: the initial validator set; its hash is the chain's id. [`validator_set`] and
+//!     [`federation`]: the validators that vote on a block, and how they change. [`recovery`]: how a
+//!     chain continues after it lost its quorum for good. [`protocol`]: the rules in force, and
+//!     [`upgrade`]: how they change.
+//! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates. [`quorum`]: shares of the
+//!     voting power.
+//! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
+//!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
+//! 14. [`erasure`]: how data leaves a block that still verifies.
+//! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
+//! 16. [`link`]: how shares move to another ledger.
+
+// A match must list every variant, so that a new one fails to compile until each rule handles it.
+#![warn(clippy::wildcard_enum_match_arm)]
+
+/// Whether the simulation has broken this rule on purpose; always false in a program.
+macro_rules! planted {
+    ($plant:ident) => {{
+        #[cfg(feature = "planted-bugs")]
+        let is_planted = crate::federation::plants::Plant::$plant.is_planted();
+        #[cfg(not(feature = "planted-bugs"))]
+        let is_planted = false;
+        is_planted
+    }};
+}
+
+pub mod audit;
+pub mod block;
+pub mod class;
+pub mod condition;
+pub mod cores;
+pub mod delegation;
+pub mod election;
+pub mod encoding;
+pub mod erasure;
+pub mod execution;
+pub mod federation;
+mod field;
+pub mod genesis;
+pub mod idempotency;
+pub mod ids;
+pub mod json;
+pub mod limits;
+pub mod link;
+pub mod merkle;
+pub mod policy;
+pub mod protocol;
+pub mod quorum;
+pub mod receipt;
+pub mod recovery;
+pub mod refusal;
+pub mod registry;
+pub mod rules;
+pub mod signature;
+mod sponge;
+pub mod state;
+pub mod terms;
+pub mod transaction;
+pub mod trust;
+pub mod upgrade;
+pub mod validator_set;
+pub mod vote;

@@ -1,0 +1,140 @@
+// Says in words what a verified receipt proves: who gave what to whom. `cairn verify receipt` has the same
+// sentences (node/program/cli/src/verify/summary.rs), and e2e/driver compares both.
+
+/** Takes the parsed file of a receipt that is valid. Returns rows of a name and a text, which is never markup. */
+export function summary(receipt) {
+  const transaction = parsedOrNull(receipt.transaction)
+  const terms = transaction?.metadata?.$cairn ?? {}
+  if (receipt.outcome.refused) return refusedRows(receipt.outcome.refused.number, transaction, terms)
+  if (receipt.data_hash && receipt.format > 2) {
+    const hidden = 'a class, or whether shares were paid, issued, retired, moved or put in escrow'
+    return [['terms', `left out with the data: this receipt does not show ${hidden}`]]
+  }
+  const rows = { CREATE: createdRows, TRANSFER: transferredRows }[transaction.operation]?.(transaction, terms) ?? []
+  const { parents = [], group, files = [] } = terms
+  for (const parent of parents) rows.push(['made from', `asset ${parent}, of which the group retired shares`])
+  if (group) rows.push(['group', `one of ${group.size} transactions that were committed together, as ${group.hash}`])
+  for (const it of files) rows.push(['attached', `${it.size} bytes with SHA-256 ${it.sha256}, named ${it.name}`])
+  return rows
+}
+
+const REFUSALS = { TX_DUPLICATE: 29, BODY_DUPLICATE: 50, EXPIRED: 52 }
+
+function refusedRows(number, transaction, { until, group }) {
+  if (transaction === null) return [['meaning', 'this receipt does not show which transaction was refused']]
+  switch (number) {
+    case REFUSALS.TX_DUPLICATE:
+      return [['meaning', 'it was committed before, and counts once']]
+    case REFUSALS.BODY_DUPLICATE:
+      return [['meaning', 'it was committed before with other signatures, and counts once']]
+    case REFUSALS.EXPIRED: {
+      const never = 'this chain never committed it, with these or other signatures, and never will'
+      const limit = 'it names a group, as anybody can: that group failed only if this is a true member'
+      const meaning = `it expired at ${utc(until)}: ${never}, unless a recovery takes blocks back`
+      return [['meaning', meaning], ...(group ? [['group', limit]] : [])]
+    }
+    default:
+      return [['meaning', 'this attempt changed nothing; the receipt says nothing of other attempts']]
+  }
+}
+
+// The signer of an arrival or a refund is only its carrier.
+function paidOutRows(outputs, { arrival, refund }) {
+  const { from, to, lock, home, asset } = (arrival ?? refund).move
+  return [
+    arrival
+      ? ['arrived', `from chain ${from}, where transaction ${lock} locked the shares`]
+      : ['refunded', `the shares that transaction ${lock} locked for chain ${to}`],
+    ['asset', `${asset} of chain ${home}, which has its class and issuer`],
+    ...outputs.map((output) => givenRow(output, null, '')),
+  ]
+}
+
+function createdRows({ id, asset, inputs, outputs }, terms) {
+  if (terms.arrival || terms.refund) return paidOutRows(outputs, terms)
+  const { declares, about, issue, class: named } = terms
+  const keys = inputs[0].owners_before
+  // Otherwise a threshold can name keys that have not signed.
+  const allSigned = keys.length === 1 || named || declares || about
+  const by = `${allSigned ? '' : 'some or all of '}${joined(keys)}`
+  if (declares) {
+    const { name, version, number, action, public_key } = asset.data
+    const link = asset.data.link ?? asset.data
+    const linkVersion = `version ${link.number} of the link ${link.name} to chain ${link.chain}, ${link.state}`
+    const what = {
+      class: `version ${version} of the class ${name}`,
+      policy_vote: `a vote for policy ${number}`,
+      policy: `policy ${number}`,
+      observer: `the ${action === 'admit' ? 'admission' : 'revocation'} of the observer ${public_key}`,
+      erasure: 'an erasure',
+      erasure_vote: 'a vote for an erasure',
+      link_vote: `a vote for ${linkVersion}`,
+      link: linkVersion,
+      link_proof: linkVersion,
+      notices: 'notices for other ledgers',
+      delivery: 'a delivery of notices from another ledger',
+    }
+    return [['declared', `${what[declares]}, by ${by}`]]
+  }
+  const ofClass = named && ['class', `${named.name}, version ${named.version}; an issuer of this class signed`]
+  if (about) {
+    const subject = about.asset ? `asset ${about.asset}` : `key ${about.key}`
+    const statement = `by ${by} about ${subject}; a receipt does not show a later revocation`
+    return [['statement', statement], ...(named ? [ofClass] : [])]
+  }
+  return [
+    issue ? ['issued', `more of asset ${issue}, by ${by}`] : ['created', `asset ${id}, by ${by}`],
+    ofClass ?? ['class', 'no class: anybody can create an asset with the same data'],
+    ...outputs.map((output, index) => givenRow(output, escrowOf(terms, index), '')),
+  ]
+}
+
+function transferredRows({ asset, inputs, outputs }, terms) {
+  const from = joined(inputs.flatMap((input) => input.owners_before))
+  // An output of several owners may need the signatures of only some.
+  const by = inputs.every((input) => input.owners_before.length === 1) ? from : `some or all of ${from}`
+  // A receipt lacks the amounts of inputs, so with several givers nothing is known to be change.
+  const hasOneGiver = inputs.every((input) => joined(input.owners_before) === from)
+  const withdrawn = terms.retire ?? terms.move?.output
+  const isKept = (output, index) =>
+    hasOneGiver && joined(output.public_keys) === from && withdrawn !== index && !escrowOf(terms, index)
+  const keepsAll = outputs.every(isKept)
+  const row = (output, index) => {
+    if (terms.retire === index) return ['retired', `${output.amount} by ${by}`]
+    if (terms.move?.output === index) {
+      const target = `${requiredSigners(output.condition.details)} on chain ${terms.move.to}`
+      const limit = 'this receipt does not show whether they arrived or were refunded'
+      return ['locked', `${output.amount} by ${by} for ${target} until ${utc(terms.move.until)}; ${limit}`]
+    }
+    if (keepsAll) return ['kept', `${output.amount} by ${from}, from own shares or from an escrow`]
+    if (isKept(output, index)) return ['change', `${output.amount} back to ${from}`]
+    return givenRow(output, escrowOf(terms, index), ` from ${by}`)
+  }
+  const ofClass = "not shown: the receipt of the asset's id has class and issuer"
+  return [['asset', asset.id], ['class', ofClass], ...outputs.map(row)]
+}
+
+function givenRow({ amount, condition, public_keys }, escrow, from) {
+  if (!escrow) return ['given', `${amount}${from} to ${requiredSigners(condition.details)}`]
+  const other = public_keys.find((key) => key !== escrow.receiver)
+  return ['in escrow', `${amount}${from} for ${escrow.receiver} until ${utc(escrow.until)}, then for ${other}`]
+}
+
+function requiredSigners({ public_key, threshold, subconditions }) {
+  if (public_key) return public_key
+  const names = subconditions.map((it) => it.public_key ?? `(${requiredSigners(it)})`)
+  return names.length === threshold ? names.join(' and ') : `${threshold} of ${names.length}: ${names.join(', ')}`
+}
+
+// A refused transaction can be any bytes.
+function parsedOrNull(text) {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+const escrowOf = (terms, index) => terms.escrow?.find((escrow) => escrow.output === index)
+const joined = (keys) => [...new Set(keys)].sort().join(' and ')
+const utc = (ms) => new Date(Math.min(ms, 8.64e15)).toISOString().replace(/\.?0*Z$/, 'Z')

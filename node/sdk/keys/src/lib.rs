@@ -1,0 +1,311 @@
+//! Key files: comment lines and a 32-byte seed in base58. They are readable by their owner only,
+//! written atomically and never overwritten.
+
+#[cfg(feature = "member")]
+pub mod member;
+
+use std::{
+    fs::{self, OpenOptions},
+    io::{self, Write},
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+};
+
+use cairn_ledger::{ids::base58, signature::SigningKey};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{
+    clock,
+    files::{advise, in_file, sync_directory_of},
+    text,
+};
+
+/// Maximum size of a key file in bytes; larger files are rejected.
+const KEY_FILE_BYTES_MAX: u64 = 4096;
+
+/// Why a key file cannot be read or written. The message never contains the content of the file.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum KeyFileError {
+    /// The file at this path cannot be read.
+    #[error("cannot read the key file {path}: {error}", path = .0.display(), error = .1)]
+    Unreadable(PathBuf, io::Error),
+    /// The file at this path does not hold exactly one key.
+    #[error("cannot read the key file {path}: {why}", path = .0.display(), why = .1)]
+    Invalid(PathBuf, InvalidKey),
+    /// There is a file at this path already.
+    #[error("{} exists; a key is never overwritten: choose another name", .0.display())]
+    Exists(PathBuf),
+    /// The file at this path cannot be written.
+    #[error("cannot write {path}: {error}", path = .0.display(), error = .1)]
+    Unwritable(PathBuf, io::Error),
+}
+
+/// Why a text is no private key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidKey {
+    /// The file has so many bytes.
+    #[error("it has {0} bytes; a key file has less than 200")]
+    TooLarge(u64),
+    /// Besides comments it has no line, or several.
+    #[error("it must have one line with a private key, besides lines that start with #")]
+    Lines,
+    /// Its line is no seed in base58.
+    #[error("not a private key, which has 32 bytes in base58 (43 or 44 characters)")]
+    Encoding,
+}
+
+impl From<KeyFileError> for Failure {
+    fn from(error: KeyFileError) -> Self {
+        match &error {
+            KeyFileError::Unwritable(_, cause) => Self::new(ExitCode::Key.or_full(cause), error),
+            _ => Self::new(ExitCode::Key, error),
+        }
+    }
+}
+
+/// Generates a private key from the operating system's random numbers.
+pub fn generate() -> SigningKey {
+    first_valid_key(clock::random)
+}
+
+fn first_valid_key(mut seeds: impl FnMut() -> [u8; 32]) -> SigningKey {
+    loop {
+        let key = SigningKey::from_seed(seeds());
+        if key.public().fits_transactions() {
+            return key;
+        }
+    }
+}
+
+/// The private key as text: its seed in base58.
+pub fn private_text(key: &SigningKey) -> String {
+    base58(&key.seed())
+}
+
+/// Marks a key that no validator has used yet. A validator removes the line when it creates the
+/// signing state of the key. A missing signing state is an error from then on.
+const UNUSED: &str = "# unused: no validator has signed with this key";
+
+/// The content of a key file.
+pub fn file_text(key: &SigningKey, unused: bool) -> String {
+    format!(
+        "# Cairn private key (ed25519). Whoever reads the last line can sign as its owner.\n\
+         # public key: {}\n{}{}\n",
+        key.public(),
+        if unused { format!("{UNUSED}\n") } else { String::new() },
+        private_text(key)
+    )
+}
+
+/// Whether no validator has used the key in this file yet.
+///
+/// # Errors
+/// When the file cannot be read.
+pub fn is_unused(path: &Path) -> Result<bool, Failure> {
+    let text = text::read(path).map_err(|error| {
+        Failure::new(ExitCode::Key, format!("cannot read the key file {}", in_file(path)(error)))
+    })?;
+    Ok(text.lines().any(|line| line == UNUSED))
+}
+
+/// Records durably that a validator uses the key in this file. The file is replaced atomically.
+///
+/// # Errors
+/// When the file cannot be written.
+pub fn mark_used(path: &Path, key: &SigningKey) -> Result<(), Failure> {
+    if !is_unused(path)? {
+        return Ok(());
+    }
+    write_atomically(path, &file_text(key, false)).map_err(|error| unwritten(path, error))
+}
+
+/// Writes a file atomically. A crash leaves at most a temporary file, which the next call replaces.
+fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
+    let mut draft = path.as_os_str().to_owned();
+    draft.push(".draft");
+    let draft = PathBuf::from(draft);
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(&draft, path)?;
+    sync_directory_of(path)
+}
+
+fn unwritten(path: &Path, error: io::Error) -> Failure {
+    KeyFileError::Unwritable(path.to_owned(), advise(error)).into()
+}
+
+/// Reads the key in this file, or creates the file with a new key, and its directories, durably.
+/// Only one process at a time may call this.
+///
+/// # Errors
+/// When the file cannot be read or written.
+pub fn read_or_make(path: &Path) -> Result<SigningKey, Failure> {
+    let make = || -> io::Result<Option<SigningKey>> {
+        if path.try_exists()? {
+            return Ok(None);
+        }
+        make_directory(path.parent().unwrap_or(Path::new("")))?;
+        let key = generate();
+        write_atomically(path, &file_text(&key, true))?;
+        Ok(Some(key))
+    };
+    match make() {
+        Ok(Some(key)) => Ok(key),
+        Ok(None) => read(path),
+        Err(error) => Err(unwritten(path, error)),
+    }
+}
+
+/// Creates a directory and syncs its parent.
+pub fn make_directory(path: &Path) -> io::Result<()> {
+    if path.as_os_str().is_empty() || path.is_dir() {
+        return Ok(());
+    }
+    if let Some(parent) = path.parent() {
+        make_directory(parent)?;
+    }
+    fs::create_dir(path)?;
+    sync_directory_of(path)
+}
+
+/// [`load`] for a command: its error has an exit code.
+///
+/// # Errors
+/// As [`load`].
+pub fn read(path: &Path) -> Result<SigningKey, Failure> {
+    Ok(load(path)?)
+}
+
+/// [`save`] for a command: its error has an exit code.
+///
+/// # Errors
+/// As [`save`].
+pub fn write_new(path: &Path, key: &SigningKey) -> Result<(), Failure> {
+    Ok(save(path, key)?)
+}
+
+/// Reads a key file.
+///
+/// # Errors
+/// When the file cannot be read, or does not hold exactly one key.
+pub fn load(path: impl AsRef<Path>) -> Result<SigningKey, KeyFileError> {
+    let path = path.as_ref();
+    let invalid = |why| KeyFileError::Invalid(path.to_owned(), why);
+    let unreadable = |error| KeyFileError::Unreadable(path.to_owned(), advise(error));
+    let size = fs::metadata(path).map_err(unreadable)?.len();
+    if size > KEY_FILE_BYTES_MAX {
+        return Err(invalid(InvalidKey::TooLarge(size)));
+    }
+    parse(&text::read(path).map_err(unreadable)?).map_err(invalid)
+}
+
+/// Parses the text of a key file, or the result of [`private_text`].
+///
+/// # Errors
+/// When the text does not hold exactly one key.
+pub fn parse(file: &str) -> Result<SigningKey, InvalidKey> {
+    let mut lines =
+        file.lines().map(text::bare).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let (Some(line), None) = (lines.next(), lines.next()) else { return Err(InvalidKey::Lines) };
+    let mut seed = [0; 32];
+    five8::decode_32(line, &mut seed).map_err(|_| InvalidKey::Encoding)?;
+    Ok(SigningKey::from_seed(seed))
+}
+
+/// Writes a new key file that only its owner can read, and syncs it.
+///
+/// # Errors
+/// When the file exists already or cannot be written.
+pub fn save(path: impl AsRef<Path>, key: &SigningKey) -> Result<(), KeyFileError> {
+    let path = path.as_ref();
+    let write = || -> io::Result<()> {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        file.write_all(file_text(key, true).as_bytes())?;
+        file.sync_all()?;
+        sync_directory_of(path)
+    };
+    write().map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
+        _ => KeyFileError::Unwritable(path.to_owned(), advise(error)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn generated_keys_are_valid_in_transactions() {
+        let seed = |number: u32| {
+            let mut seed = [0; 32];
+            seed[..4].copy_from_slice(&number.to_be_bytes());
+            seed
+        };
+        // The first seed has a public key of 42 characters:
+        // 1zRiyM3mDYZYDn8W2imjgc7DwyRc2fkcv5Kc6fFqf9.
+        let mut seeds = [133_013, 7].map(seed).into_iter();
+        let key = first_valid_key(|| seeds.next().unwrap());
+        assert_eq!(key.seed(), seed(7));
+    }
+
+    #[test]
+    fn key_files_are_private_and_never_overwritten() {
+        let directory = std::env::temp_dir().join(format!("cairn-keys-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("alice.key");
+        let key = generate();
+        write_new(&path, &key).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(read(&path).unwrap().seed(), key.seed());
+        assert!(is_unused(&path).unwrap(), "a new key has signed nothing");
+        mark_used(&path, &key).unwrap();
+        assert!(!is_unused(&path).unwrap());
+        assert_eq!(read(&path).unwrap().seed(), key.seed());
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        let again = write_new(&path, &generate()).unwrap_err();
+        assert!(again.message.contains("never overwritten"), "{again}");
+        assert_eq!(read(&path).unwrap().seed(), key.seed());
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn keys_are_created_once_and_incomplete_files_are_replaced() {
+        let directory = std::env::temp_dir().join(format!("cairn-made-{}", std::process::id()));
+        let path = directory.join("deep").join("in").join("member.key");
+        let made = read_or_make(&path).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(is_unused(&path).unwrap());
+        assert_eq!(read_or_make(&path).unwrap().seed(), made.seed(), "the same again");
+        fs::rename(&path, path.with_extension("key.draft")).unwrap();
+        let other = read_or_make(&path).unwrap();
+        assert_ne!(other.seed(), made.seed(), "an incomplete key was never published");
+        fs::write(&path, "half a k").unwrap();
+        let failure = read_or_make(&path).unwrap_err();
+        assert_eq!(failure.code, ExitCode::Key, "{failure}");
+        assert_eq!(
+            fs::read_to_string(&path).unwrap(),
+            "half a k",
+            "a foreign file is not replaced"
+        );
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn invalid_key_files_are_rejected_without_showing_their_content() {
+        // The key pair of the first example in BigchainDB's documentation.
+        let known = parse("CfdqtD7sS7FgkMoGPXw55MVGGFwQLAoHYTcBhZDtF99Z").unwrap();
+        assert_eq!(known.public().to_string(), "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD");
+        let pasted = "\r\n \"CfdqtD7sS7FgkMoGPXw55MVGGFwQLAoHYTcBhZDtF99Z\"\u{a0}\r\n";
+        assert_eq!(parse(pasted).unwrap().seed(), known.seed());
+        for text in ["", "# only comments\n", "secret0OIl", "one\ntwo\n", "1111"] {
+            let error = parse(text).unwrap_err().to_string();
+            assert!(!error.contains("secret"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Limits the requests to a signer, which may be slow, rate-limited and billed by the signature.
+
+use std::{collections::VecDeque, time::Duration};
+
+use cairn_base::clock::{self, Stopwatch};
+use cairn_ledger::ids::PublicKey;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::member::{
+    file::Settings,
+    request::{self, SignerError},
+};
+
+pub(crate) const REQUESTS_PER_MINUTE: usize = 30;
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// The number of signatures that are remembered. Governance builds the same ones again and again.
+const REMEMBERED: usize = 256;
+
+/// The most threads that a slow signer holds up.
+const CALLERS_MAX: usize = 8;
+
+/// The pause after a failure. It doubles up to a minute.
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+
+/// Domain tag of the message of [`Signer::check`]. Its signature means nothing.
+const CHECK_TAG: &[u8] = b"cairn/signer-check/1";
+
+/// A command or socket that signs with one key. It gets one request at a time.
+#[derive(Debug)]
+pub struct Signer {
+    settings: Settings,
+    callers: Semaphore,
+    /// Held during a request, unlike `state`.
+    turn: Mutex<()>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    signatures: VecDeque<(Vec<u8>, [u8; 64])>,
+    last_minute: Vec<Stopwatch>,
+    requests: u64,
+    outage: Option<Outage>,
+}
+
+#[derive(Debug)]
+struct Outage {
+    error: SignerError,
+    since_request: Stopwatch,
+    backoff: Duration,
+}
+
+impl Signer {
+    pub(crate) fn new(settings: Settings) -> Self {
+        let (turn, state) = Default::default();
+        Self { settings, callers: Semaphore::new(CALLERS_MAX), turn, state }
+    }
+
+    /// The public key.
+    pub fn public(&self) -> PublicKey {
+        self.settings.public_key
+    }
+
+    /// The error of the last request, if it failed.
+    pub fn problem(&self) -> Option<SignerError> {
+        self.state.lock().outage.as_ref().map(|it| it.error.clone())
+    }
+
+    /// The number of requests that it was sent.
+    pub fn requests(&self) -> u64 {
+        self.state.lock().requests
+    }
+
+    /// Checks with two requests that it has the key and is deterministic: a validator finds its member's
+    /// approval of a protocol by the id, which covers the signature.
+    ///
+    /// # Errors
+    /// Why it cannot serve.
+    pub fn check(&self) -> Result<(), SignerError> {
+        let message = [CHECK_TAG, &clock::random::<16>()].concat();
+        let _turn = self.turn.lock();
+        let (first, second) = (self.request(&message)?, self.request(&message)?);
+        if first == second { Ok(()) } else { Err(SignerError::NotDeterministic) }
+    }
+
+    pub(crate) fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignerError> {
+        let remembered =
+            || self.state.lock().signatures.iter().find(|it| it.0 == message).map(|it| it.1);
+        if let Some(signature) = remembered() {
+            return Ok(signature);
+        }
+        let _place = self.callers.try_acquire().map_err(|_| SignerError::Busy)?;
+        let _turn = self.turn.lock();
+        remembered().map_or_else(|| self.request(message), Ok)
+    }
+
+    fn request(&self, message: &[u8]) -> Result<[u8; 64], SignerError> {
+        self.state.lock().admit()?;
+        let answer = request::ask(&self.settings, message);
+        self.state.lock().record(message, &answer);
+        answer
+    }
+}
+
+impl State {
+    fn admit(&mut self) -> Result<(), SignerError> {
+        if let Some(outage) = &self.outage
+            && outage.since_request.elapsed() < outage.backoff
+        {
+            return Err(outage.error.clone());
+        }
+        self.last_minute.retain(|it| it.elapsed() < MINUTE);
+        if self.last_minute.len() >= REQUESTS_PER_MINUTE {
+            return Err(SignerError::Busy);
+        }
+        self.last_minute.push(Stopwatch::start());
+        self.requests += 1;
+        Ok(())
+    }
+
+    fn record(&mut self, message: &[u8], answer: &Result<[u8; 64], SignerError>) {
+        let backoff = self.outage.take().map_or(FIRST_BACKOFF, |it| MINUTE.min(2 * it.backoff));
+        match answer {
+            Ok(signature) => {
+                self.signatures.push_front((message.to_vec(), *signature));
+                self.signatures.truncate(REMEMBERED);
+            }
+            Err(error) => {
+                let (error, since_request) = (error.clone(), Stopwatch::start());
+                self.outage = Some(Outage { error, since_request, backoff });
+            }
+        }
+    }
+}

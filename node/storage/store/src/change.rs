@@ -1,0 +1,313 @@
+//! Moves a node from one store to the other while it runs. Keys, journal and ordered log are not touched.
+//!
+//! Both stores have their files in one data directory. The *active* one takes all commits and answers all reads, and
+//! a thread fills the other one from it. When that copy is close to the tip, the thread reads it back, holds commits
+//! up, copies the last blocks, and replaces the [`record`]. That one write is the switch, so after a crash at any
+//! point the active store has every committed block. The earlier store is deleted last.
+//!
+//! A thread that holds several locks takes them in this order: `copy`, `writes`, `record`, the others.
+
+mod copy;
+mod record;
+mod store;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+    time::Duration,
+};
+
+use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_ledger::ids::Height;
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+pub use self::record::Record;
+use self::{
+    copy::{Copier, Setback},
+    record::Other,
+};
+use crate::{DamageCounts, Store, StoreError};
+
+const LOG_TARGET: &str = "cairn_node::store::change";
+
+/// The pause after a step that has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Where blocks and the state are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum StoreKind {
+    /// In files on this validator's own volume, with unspent outputs in memory.
+    Embedded,
+    /// In a TiKV cluster, for ledgers that are too large for one machine.
+    Tikv,
+}
+
+impl fmt::Display for StoreKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Embedded => "embedded",
+            Self::Tikv => "tikv",
+        })
+    }
+}
+
+impl StoreKind {
+    fn other(self) -> Self {
+        match self {
+            Self::Embedded => Self::Tikv,
+            Self::Tikv => Self::Embedded,
+        }
+    }
+}
+
+/// Opens and deletes the stores of one data directory. Each call may be repeated after an error.
+pub trait Backends: Send + Sync + 'static {
+    /// Whether the directory has files of a store.
+    fn exists(&self, kind: StoreKind) -> bool;
+
+    /// Opens a store, or creates an empty one.
+    fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError>;
+
+    /// Deletes a store that is not open.
+    fn delete(&self, kind: StoreKind) -> Result<(), StoreError>;
+}
+
+/// What a change needs.
+pub struct Plan {
+    /// The data directory.
+    pub directory: PathBuf,
+    /// The store that the configuration names.
+    pub wanted: StoreKind,
+    /// The last block that the node has ever stored. An active store below it may only seem to have lost blocks, as
+    /// with a wrong prefix in TiKV, so it is not left.
+    pub highest_stored_height: Height,
+    /// The stores of the directory.
+    pub backends: Box<dyn Backends>,
+}
+
+/// The active store of a node, before and after the switch.
+pub struct ChangingStore {
+    plan: Plan,
+    /// The other store while it is open. It is locked for a step, an erasure and pruning.
+    copy: Mutex<Option<Arc<dyn Store>>>,
+    is_copy_checked: AtomicBool,
+    /// Writes to the active store share it, and the switch excludes them.
+    writes: RwLock<()>,
+    record: Mutex<Record>,
+    active: RwLock<Arc<dyn Store>>,
+    tips: watch::Sender<Height>,
+    progress: Mutex<Option<String>>,
+    earlier_damage: Mutex<DamageCounts>,
+    scrub_period: OnceLock<Duration>,
+    is_ending: AtomicBool,
+}
+
+impl ChangingStore {
+    /// Begins or continues a change in the background. `active` is the store that the record names, and is returned
+    /// as it is if nothing has to change. The caller keeps no other reference to it.
+    ///
+    /// # Errors
+    /// When no thread can be started.
+    pub fn start(
+        active: Arc<dyn Store>,
+        record: Record,
+        plan: Plan,
+    ) -> std::io::Result<Arc<dyn Store>> {
+        if record == Record::settled(plan.wanted) {
+            return Ok(active);
+        }
+        tracing::info!(target: LOG_TARGET, store = %plan.wanted, "changes its store");
+        let store = Arc::new(Self::new(active, record, plan));
+        let changing = Arc::clone(&store);
+        thread::Builder::new().name("store-change".to_owned()).spawn(move || changing.run())?;
+        Ok(store)
+    }
+
+    fn new(active: Arc<dyn Store>, record: Record, plan: Plan) -> Self {
+        Self {
+            progress: Mutex::new(Some(format!("it changes to the store \"{}\"", plan.wanted))),
+            plan,
+            copy: Mutex::default(),
+            is_copy_checked: AtomicBool::default(),
+            writes: RwLock::default(),
+            record: Mutex::new(record),
+            tips: watch::Sender::new(active.tip().0.height),
+            active: RwLock::new(active),
+            earlier_damage: Mutex::default(),
+            scrub_period: OnceLock::new(),
+            is_ending: AtomicBool::default(),
+        }
+    }
+
+    fn run(&self) {
+        let mut has_failed = false;
+        while self.record() != Record::settled(self.plan.wanted) {
+            if self.is_ending.load(Ordering::SeqCst) {
+                return;
+            }
+            let Err(why) = self.step() else {
+                has_failed = false;
+                continue;
+            };
+            if !std::mem::replace(&mut has_failed, true) {
+                tracing::warn!(target: LOG_TARGET, why, "the change of the store waits");
+            }
+            self.report(&format!("waits: {why}"));
+            thread::sleep(RETRY_AFTER);
+        }
+        *self.progress.lock() = None;
+        tracing::info!(target: LOG_TARGET, store = %self.plan.wanted, "the change of the store is complete");
+    }
+
+    /// Does the next piece of work. An error is the sentence for the status.
+    fn step(&self) -> Result<(), String> {
+        let Record { active, other } = self.record();
+        let done = match other {
+            Other::Absent => self.set_other(Other::Copy),
+            Other::Copy if active == self.plan.wanted => self.set_other(Other::Obsolete),
+            Other::Copy => return self.fill_copy().map_err(|it| self.fall_back(it)),
+            Other::Obsolete => {
+                self.report(&format!("deletes the store \"{}\"", active.other()));
+                self.close_copy();
+                self.plan
+                    .backends
+                    .delete(active.other())
+                    .and_then(|()| self.set_other(Other::Absent))
+            }
+        };
+        done.map_err(|error| error.to_string())
+    }
+
+    fn fill_copy(&self) -> Result<(), Setback> {
+        let (mut slot, source) = (self.copy.lock(), self.active());
+        let copy = match &*slot {
+            Some(copy) => Arc::clone(copy),
+            None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
+        };
+        // The source may need pruning to become complete, and pruning would wait for this copy.
+        if source.snapshot_height().is_some() && copy.tip().0.height > Height(0) {
+            return Err(Setback::Restart("the node has joined from a snapshot".to_owned()));
+        }
+        self.check_can_copy(&*source).map_err(Setback::Wait)?;
+        let copier = Copier { source: &*source, copy: &*copy, kind: self.plan.wanted };
+        self.report(&copier.progress());
+        if !copier.advance()? {
+            MutexGuard::unlock_fair(slot);
+            return Ok(());
+        }
+        if !self.is_copy_checked.load(Ordering::SeqCst) {
+            drop(slot);
+            self.report("reads the copy back");
+            copier.check()?;
+            self.is_copy_checked.store(true, Ordering::SeqCst);
+            return Ok(());
+        }
+        let _no_writes = self.writes.write();
+        if copier.advance()? && self.switch_to(&copy)? {
+            *slot = Some(source);
+        }
+        Ok(())
+    }
+
+    fn check_can_copy(&self, source: &dyn Store) -> Result<(), String> {
+        let (height, highest) = (source.tip().0.height, self.plan.highest_stored_height);
+        if height < highest {
+            return Err(format!("its store ends at block {height}, and has had block {highest}"));
+        }
+        let damaged =
+            source.damaged().first().map(|it| format!("its block {it} waits for a repair"));
+        source.incomplete_because().or(damaged).map_or(Ok(()), Err)?;
+        self.check_room()
+    }
+
+    /// The rest of the disk is for the active store.
+    fn check_room(&self) -> Result<(), String> {
+        let least = 4 * RESERVE_BYTES;
+        check_room(&self.plan.directory, least)
+            .map_err(|_| format!("its volume has less than {} MiB free", least >> 20))
+    }
+
+    /// Makes a complete copy the active store, unless it was given up meanwhile. Returns whether it did.
+    fn switch_to(&self, copy: &Arc<dyn Store>) -> Result<bool, StoreError> {
+        let mut record = self.record.lock();
+        if record.other != Other::Copy || self.is_ending.load(Ordering::SeqCst) {
+            return Ok(false);
+        }
+        self.scrub_period.get().map_or(Ok(()), |period| copy.scrub_every(*period))?;
+        let switched = Record { active: self.plan.wanted, other: Other::Obsolete };
+        if let Err(error) = switched.write(&self.plan.directory) {
+            // Either store may be the active one after a crash, so no block is stored until that is certain.
+            while record.write(&self.plan.directory).is_err() {
+                self.report(&format!("stores no block: {error}"));
+                thread::sleep(RETRY_AFTER);
+            }
+            return Err(error);
+        }
+        *record = switched;
+        let earlier = std::mem::replace(&mut *self.active.write(), Arc::clone(copy));
+        *self.earlier_damage.lock() = earlier.damage_counts();
+        tracing::info!(target: LOG_TARGET, store = %switched.active, height = copy.tip().0.height.0, "uses the new store");
+        Ok(true)
+    }
+
+    fn fall_back(&self, setback: Setback) -> String {
+        match setback {
+            Setback::Wait(why) => why,
+            Setback::Reopen(why) => {
+                self.close_copy();
+                why
+            }
+            Setback::Restart(why) => {
+                self.give_up_copy();
+                format!("the copy begins again: {why}")
+            }
+        }
+    }
+
+    fn give_up_copy(&self) {
+        let mut record = self.record.lock();
+        if record.other == Other::Copy {
+            record.other = Other::Obsolete;
+            // Ignore errors: the next start checks the copy again.
+            let _ = record.write(&self.plan.directory);
+        }
+    }
+
+    /// Closes the other store, once the reads that began before the switch have ended.
+    fn close_copy(&self) {
+        self.is_copy_checked.store(false, Ordering::SeqCst);
+        let Some(other) = self.copy.lock().take() else { return };
+        while Arc::strong_count(&other) > 1 {
+            thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    fn set_other(&self, other: Other) -> Result<(), StoreError> {
+        let mut record = self.record.lock();
+        let next = Record { other, ..*record };
+        next.write(&self.plan.directory).map(|()| *record = next)
+    }
+
+    fn record(&self) -> Record {
+        *self.record.lock()
+    }
+
+    fn active(&self) -> Arc<dyn Store> {
+        Arc::clone(&self.active.read())
+    }
+
+    fn report(&self, doing: &str) {
+        *self.progress.lock() =
+            Some(format!("it changes to the store \"{}\", and {doing}", self.plan.wanted));
+    }
+}

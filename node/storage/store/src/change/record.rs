@@ -1,0 +1,77 @@
+//! The file `store-change.json`. It exists while a data directory has two stores, and names the active one.
+
+use std::{
+    fs,
+    io::{self, Write},
+    path::Path,
+};
+
+use cairn_base::files::sync_directory;
+use serde::{Deserialize, Serialize};
+
+use crate::{StoreError, change::StoreKind, embedded::Embedded, replace, tikv::TikvStore};
+
+const FILE: &str = "store-change.json";
+
+/// The stores of a data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// The store that has all committed blocks.
+    pub active: StoreKind,
+    pub(crate) other: Other,
+}
+
+/// The state of the store that is not active.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Other {
+    Absent,
+    /// It is being filled, and has missed no erasure.
+    Copy,
+    /// It is never opened again, because a part of it may be deleted.
+    Obsolete,
+}
+
+impl Record {
+    /// Reads the file. Without it, the only store in the directory is active, or else the configured one.
+    ///
+    /// # Errors
+    /// When the file is unreadable or damaged.
+    pub fn read(directory: &Path, configured: StoreKind) -> Result<Self, StoreError> {
+        let file = directory.join(FILE);
+        if !file.exists() {
+            return Ok(Self::settled(
+                match (Embedded::is_in(directory), TikvStore::is_in(directory)) {
+                    (true, false) => StoreKind::Embedded,
+                    (false, true) => StoreKind::Tikv,
+                    _ => configured,
+                },
+            ));
+        }
+        // The last process may have ended between the rename and this sync.
+        let bytes = sync_directory(directory).and_then(|()| fs::read(&file));
+        serde_json::from_slice(&bytes.map_err(failed("reading", &file))?).map_err(|error| {
+            let example = r#"{"active":"embedded","other":"obsolete"}"#;
+            let what = format!("{error}; write {example} into it, with the store that the node used last: the other one is then deleted");
+            StoreError::Corrupt { path: file.display().to_string(), at: 0, what }
+        })
+    }
+
+    pub(crate) fn settled(active: StoreKind) -> Self {
+        Self { active, other: Other::Absent }
+    }
+
+    pub(crate) fn write(self, directory: &Path) -> Result<(), StoreError> {
+        let file = directory.join(FILE);
+        if self.other == Other::Absent {
+            // If a crash brings the file back, the deletion is repeated.
+            return fs::remove_file(&file).map_err(failed("removing", &file));
+        }
+        let line = serde_json::to_string(&self).expect("a record is JSON") + "\n";
+        replace(&file, |file| file.write_all(line.as_bytes()))
+    }
+}
+
+fn failed(doing: &'static str, file: &Path) -> impl FnOnce(io::Error) -> StoreError {
+    move |source| StoreError::Io { doing, path: file.display().to_string(), source }
+}

@@ -1,0 +1,214 @@
+//! The calls of the node. They go to the active store, and those that remove data also concern the copy.
+
+use std::{
+    ops::RangeInclusive,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use cairn_ledger::{
+    block::{Block, Header, Place, Tip},
+    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
+    rules::{Reads, View},
+    state::{Changes, StateHash},
+};
+use tokio::sync::watch;
+
+use crate::{
+    AssetRange, DamageCounts, IdRange, Located, Maintenance, SnapshotPart, Snapshots, Spent, Store,
+    StoreError, StoreReader, StoreStatus, StoreWriter,
+    change::{
+        ChangingStore,
+        copy::{next_needed, snapshots},
+        record::Other,
+    },
+};
+
+/// How long a call waits for a step of the copy. A snapshot or an outage takes longer.
+const STEP_WITHIN: Duration = Duration::from_secs(2);
+
+/// Methods that the active store answers alone.
+macro_rules! forward {
+    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
+            self.active().$name($($argument),*)
+        })*
+    };
+}
+
+impl ChangingStore {
+    /// Writes to the active store, which stays the active one meanwhile.
+    fn write<T>(&self, write: impl FnOnce(&dyn Store) -> T) -> T {
+        let _no_switch = self.writes.read();
+        write(&*self.active())
+    }
+
+    fn has_other_store(&self) -> bool {
+        self.plan.backends.exists(self.record().active.other())
+    }
+}
+
+impl StoreReader for ChangingStore {
+    fn tips(&self) -> watch::Receiver<Height> {
+        self.tips.subscribe()
+    }
+
+    forward! {
+        fn tip() -> (Tip, StateHash);
+        fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+        fn block_to_index(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+        fn header(height: Height) -> Result<Option<Header>, StoreError>;
+        fn transaction(place: Place) -> Result<Option<Arc<[u8]>>, StoreError>;
+        fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
+        fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
+        fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
+        fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
+        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
+            -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn pruned_to() -> Height;
+        fn unavailable_because() -> Option<String>;
+        fn incomplete_because() -> Option<String>;
+        fn snapshot_height() -> Option<Height>;
+    }
+}
+
+impl StoreWriter for ChangingStore {
+    fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        self.write(|store| store.commit(block, changes))?;
+        self.tips.send_replace(block.header.height);
+        Ok(())
+    }
+
+    forward! {
+        fn require(protocol: Protocol) -> Result<(), StoreError>;
+    }
+}
+
+impl Maintenance for ChangingStore {
+    forward! {
+        fn scrub() -> Result<(), StoreError>;
+        fn suspect();
+        fn damaged() -> Vec<Height>;
+        fn prunable_for(bytes: u64) -> Height;
+        fn block_bytes() -> u64;
+    }
+
+    fn damage_counts(&self) -> DamageCounts {
+        let earlier = *self.earlier_damage.lock();
+        let mut counts = self.active().damage_counts();
+        counts.blocks += earlier.blocks;
+        counts.damaged += earlier.damaged;
+        counts.repaired += earlier.repaired;
+        counts
+    }
+
+    fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
+        self.write(|store| store.scrub_every(*self.scrub_period.get_or_init(|| period)))
+    }
+
+    fn repair(&self, block: &Block) -> Result<(), StoreError> {
+        self.write(|store| store.repair(block))
+    }
+
+    fn distrust(&self, height: Height) {
+        self.write(|store| {
+            store.distrust(height);
+            self.give_up_copy();
+        });
+    }
+
+    fn erase(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<(), StoreError> {
+        let waits = || StoreError::Unreachable(self.progress.lock().clone().unwrap_or_default());
+        let slot = self.copy.try_lock_for(STEP_WITHIN).ok_or_else(waits)?;
+        let active = self.active();
+        match (&*slot, self.record().other) {
+            (Some(copy), Other::Copy) => {
+                if copy.pruned_to() < active.pruned_to() && copy.tip().0.height > Height(0) {
+                    return Err(waits());
+                }
+                match copy.erase(heights, edit) {
+                    // No peer repairs the copy.
+                    Err(StoreError::Damaged { .. }) => {
+                        self.give_up_copy();
+                        return Err(waits());
+                    }
+                    erased => erased?,
+                }
+            }
+            _ if self.has_other_store() => return Err(waits()),
+            _ => {}
+        }
+        active.erase(heights, edit)
+    }
+
+    /// Keeps the last block of the copy, and those that it lacks, unless the volume is nearly full.
+    fn prune(&self, to: Height) -> Result<Height, StoreError> {
+        let slot = self.copy.try_lock_for(STEP_WITHIN);
+        let most = match slot.as_deref() {
+            None => Height(0),
+            _ if self.record().other != Other::Copy || !self.has_other_store() => to,
+            _ if self.check_room().is_err() => to,
+            Some(Some(copy)) if copy.tip().0.height == Height(0) => to,
+            Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
+            Some(None) => Height(0),
+        };
+        self.active().prune(to.min(most))
+    }
+}
+
+impl Snapshots for ChangingStore {
+    fn output_count(&self) -> u64 {
+        snapshots(&*self.active()).output_count()
+    }
+
+    fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
+        snapshots(&*self.active()).chunk(height, range)
+    }
+
+    fn install(
+        &self,
+        last: &Block,
+        state_root: Hash,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
+    ) -> Result<(), StoreError> {
+        self.write(|store| snapshots(store).install(last, state_root, parts))?;
+        self.tips.send_replace(last.header.height);
+        Ok(())
+    }
+
+    fn first_absent(&self) -> Option<Height> {
+        snapshots(&*self.active()).first_absent()
+    }
+
+    fn absent_count(&self) -> usize {
+        snapshots(&*self.active()).absent_count()
+    }
+}
+
+impl Store for ChangingStore {
+    fn snapshots(&self) -> Option<&dyn Snapshots> {
+        Some(self)
+    }
+
+    fn status(&self) -> StoreStatus {
+        let change = self.progress.lock().clone();
+        StoreStatus { change, ..self.active().status() }
+    }
+
+    fn interrupt(&self) {
+        self.is_ending.store(true, Ordering::SeqCst);
+        self.active().interrupt();
+    }
+
+    /// Does not wait for the copy, which the next start continues as after a crash.
+    fn stop(&self) {
+        self.is_ending.store(true, Ordering::SeqCst);
+        self.active().stop();
+    }
+}

@@ -1,0 +1,76 @@
+//! The error of every store.
+
+use cairn_ledger::ids::Height;
+
+/// Why a call failed. Requests of clients are never the reason.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    /// There is no space left to write to.
+    #[error("there is no space for {path}: {source}")]
+    Full {
+        /// The path of the file.
+        path: String,
+        /// What the operating system says.
+        source: std::io::Error,
+        /// Whether nothing was written, so that the same call again is right once there is space.
+        again: bool,
+    },
+    /// A system call failed.
+    #[error("{doing} failed on {path}: {source}")]
+    Io {
+        /// The action that failed.
+        doing: &'static str,
+        /// The path of the file.
+        path: String,
+        /// The error of the operating system.
+        source: std::io::Error,
+    },
+    /// The stored data is damaged.
+    #[error("{path} is damaged at byte {at}: {what}")]
+    Corrupt {
+        /// The path of the file.
+        path: String,
+        /// The offset in the file.
+        at: u64,
+        /// What is wrong.
+        what: String,
+    },
+    /// A decided block is damaged. The validator fetches it from its peers.
+    #[error("block {height} is damaged here")]
+    Damaged {
+        /// Its height.
+        height: Height,
+    },
+    /// The answer needs blocks that this node has dropped. Repeating the call does not help.
+    #[error("this node has pruned the blocks up to height {to}")]
+    Pruned {
+        /// The last pruned block.
+        to: Height,
+    },
+    /// Another process has locked the directory.
+    #[error("{path} is in use by another process")]
+    InUse {
+        /// The path of the directory.
+        path: String,
+    },
+    /// A later version wrote the directory.
+    #[error(
+        "FORMAT_TOO_NEW: {path} has format {found}, this version reads up to {supported}; \
+         run the version that wrote it"
+    )]
+    FormatTooNew {
+        /// The path of the file that names the format.
+        path: String,
+        /// The format of the directory.
+        found: u32,
+        /// The newest format that this version reads.
+        supported: u32,
+    },
+    /// The directory, or data from a peer, belongs to another chain or writer.
+    #[error("{0}")]
+    Foreign(String),
+    /// The store is temporarily unavailable: its backend cannot be reached, or its index is being
+    /// rebuilt. The call, including `commit`, may be repeated.
+    #[error("the store does not answer: {0}")]
+    Unreachable(String),
+}

@@ -1,0 +1,173 @@
+//! What was wrong when a store was opened or scrubbed, as values. `cairn doctor` prints them. A
+//! running validator has its log, and keeps none.
+
+use std::{fmt::Display, path::PathBuf, sync::Arc};
+
+use cairn_ledger::ids::Height;
+use parking_lot::Mutex;
+
+/// What was wrong with a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Problem {
+    /// `store.json` could not be read at the start.
+    DamagedLabel,
+    /// A block cannot be read. Other validators have it.
+    DamagedBlock(Height),
+    /// A block cannot be read, and the genesis names no other validator.
+    DamagedOnlyCopy(Height),
+    /// A part of the block log is lost or damaged.
+    DamagedBlockLog {
+        /// The number of missing blocks.
+        missing: usize,
+    },
+    /// A crash interrupted the write of a block.
+    TornBlock {
+        /// The first sector of its record.
+        sector: u32,
+        /// The number of its sectors.
+        sectors: u32,
+    },
+    /// A file that is restored from memory differs from what was written.
+    DamagedSmallFile,
+    /// The scrub could not read or replace a file.
+    UncheckedFile,
+    /// The snapshot could not be used at the start.
+    UnusableSnapshot,
+    /// The scrub found a damaged file of the snapshot.
+    DamagedSnapshotFile,
+    /// A snapshot could not be written.
+    SnapshotNotWritten,
+    /// The changes since the snapshot could not be written.
+    DeltaNotWritten,
+    /// The changes since the snapshot could not be synced.
+    DeltaNotSynced,
+    /// The query index could not be opened.
+    UnusableIndex,
+    /// The scrub found a damaged file of the query index.
+    DamagedIndexFile,
+    /// The query index that replaces a damaged one could not be made.
+    IndexNotReplaced,
+    /// The disk has no space for the query index.
+    IndexWithoutSpace,
+    /// A write to the query index failed, and is repeated.
+    IndexWriteFailed,
+    /// Writes to the query index failed repeatedly, and have ended.
+    IndexStopped,
+    /// The snapshot or the query index of a pruned store is unusable, and has to come from peers.
+    IrreplaceableFile,
+    /// TiKV has keys of an earlier volume of this validator.
+    KeysOfEarlierVolume,
+    /// TiKV lacks the tip that this validator has pinned.
+    RolledBack {
+        /// The height of the pinned tip.
+        expected: Height,
+        /// The height of the tip in TiKV.
+        found: Option<Height>,
+    },
+    /// TiKV lacks a block of a tip.
+    MissingBlockOfTip(Height),
+    /// TiKV lacks blocks of every tip.
+    NoUsableTip,
+    /// The index of the store in TiKV could not be opened.
+    UnusableRows,
+    /// The rows of a block cannot be computed, because TiKV lacks the block.
+    UnknownRows(Height),
+    /// An earlier process has left a note of damage in TiKV.
+    NotedDamage,
+    /// That note could not be written.
+    NoteNotWritten,
+    /// A row was missing, wrong or foreign.
+    WrongRow,
+    /// A block in TiKV is unreadable, or does not follow from the blocks before it.
+    WrongBlock,
+    /// A write of rows failed, and is repeated.
+    RowsWriteFailed(&'static str),
+    /// A write of rows failed, and writes have ended.
+    RowsStopped(&'static str),
+}
+
+/// One problem: what it was, where, and whether it is gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding<P = Problem> {
+    /// What was wrong.
+    pub problem: P,
+    /// The file or directory, or the prefix of keys in TiKV.
+    pub path: PathBuf,
+    /// The details for a person. It is empty if there are none.
+    pub cause: String,
+    /// Whether the repair is complete.
+    pub is_repaired: bool,
+}
+
+impl<P> Finding<P> {
+    /// The same finding, with its problem as a value of another type.
+    pub fn map<Q>(self, convert: impl FnOnce(P) -> Q) -> Finding<Q> {
+        let Self { problem, path, cause, is_repaired } = self;
+        Finding { problem: convert(problem), path, cause, is_repaired }
+    }
+}
+
+/// Collects the findings of all threads. Clones add to the same list.
+#[derive(Clone, Debug)]
+pub struct Findings<P = Problem>(Option<Arc<Mutex<Vec<Finding<P>>>>>);
+
+impl<P: PartialEq> Findings<P> {
+    /// Keeps all findings.
+    pub fn recorded() -> Self {
+        Self(Some(Arc::default()))
+    }
+
+    /// Keeps none, so that the memory of a running validator does not grow.
+    pub fn ignored() -> Self {
+        Self(None)
+    }
+
+    /// Whether findings are kept, as for `cairn doctor`.
+    pub fn are_recorded(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Adds a problem that is not repaired yet.
+    pub fn add(&self, problem: P, path: impl Into<PathBuf>, cause: impl Display) {
+        if let Some(all) = &self.0 {
+            let (path, cause) = (path.into(), cause.to_string());
+            all.lock().push(Finding { problem, path, cause, is_repaired: false });
+        }
+    }
+
+    /// Records that all findings of this problem so far are repaired.
+    pub fn mark_repaired(&self, problem: P) {
+        let Some(all) = &self.0 else { return };
+        for finding in all.lock().iter_mut().filter(|finding| finding.problem == problem) {
+            finding.is_repaired = true;
+        }
+    }
+
+    /// Removes and returns the findings, oldest first.
+    pub fn take(&self) -> Vec<Finding<P>> {
+        self.0.as_ref().map(|all| std::mem::take(&mut *all.lock())).unwrap_or_default()
+    }
+}
+
+/// How to handle damaged blocks when a store is opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DamagedBlocks {
+    /// Opening fails without a change, because there is no peer, or the validator does not run.
+    Refuse,
+    /// The store opens without them. The caller fetches [`crate::Maintenance::damaged`] and the blocks after the
+    /// last one from peers.
+    Fetch,
+}
+
+/// What was checked, damaged and repaired since the start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DamageCounts {
+    /// Blocks that were read to find damage, and in TiKV compared with their rows.
+    pub blocks: u64,
+    /// Missing or wrong blocks, rows and files.
+    pub damaged: u64,
+    /// Blocks that were replaced by the copy of a peer, and files that were made again.
+    pub repaired: u64,
+    /// When everything had last been read, in Unix time in milliseconds.
+    pub read_ms: Option<u64>,
+}

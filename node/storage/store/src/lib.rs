@@ -1,0 +1,89 @@
+//! Stores decided blocks and the state after them. One block is one atomic write.
+//!
+//! [`embedded`] stores blocks in files on the validator's volume and unspent outputs in memory;
+//! [`tikv`] stores blocks in TiKV, for ledgers that outgrow one machine; [`memory`] is
+//! for tests and simulation. [`retrying`] wraps a store and waits while its backend does not answer.
+//! Each is a [`Store`]; code that only reads takes a [`StoreReader`].
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    block::{Block, Tip},
+    genesis::Genesis,
+    ids::{Height, OutputReference, PublicKey},
+    rules::OutputRow,
+};
+
+mod certified;
+pub mod change;
+mod chunk;
+mod copied;
+pub mod embedded;
+mod erased;
+mod error;
+mod files;
+mod findings;
+mod lookup;
+pub mod memory;
+mod pending;
+pub mod pool;
+mod pruned;
+mod recent;
+pub mod retrying;
+mod rows;
+mod snapshot;
+pub mod sorted;
+mod threads;
+pub mod tikv;
+mod traits;
+
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+#[path = "../../../tests/tikv/servers.rs"]
+mod servers;
+
+pub use copied::with_changes;
+pub use error::StoreError;
+pub use files::{Directory, replace};
+pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
+pub use lookup::{AssetRange, Located, Spent, Stretch};
+pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};
+pub use traits::{Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter};
+
+/// The genesis, which is needed to verify blocks.
+pub type Chain = Arc<Genesis>;
+
+/// The distinct owners of an output, in its order.
+fn owners(row: &OutputRow) -> impl Iterator<Item = &PublicKey> {
+    let owners = row.owners.iter().enumerate();
+    owners.filter(|(at, owner)| !row.owners[..*at].contains(owner)).map(|(_, owner)| owner)
+}
+
+/// Takes outputs up to the end of the block that makes them `least` or more.
+fn whole_blocks(
+    outputs: impl Iterator<Item = Result<(Height, OutputReference), StoreError>>,
+    least: usize,
+) -> Result<Vec<(Height, OutputReference)>, StoreError> {
+    let mut found: Vec<(Height, OutputReference)> = Vec::new();
+    for output in outputs {
+        let output = output?;
+        if found.len() >= least && found.last().is_none_or(|(height, _)| *height != output.0) {
+            break;
+        }
+        found.push(output);
+    }
+    Ok(found)
+}
+
+/// Panics unless the block follows the last one.
+fn assert_next(tip: &Tip, block: &Block) {
+    let header = &block.header;
+    assert_eq!(header.height, tip.height.next(), "blocks are committed in height order");
+    assert_eq!(header.parent, tip.block, "a block names the one before it");
+    assert_eq!(header.chain, tip.chain, "a block belongs to the chain of the store");
+}
