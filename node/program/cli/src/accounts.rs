@@ -26,13 +26,9 @@ use crate::{
     context::{
         Context,
         client::{Client, failure},
-        dates::{
-            Moment, {self},
-        },
+        dates::{self, Moment},
         ledgers::Ledgers,
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::Signer,
     },
 };

@@ -21,15 +21,11 @@ use std::{io::Read, path::Path};
 
 use cairn_base::{
     exit::Failure,
-    text::{
-        is_blank, {self},
-    },
+    text::{self, is_blank},
 };
 use cairn_ledger::{
     ids::TransactionId,
-    json::{
-        JsonError, Strictness, Value, {self},
-    },
+    json::{self, JsonError, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
     signature::SigningKey,
 };

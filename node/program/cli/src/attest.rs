@@ -17,9 +17,7 @@ use crate::{
         Context,
         client::{failure, text},
         ledgers::{Ledgers, Part},
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         pages,
         profile::{Connection, Signer},
     },

@@ -13,9 +13,7 @@ mod source;
 use std::path::{Path, PathBuf};
 
 use cairn_archive::{
-    backup::{
-        Listing, Manifest, Place, {self},
-    },
+    backup::{self, Listing, Manifest, Place},
     ledger::{finish_import, was_imported},
 };
 use cairn_base::{clock::Stopwatch, exit::Failure};

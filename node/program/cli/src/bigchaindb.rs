@@ -27,9 +27,7 @@ use crate::{
     context::{
         Context,
         bulk::{Bulk, Counts, Item},
-        client::{
-            Client, {self},
-        },
+        client::{self, Client},
         profile::{Connection, source_url},
     },
 };

@@ -32,9 +32,7 @@ use self::{
 };
 use crate::console::{
     Output,
-    print::{
-        Printed, {self},
-    },
+    print::{self, Printed},
 };
 
 /// Run a federation on this machine, to try it out

@@ -15,9 +15,7 @@ use self::wording::Wording;
 use crate::{
     console::{
         Output,
-        print::{
-            Printed, {self},
-        },
+        print::{self, Printed},
     },
     validator_config,
 };

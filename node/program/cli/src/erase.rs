@@ -4,9 +4,7 @@ mod preview;
 
 use std::{
     collections::BTreeSet,
-    io::{
-        IsTerminal as _, {self},
-    },
+    io::{self, IsTerminal as _},
     path::{Path, PathBuf},
 };
 
@@ -29,9 +27,7 @@ use crate::{
         names::AssetName,
         profile::{Connection, Signer},
     },
-    erasure::{
-        Waiting, {self},
-    },
+    erasure::{self, Waiting},
 };
 
 #[derive(Debug, Args)]

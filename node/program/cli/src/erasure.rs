@@ -19,9 +19,7 @@ use crate::{
     console::{
         number,
         pasted::pasted,
-        print::{
-            Printed, Row, Rows, {self},
-        },
+        print::{self, Printed, Row, Rows},
     },
     context::{
         Context,

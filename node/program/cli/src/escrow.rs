@@ -22,9 +22,7 @@ use crate::{
         dates::utc,
         deadline,
         ledgers::{Ledgers, Part},
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::{Connection, Signer},
         seals::SealFlags,
     },

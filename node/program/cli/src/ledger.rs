@@ -2,18 +2,14 @@
 //! verify.
 
 use std::{
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use cairn_archive::{
     Trusted,
-    ledger::{
-        Exported, LedgerReader, certificates_of, {self},
-    },
+    ledger::{self, Exported, LedgerReader, certificates_of},
 };
 use cairn_base::{
     clock::Stopwatch,

@@ -21,13 +21,9 @@ use crate::{
     context::{
         Context,
         client::{Client, failure, json_of, query, text},
-        dates::{
-            Moment, {self},
-        },
+        dates::{self, Moment},
         ledgers::{Ledgers, Part, note_heights},
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         pages::{Item, rows_of},
         profile::Connection,
     },

@@ -14,16 +14,12 @@ use serde_json::json;
 
 use crate::{
     asset::only_signer,
-    console::print::{
-        Printed, Row, Rows, harmless, table, {self},
-    },
+    console::print::{self, Printed, Row, Rows, harmless, table},
     context::{
         Context,
         client::{Client, failure},
         ledgers::Ledgers,
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::{Connection, Signer},
     },
     transactions::cosign,

@@ -4,9 +4,7 @@ use cairn_base::exit::Failure;
 use cairn_sink::{LedgerAccess, Remotes, SinkCommand, SinkReport};
 
 use crate::{
-    console::print::{
-        Printed, {self},
-    },
+    console::print::{self, Printed},
     context::{
         Context,
         profile::{Connection, Settings},

@@ -2,9 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
 };
 
 use cairn_base::exit::Failure;
@@ -20,15 +18,11 @@ use crate::{
         client::failure,
         deadline,
         ledgers::Ledgers,
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::{Connection, Signer},
         seals::SealFlags,
     },
-    group::{
-        GroupFile, review, {self},
-    },
+    group::{self, GroupFile, review},
 };
 
 #[derive(Debug, Subcommand)]

@@ -12,9 +12,7 @@ use cairn_store::{embedded::Embedded, tikv::TikvStore};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::console::print::{
-    Printed, {self},
-};
+use crate::console::print::{self, Printed};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {

@@ -1,9 +1,7 @@
 //! `cairn top`: monitors a federation on one screen.
 
 use std::{
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
     path::PathBuf,
     time::Duration,
 };
@@ -17,9 +15,7 @@ use clap::Args;
 use crate::{
     console::{
         interrupt::Interrupt,
-        print::{
-            Printed, {self},
-        },
+        print::{self, Printed},
     },
     context::{Context, client},
     dev::admin_ports,

@@ -16,9 +16,7 @@ use clap::{
 };
 
 use crate::{
-    asset::{
-        ReceiptArguments, {self},
-    },
+    asset::{self, ReceiptArguments},
     console::{
         Output,
         pasted::pasted,

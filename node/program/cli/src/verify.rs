@@ -23,9 +23,7 @@ use self::summary::Content;
 use crate::{
     console::{
         Output,
-        print::{
-            Printed, {self},
-        },
+        print::{self, Printed},
     },
     context::Context,
     ledger,

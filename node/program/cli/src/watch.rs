@@ -10,16 +10,12 @@ use crate::{
     asset::cells,
     console::{
         Output,
-        print::{
-            Printed, Row, Rows, cell, {self},
-        },
+        print::{self, Printed, Row, Rows, cell},
     },
     context::{
         Context,
         client::{Client, failure, text},
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::Connection,
     },
 };

@@ -12,9 +12,7 @@ use super::when_indexed;
 use crate::{
     console::{
         Output,
-        print::{
-            Row, Rows, {self},
-        },
+        print::{self, Row, Rows},
     },
     context::{
         Context,

@@ -11,9 +11,7 @@ use crate::{
     console::print::Printed,
     context::{
         Context,
-        dates::{
-            Moment, {self},
-        },
+        dates::{self, Moment},
         names,
     },
 };

@@ -10,9 +10,7 @@ use crate::{
     context::{
         Context,
         ledgers::Ledgers,
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         profile::{Connection, Signer},
     },
 };

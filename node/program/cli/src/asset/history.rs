@@ -14,13 +14,9 @@ use crate::{
     context::{
         Context,
         client::{failure, json_of},
-        dates::{
-            Moment, {self},
-        },
+        dates::{self, Moment},
         ledgers::{Ledgers, Part, note_heights},
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         pages::Item,
     },
 };

@@ -17,9 +17,7 @@ use crate::{
         Context,
         client::{Client, failure, json_of, text},
         ledgers::Ledgers,
-        names::{
-            AssetName, {self},
-        },
+        names::{self, AssetName},
         pages::Item,
     },
 };

@@ -2,9 +2,7 @@
 
 use std::path::PathBuf;
 
-use cairn_archive::backup::{
-    Upstream, {self},
-};
+use cairn_archive::backup::{self, Upstream};
 use cairn_base::exit::Failure;
 use clap::Args;
 

@@ -2,9 +2,7 @@
 
 use std::path::PathBuf;
 
-use cairn_archive::backup::{
-    Deleted, Listing, {self},
-};
+use cairn_archive::backup::{self, Deleted, Listing};
 use cairn_base::exit::Failure;
 use clap::Args;
 use serde_json::json;

@@ -3,9 +3,7 @@
 
 use std::{
     borrow::Cow,
-    io::{
-        Write, {self},
-    },
+    io::{self, Write},
 };
 
 pub(crate) use cairn_base::terminal::{harmless, table};

@@ -1,8 +1,6 @@
 //! Progress bars on stderr, shown only if it is a terminal and stdout is not.
 
-use std::io::{
-    IsTerminal, {self},
-};
+use std::io::{self, IsTerminal};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 

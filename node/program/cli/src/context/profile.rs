@@ -16,9 +16,7 @@ use std::{
 
 use cairn_base::{
     exit::{ExitCode, Failure},
-    text::{
-        bare, {self},
-    },
+    text::{self, bare},
     toml_text::parse_toml,
 };
 use cairn_keys::member::MemberKey;

@@ -1,9 +1,7 @@
 //! Starts the validator processes of `cairn dev`, waits until they are ready, and stops them.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io,
     os::unix::process::CommandExt,
     process::{Child, Command, ExitStatus, Stdio},

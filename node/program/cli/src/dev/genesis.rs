@@ -1,9 +1,7 @@
 //! `cairn genesis`: creates, shows and checks the genesis of a chain.
 
 use std::{
-    fs::{
-        OpenOptions, {self},
-    },
+    fs::{self, OpenOptions},
     io::Write,
     path::{Path, PathBuf},
     str::FromStr,

@@ -8,9 +8,7 @@ use serde_json::json;
 
 use crate::dev::{
     children::{POLL_INTERVAL, status},
-    layout::{
-        ValidatorHome, {self},
-    },
+    layout::{self, ValidatorHome},
     shards::Ledger,
 };
 

@@ -16,9 +16,7 @@ use cairn_ledger::ids::ChainId;
 
 use crate::dev::{
     genesis,
-    layout::{
-        DevOptions, ValidatorHome, {self},
-    },
+    layout::{self, DevOptions, ValidatorHome},
 };
 
 /// The first ports of two shards differ by a multiple of this.

@@ -1,9 +1,7 @@
 //! `cairn dev stop`: ends the `cairn dev` that uses a directory.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     path::Path,
     thread::sleep,
     time::Duration,

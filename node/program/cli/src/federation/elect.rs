@@ -16,9 +16,7 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{PublicKey, TransactionId},
     json::Strictness,
-    transaction::{
-        Parsed, build, claimed_id, {self},
-    },
+    transaction::{self, Parsed, build, claimed_id},
 };
 use cairn_server::{RunningMembers, power_advice};
 use cairn_tables::json::Json;

@@ -3,9 +3,7 @@
 use std::{collections::BTreeSet, thread, time::Duration};
 
 use cairn_base::{
-    clock::{
-        Stopwatch, {self},
-    },
+    clock::{self, Stopwatch},
     exit::Failure,
 };
 use cairn_client::{

@@ -13,9 +13,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    console::print::{
-        Printed, {self},
-    },
+    console::print::{self, Printed},
     context::{Context, client::failure},
     link::{
         sides::{BothSides, Side},

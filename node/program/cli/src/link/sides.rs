@@ -11,9 +11,7 @@ use crate::{
     console::print::harmless,
     context::{
         Context,
-        client::{
-            failure, {self},
-        },
+        client::{self, failure},
         profile::{Connection, Secret, Settings, checked_url},
     },
 };

@@ -3,9 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{
-        BufRead, BufReader, {self},
-    },
+    io::{self, BufRead, BufReader},
     path::{Path, PathBuf},
 };
 

@@ -6,9 +6,7 @@ use cairn_base::exit::Failure;
 use cairn_ledger::{
     class::{Class, Schema, unique_form},
     ids::{ChainId, PublicKey},
-    json::{
-        Strictness, {self},
-    },
+    json::{self, Strictness},
     terms::{ClassReference, Terms},
 };
 use cairn_tables::{Asset, Column, json::Json, quoted};

@@ -10,9 +10,7 @@ use cairn_ledger::{
     limits::AMOUNT_MAX,
     signature::SigningKey,
     terms::Terms,
-    transaction::build::{
-        Share, {self},
-    },
+    transaction::build::{self, Share},
 };
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};

@@ -10,18 +10,14 @@ use cairn_ledger::{
     ids::TransactionId,
     json::Strictness,
     terms::Terms,
-    transaction::{
-        claimed_id, {self},
-    },
+    transaction::{self, claimed_id},
 };
 use cairn_tables::json::Json;
 
 use super::{
     WINDOW,
     class::{TargetClass, unique_value},
-    differences::{
-        Difference, {self},
-    },
+    differences::{self, Difference},
     faults::Faults,
     issuer::{Draft, Issuer},
 };
