@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::backoff::Backoff;
 use tokio::{sync::Notify, time::Instant};
 
 use crate::{clock, names::ClusterName};
@@ -123,14 +124,13 @@ impl Queue {
         entry.writes = if pass == PassResult::Written { entry.writes.saturating_add(1) } else { 0 };
         let wait = match pass {
             PassResult::Settled(wait) | PassResult::Unchanged(wait) => Some(clock::jittered(wait)),
-            PassResult::Written => Some(doubled(
-                WRITE_WAIT,
-                entry.writes.saturating_sub(WRITES_WITHOUT_BACKOFF),
-                WRITE_WAIT_MAX,
-            )),
+            PassResult::Written => {
+                let excess = entry.writes.saturating_sub(WRITES_WITHOUT_BACKOFF);
+                Some(Backoff::new(WRITE_WAIT, WRITE_WAIT_MAX).after_failures(excess + 1))
+            }
             PassResult::Gone => None,
             PassResult::Failed { first, most, .. } => {
-                Some(clock::jittered(doubled(first, entry.failures - 1, most)))
+                Some(clock::jittered(Backoff::new(first, most).after_failures(entry.failures)))
             }
         };
         let slowed = entry.writes > WRITES_WITHOUT_BACKOFF;
@@ -198,10 +198,6 @@ async fn sleep_until(instant: Option<Instant>) {
         Some(instant) => tokio::time::sleep_until(instant).await,
         None => std::future::pending().await,
     }
-}
-
-fn doubled(first: Duration, times: u32, most: Duration) -> Duration {
-    first.saturating_mul(1 << times.min(20)).min(most)
 }
 
 #[cfg(test)]

@@ -3,14 +3,13 @@
 use std::{convert::Infallible, time::Duration};
 
 use cairn_api_types::SinkState;
-use cairn_base::clock::Stopwatch;
+use cairn_base::{backoff::Backoff, clock::Stopwatch};
 use cairn_feed::{Context, LOG_TARGET, Reporter, SinkError};
 use tokio::{task::JoinSet, time::sleep};
 
 use crate::events::{nats, webhook};
 
-const BACKOFF_MIN: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::from_millis(100, 5000);
 
 /// With `--once`, so many attempts in a row may fail without progress.
 const ATTEMPTS_MAX: u32 = 4;
@@ -98,7 +97,7 @@ where
             Err(SinkError::Retry(why)) => why,
             ended => return ended,
         };
-        if reporter.status().height > before || (!once && began.elapsed() > BACKOFF_MAX) {
+        if reporter.status().height > before || (!once && began.elapsed() > BACKOFF.max()) {
             failures = 0;
         }
         failures += 1;
@@ -106,8 +105,7 @@ where
             return Err(SinkError::Retry(why));
         }
         reporter.trouble(why);
-        sleep(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures - 1)).min(BACKOFF_MAX))
-            .await;
+        sleep(BACKOFF.after_failures(failures)).await;
     }
 }
 

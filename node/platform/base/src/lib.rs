@@ -1,7 +1,11 @@
-//! What every part of a validator uses: [`clock`], the only source of time and random numbers,
-//! [`files`], which makes changes to directories durable, [`pace`], which reads files slowly,
-//! [`text`], which reads what people write, and [`exit`], the exit codes.
+//! The operating system, as the other crates use it.
+//!
+//! [`clock`] is the only source of time and random numbers, and [`backoff`] computes the pauses between retries.
+//! [`files`] makes changes to directories durable, and [`pace`] limits how fast background work reads files.
+//! `http` has the settings of HTTP clients. [`text`] and [`toml_text`] read files that people write, and [`exit`]
+//! defines the exit codes.
 
+pub mod backoff;
 pub mod clock;
 pub mod exit;
 pub mod files;

@@ -10,24 +10,23 @@
 
 use std::{sync::Arc, time::Duration};
 
+use cairn_base::{backoff::Backoff, clock::Stopwatch};
 use cairn_ledger::{
     block::{Block, Place},
     ids::{OutputReference, Position, TransactionId},
     refusal::RecordedRefusal,
     transaction::Admitted,
 };
+use cairn_order::{AppendError, Order};
+use cairn_telemetry::{
+    metrics::{Metrics, value_of},
+    traces::{DecisionTimes, TransactionTrace},
+};
 use parking_lot::Mutex;
 use tokio::{
     runtime::Handle,
     sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout},
-};
-
-use cairn_base::clock::Stopwatch;
-use cairn_order::{AppendError, Order};
-use cairn_telemetry::{
-    metrics::{Metrics, value_of},
-    traces::{DecisionTimes, TransactionTrace},
 };
 
 mod groups;
@@ -53,11 +52,8 @@ const APPENDS_IN_FLIGHT: usize = 4;
 /// large batches.
 const APPEND_DELAY_MAX: Duration = Duration::from_millis(50);
 
-/// First pause after a failed append; doubled up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-
-/// Longest pause between two attempts.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The pauses after failed appends.
+const BACKOFF: Backoff = Backoff::from_millis(50, 1000);
 
 /// Limits of the mempool.
 #[derive(Clone, Copy, Debug)]
@@ -424,7 +420,7 @@ impl Mempool {
     /// Appends one batch; retries until the log accepts it or none of its transactions is pending.
     async fn append(self: Arc<Self>, mut taken: TakenBatch, permit: OwnedSemaphorePermit) {
         let (mut orders, mut stopping) = (self.order.subscribe(), self.stopping.subscribe());
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         while !taken.batch.transactions.is_empty() && !*stopping.borrow() {
             let order = orders.borrow_and_update().clone();
             let Some(order) = order else {
@@ -461,10 +457,9 @@ impl Mempool {
                 }
             }
             tokio::select! {
-                () = sleep(pause) => {}
+                () = sleep(backoff.next_pause()) => {}
                 _ = stopping.changed() => break,
             }
-            pause = (pause * 2).min(PAUSE_MAX);
             taken = self.state.lock().still_waiting(taken);
         }
         drop(permit);

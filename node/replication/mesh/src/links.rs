@@ -9,6 +9,10 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::{
+    backoff::{Backoff, jitter},
+    clock::{self, Stopwatch},
+};
 use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;
 use tokio::{
@@ -34,7 +38,6 @@ use super::{
     observers::ObserverConnection,
     tls,
 };
-use cairn_base::clock::{self, Stopwatch};
 
 /// How long connecting may take, from TCP to the peer's hello.
 const HANDSHAKE: Duration = Duration::from_secs(5);
@@ -43,14 +46,14 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 /// within a few round trips, an idle client takes all of [`HANDSHAKE`].
 const HANDSHAKES_MAX: usize = 64;
 
-/// Backoff between two attempts to connect, in milliseconds: first and longest, with jitter.
-const BACKOFF_MS: std::ops::RangeInclusive<u64> = 50..=2000;
+/// The pauses between attempts to connect.
+const DIAL_BACKOFF: Backoff = Backoff::from_millis(50, 2000);
 
 /// A connection that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
 
-/// Backoff between two requests to be dialled, in milliseconds: first and longest.
-const ASK_TO_DIAL_MS: std::ops::RangeInclusive<u64> = 1000..=16_000;
+/// The pauses between requests to be dialled.
+const ASK_BACKOFF: Backoff = Backoff::from_millis(1000, 16_000);
 
 /// Before the next attempt to accept after the listener failed, for example without file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -460,8 +463,9 @@ async fn finish_handshake(links: Arc<Links>, tasks: Tasks, stream: TcpStream, fr
 
 async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConnector) {
     let dial_now = &links.dial_now[usize::from(peer)];
-    let mut backoff = *BACKOFF_MS.start();
+    let mut backoff = DIAL_BACKOFF;
     loop {
+        let mut is_refused = false;
         // A process that has won against the one at this address has a connection of its own.
         if let Some(connection) = links.to(peer) {
             connection.closed().await;
@@ -489,19 +493,18 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
                     Contest::Lost(None) => {}
                 }
                 if lasted.elapsed() >= STABLE_AFTER {
-                    backoff = *BACKOFF_MS.start();
-                } else if links.is_reported_by(peer) {
-                    backoff = REFUSED_MS;
+                    backoff.reset();
+                } else {
+                    is_refused = links.is_reported_by(peer);
                 }
             }
             Ok(None) => continue,
             Err(error) => links.failed(&links.name(peer), &error),
         }
         tokio::select! {
-            () = sleep(with_jitter(backoff)) => {}
+            () = sleep(pause(&mut backoff, is_refused)) => {}
             () = dial_now.notified() => {}
         }
-        backoff = (backoff * 2).min(*BACKOFF_MS.end());
     }
 }
 
@@ -514,10 +517,10 @@ async fn ask_to_be_dialled(
     address: String,
     connector: TlsConnector,
 ) {
-    let mut backoff = *ASK_TO_DIAL_MS.start();
+    let mut backoff = ASK_BACKOFF;
     loop {
         if links.to(peer).is_some() {
-            backoff = *ASK_TO_DIAL_MS.start();
+            backoff.reset();
         } else {
             let ask = async {
                 let found = look_up(&address).await?;
@@ -540,13 +543,7 @@ async fn ask_to_be_dialled(
                 links.serve(remote, stream).await;
             }
         }
-        if links.is_reported_by(peer) {
-            backoff = REFUSED_MS;
-        }
-        sleep(with_jitter(backoff)).await;
-        if links.to(peer).is_none() {
-            backoff = (backoff * 2).min(*ASK_TO_DIAL_MS.end());
-        }
+        sleep(pause(&mut backoff, links.is_reported_by(peer))).await;
     }
 }
 
@@ -556,11 +553,11 @@ async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
     Ok(lookup_host(address).await?.collect())
 }
 
-/// Half to all of it, so that validators that lost a peer together do not dial it together.
-fn with_jitter(milliseconds: u64) -> Duration {
-    let half = milliseconds / 2;
-    let dice = u64::from(u16::from_be_bytes(clock::random()));
-    Duration::from_millis(half + half * dice / u64::from(u16::MAX))
+/// The pause before the next attempt to connect. A process that the peer refuses as a duplicate tries at a fixed
+/// interval, because each attempt renews the peer's notice.
+fn pause(backoff: &mut Backoff, is_refused: bool) -> Duration {
+    let full = if is_refused { Duration::from_millis(REFUSED_MS) } else { backoff.next_pause() };
+    jitter(full, 0.5..1.0)
 }
 
 /// The tasks of one mesh; they end together.

@@ -14,6 +14,7 @@ use std::{
 };
 
 use cairn_api_types::SourceState;
+use cairn_base::backoff::Backoff;
 use cairn_ledger::{
     genesis::Validator,
     ids::{BlockId, Height, PublicKey},
@@ -41,11 +42,8 @@ const PENDING_MAX: usize = 64;
 /// A source is passed over after so many missed turns in a row.
 const MISSES_MAX: u32 = 3;
 
-/// How long a slow source is passed over at first. Each further miss doubles it.
-const PENALTY_MIN: Duration = Duration::from_secs(1);
-
-/// The longest penalty, which is also that for a lie.
-const PENALTY_MAX: Duration = Duration::from_secs(60);
+/// How long a slow source is passed over. A source that lies gets the longest penalty at once.
+const PENALTY: Backoff = Backoff::from_millis(1000, 60_000);
 
 /// Why a source is passed over.
 pub(crate) type Fault = (SourceState, String);
@@ -92,15 +90,15 @@ impl Source {
 
     pub(crate) fn lied(&mut self, why: String, now: Duration) {
         self.lies += 1;
-        self.penalty = Some((now + PENALTY_MAX, (SourceState::Lying, why)));
+        self.penalty = Some((now + PENALTY.max(), (SourceState::Lying, why)));
     }
 
     pub(crate) fn missed_turn(&mut self, why: String, now: Duration) {
         self.misses = self.misses.saturating_add(1);
         let Some(further) = self.misses.checked_sub(MISSES_MAX) else { return };
         if self.penalty.as_ref().is_none_or(|(until, _)| *until <= now) {
-            let penalty = PENALTY_MIN.saturating_mul(2u32.saturating_pow(further));
-            self.penalty = Some((now + penalty.min(PENALTY_MAX), (SourceState::Slow, why)));
+            let penalty = PENALTY.after_failures(further + 1);
+            self.penalty = Some((now + penalty, (SourceState::Slow, why)));
         }
     }
 

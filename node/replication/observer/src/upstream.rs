@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api_types::SourceState;
-use cairn_base::{clock::Stopwatch, terminal::harmless};
+use cairn_base::{backoff::Backoff, clock::Stopwatch, terminal::harmless};
 use cairn_chain::shell::{CertifiedHeader, highest_of_a_quorum};
 use cairn_ledger::ids::{Height, PublicKey};
 use cairn_mesh::{AskError, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection};
@@ -32,9 +32,8 @@ const PROMPTLY: Duration = Duration::from_secs(1);
 /// The least time between two requests for reports to one source.
 const REPORT_EVERY: Duration = Duration::from_millis(40);
 
-/// The first and the longest pause between two attempts to connect.
-const BACKOFF_MIN: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// The pauses between attempts to connect.
+const BACKOFF: Backoff = Backoff::from_millis(100, 1000);
 
 const ADDRESSES_EVERY: Duration = Duration::from_millis(500);
 
@@ -105,7 +104,7 @@ impl Upstream {
                 sleep(REPORT_EVERY).await;
             }
         };
-        let _ = timeout(BACKOFF_MAX, all).await;
+        let _ = timeout(BACKOFF.max(), all).await;
     }
 
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
@@ -276,17 +275,16 @@ impl Upstream {
     }
 
     async fn keep_dialling(self: Arc<Self>, address: String) {
-        let mut backoff = BACKOFF_MIN;
+        let mut backoff = BACKOFF;
         loop {
             let lasted = Stopwatch::start();
             let fault = self.run_connection(&address).await;
             self.connections.lock().remove(&address);
             self.sources.lock().disconnected(&address, fault);
-            if lasted.elapsed() > 10 * BACKOFF_MAX {
-                backoff = BACKOFF_MIN;
+            if lasted.elapsed() > 10 * BACKOFF.max() {
+                backoff.reset();
             }
-            sleep(backoff).await;
-            backoff = (2 * backoff).min(BACKOFF_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -203,6 +203,7 @@ impl Outbox {
                 _ => {}
             }
             sleep(Duration::from_millis(pause_ms));
+            // This polls for a commit. A back-off, which doubles, would add more to its latency.
             pause_ms = (pause_ms * 4 / 3).min(200);
         }
     }

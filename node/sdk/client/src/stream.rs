@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::clock::Stopwatch;
+use cairn_base::{backoff::Backoff, clock::Stopwatch};
 use ureq::{BodyReader, http::header};
 
 use self::events::Events;
@@ -24,9 +24,8 @@ use crate::{
 /// Read timeout of a stream. Servers send a keep-alive comment more often than this.
 const READ_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// Backoff after a lost connection: the first delay and the longest.
-const FIRST_WAIT: Duration = Duration::from_millis(250);
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
+/// The pauses after a lost connection.
+const BACKOFF: Backoff = Backoff::from_millis(250, 10_000);
 
 /// Selects the events of a [`Stream`]. Several values of one kind are alternatives.
 #[derive(Clone, Debug, Default)]
@@ -142,7 +141,7 @@ pub struct Stream {
     /// The index of the URL of the last attempt to connect.
     at: usize,
     connection: Option<Events<BufReader<BodyReader<'static>>>>,
-    backoff: Duration,
+    backoff: Backoff,
     has_ended: bool,
 }
 
@@ -158,7 +157,7 @@ impl Client {
             subscription,
             at: self.current(),
             connection: None,
-            backoff: FIRST_WAIT,
+            backoff: BACKOFF,
             has_ended: false,
         };
         let mut failed = Vec::new();
@@ -203,8 +202,7 @@ impl Stream {
             let last = self.last.map(|id| id.to_string());
             let (after, url) = (last.as_deref(), &self.client.urls()[self.at]);
             self.client.notify(&Notice::Reconnecting { cause: &cause, after, url });
-            thread::sleep(self.backoff);
-            self.backoff = (self.backoff * 2).min(LONGEST_WAIT);
+            thread::sleep(self.backoff.next_pause());
         }
     }
 
@@ -223,7 +221,7 @@ impl Stream {
         if passed.is_some_and(|passed| order(id) <= order(passed)) {
             return Ok(None);
         }
-        self.backoff = FIRST_WAIT;
+        self.backoff.reset();
         if event.data.is_empty() {
             // A false position would make the next validator skip events.
             if passed.is_none() || self.client.urls().len() == 1 {

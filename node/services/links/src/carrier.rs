@@ -15,7 +15,10 @@ use std::{
 };
 
 use cairn_api_types::links::{Carried, KnownClasses, NoticeRequest};
-use cairn_base::clock::{Stopwatch, random, unix_ms};
+use cairn_base::{
+    backoff::Backoff,
+    clock::{Stopwatch, random, unix_ms},
+};
 use cairn_ledger::{
     ids::{Hash, Height},
     link::{Link, LinkState, Move, NOTICES_MAX, Notice},
@@ -48,8 +51,8 @@ const FRUITLESS_PAUSE: Duration = Duration::from_millis(100);
 /// Sweeps that find work repeat at one source for so long. It may give some moves only to withhold others.
 const STAY_MAX: Duration = Duration::from_secs(5);
 
-/// The longest pause after sweeps whose transactions were refused.
-const BACKOFF_MAX: Duration = Duration::from_secs(32);
+/// The pauses after sweeps whose transactions were refused.
+const BACKOFF: Backoff = Backoff::new(TICK, Duration::from_secs(32));
 
 /// So long after a deadline, the source declares the expiry although the destination has a link.
 const OVERDUE_MS: u64 = 10_000;
@@ -116,8 +119,7 @@ impl Carrier {
     }
 
     async fn keep_sweeping(&self) {
-        let (mut source, mut backoff) =
-            (self.duty.rank as usize % self.sources.len(), Duration::ZERO);
+        let (mut source, mut failures) = (self.duty.rank as usize % self.sources.len(), 0);
         let mut open_from = vec![Height(0); self.sources.len()];
         // All validators begin at once, and would all deliver the classes of a new link.
         sleep(TICK * self.duty.rank).await;
@@ -136,11 +138,7 @@ impl Carrier {
                     } else if has_worked && !delivered.was_contested {
                         self.take_over();
                     }
-                    backoff = if delivered.has_failed {
-                        (2 * backoff).clamp(TICK, BACKOFF_MAX)
-                    } else {
-                        Duration::ZERO
-                    };
+                    failures = if delivered.has_failed { failures + 1 } else { 0 };
                     if has_worked {
                         if at_source.elapsed() < STAY_MAX {
                             continue;
@@ -155,6 +153,8 @@ impl Carrier {
             }
             source = (source + 1) % self.sources.len();
             let mut following = self.following.subscribe();
+            let backoff =
+                if failures == 0 { Duration::ZERO } else { BACKOFF.after_failures(failures) };
             sleep(backoff.max(FRUITLESS_PAUSE)).await;
             let _ = timeout(pause, following.changed()).await;
             at_source = Stopwatch::start();
@@ -342,7 +342,7 @@ impl Carrier {
             let before =
                 std::mem::replace(&mut self.counterpart.health.lock().problem, problem.clone());
             if problem.and(before).is_some() {
-                sleep(BACKOFF_MAX).await;
+                sleep(BACKOFF.max()).await;
             }
         }
     }

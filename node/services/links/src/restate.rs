@@ -4,7 +4,10 @@
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use cairn_base::clock::{Stopwatch, unix_ms};
+use cairn_base::{
+    backoff::Backoff,
+    clock::{Stopwatch, unix_ms},
+};
 use cairn_ledger::{ids::Height, link::Notice};
 
 use crate::{
@@ -17,9 +20,8 @@ use crate::{
 const NOTICES_PER_SECOND: f64 = 16.0;
 const NOTICES_AT_ONCE: f64 = 4096.0;
 
-/// The pause between two renewals doubles from the first to the second.
-const RENEWAL_PAUSE_MIN: Duration = Duration::from_secs(10);
-const RENEWAL_PAUSE_MAX: Duration = Duration::from_secs(3600);
+/// The pauses between renewals.
+const RENEWAL_BACKOFF: Backoff = Backoff::from_millis(10_000, 3_600_000);
 
 /// So many open moves are announced to new validators. The index must remember each announcement.
 const OPEN_MOVES_MAX: usize = ANNOUNCEMENTS_KEPT / 2;
@@ -47,7 +49,7 @@ pub(crate) struct Allowance {
     /// Facts that blocks up to this one prove are announced again for any request.
     renewed_to: Height,
     renewed: Option<Stopwatch>,
-    renewal_pause: Duration,
+    renewals: u32,
 }
 
 impl Allowance {
@@ -66,11 +68,12 @@ impl Allowance {
     /// A renewal covers all blocks so far, so it serves every true link, whoever has caused it.
     fn renews(&mut self, height: Height, tip: Height) -> bool {
         if height > self.renewed_to
-            && self.renewed.is_none_or(|it| it.elapsed() >= self.renewal_pause)
+            && self
+                .renewed
+                .is_none_or(|it| it.elapsed() >= RENEWAL_BACKOFF.after_failures(self.renewals))
         {
             (self.renewed_to, self.renewed) = (tip, Some(Stopwatch::start()));
-            self.renewal_pause =
-                (2 * self.renewal_pause).clamp(RENEWAL_PAUSE_MIN, RENEWAL_PAUSE_MAX);
+            self.renewals += 1;
         }
         height <= self.renewed_to
     }
@@ -136,7 +139,7 @@ mod tests {
             };
             allowance.grant(vec![fact(), fact()], Height(tip)).len()
         };
-        let mut allowance = Allowance { renewal_pause: RENEWAL_PAUSE_MAX, ..Allowance::default() };
+        let mut allowance = Allowance { renewals: 20, ..Allowance::default() };
         for (proven_at, tip, count) in
             [(Some(3), 9, 1), (Some(10), 10, 0), (Some(9), 10, 1), (None, 11, 1)]
         {

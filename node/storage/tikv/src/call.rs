@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::backoff::{Backoff, jitter};
 use tikv_client::{Timestamp, TransactionClient};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -73,39 +74,31 @@ pub type Observer = Arc<dyn Fn(&Called) + Send + Sync>;
 /// The pauses between the attempts of a call, which grow exponentially, and the last error that was
 /// not a timeout.
 pub(crate) struct RetryState {
-    soon: Duration,
-    later: Duration,
+    soon: Backoff,
+    later: Backoff,
     last_error: Option<String>,
 }
 
 impl RetryState {
     pub(crate) fn new() -> Self {
-        Self { soon: Duration::from_millis(5), later: Duration::from_millis(50), last_error: None }
+        Self {
+            soon: Backoff::from_millis(5, 250),
+            later: Backoff::from_millis(50, 1000),
+            last_error: None,
+        }
     }
 
     fn advance(&mut self, action: RetryAction) -> Duration {
-        let (pause, most) = match action {
-            RetryAction::Later | RetryAction::Reconnect => {
-                (&mut self.later, Duration::from_secs(1))
-            }
+        let backoff = match action {
+            RetryAction::Later | RetryAction::Reconnect => &mut self.later,
             RetryAction::Soon
             | RetryAction::TwoPhases
             | RetryAction::Smaller
             | RetryAction::Bug
-            | RetryAction::Never => (&mut self.soon, Duration::from_millis(250)),
+            | RetryAction::Never => &mut self.soon,
         };
-        let full = *pause;
-        *pause = (full * 2).min(most);
-        // Between half of the pause and all of it, so that calls that failed together are not
-        // retried together.
-        full / 2 + (full / 2).mul_f64(random_fraction())
+        jitter(backoff.next_pause(), 0.5..1.0)
     }
-}
-
-/// A random number from 0 to 1, from the seeds of the standard library's hash maps.
-fn random_fraction() -> f64 {
-    let drawn = RandomState::new().build_hasher().finish() >> 40;
-    f64::from(u32::try_from(drawn).unwrap_or_default()) / f64::from(1 << 24)
 }
 
 /// A call that is running. Clones belong to the same call and share its time limit.

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::backoff::Backoff;
 use parking_lot::Mutex;
 use tikv_client::TransactionClient;
 use tokio::{sync::OnceCell, time::Instant};
@@ -85,7 +86,7 @@ struct CurrentConnection {
     /// Set by the first call that needs the connection; others wait for the same result.
     connection: Arc<OnceCell<ConnectResult>>,
     not_before: Instant,
-    pause: Duration,
+    backoff: Backoff,
     /// Why the previous connection was replaced.
     why: String,
     /// The last connection that reached the stores. Its cache has their leaders.
@@ -98,7 +99,7 @@ impl ConnectionManager {
             number: 0,
             connection: Arc::default(),
             not_before: Instant::now(),
-            pause: RECONNECT_PAUSE_MIN,
+            backoff: Backoff::new(RECONNECT_PAUSE_MIN, RECONNECT_PAUSE_MAX),
             why: String::new(),
             proven: None,
         };
@@ -173,11 +174,10 @@ impl ConnectionManager {
             _ => false,
         };
         if worked {
-            current.pause = RECONNECT_PAUSE_MIN;
+            current.backoff.reset();
             current.not_before = now;
         } else {
-            current.not_before = now + current.pause;
-            current.pause = (current.pause * 2).min(RECONNECT_PAUSE_MAX);
+            current.not_before = now + current.backoff.next_pause();
         }
         current.number += 1;
         why.clone_into(&mut current.why);

@@ -13,7 +13,10 @@ mod signature;
 
 use std::time::Duration;
 
-use cairn_base::clock;
+use cairn_base::{
+    backoff::{Backoff, jitter},
+    clock,
+};
 use cairn_feed::{Context, SinkError};
 use cairn_query::streams::Filter;
 pub use command::{DeadLetterCommand, DeadLetterReport};
@@ -30,8 +33,7 @@ use crate::events::{
     reader::EventReader,
 };
 
-const BACKOFF_MIN: Duration = Duration::from_millis(250);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff::from_millis(250, 60_000);
 /// Dead letters are counted this often, because a command can remove them.
 const COUNT_INTERVAL: Duration = Duration::from_secs(2);
 /// The status with which a receiver asks for no more events.
@@ -161,8 +163,9 @@ impl WebhookSender<'_> {
                 return Err(SinkError::stop(why));
             }
             context.reporter.trouble(why);
+            let pause = jitter(BACKOFF.after_failures(failures), 0.75..1.0);
             tokio::select! {
-                () = sleep(backoff(failures).max(failure.retry_after)) => {}
+                () = sleep(pause.max(failure.retry_after)) => {}
                 () = context.stopping() => {}
             }
         }
@@ -186,10 +189,4 @@ impl WebhookSender<'_> {
         let refused = self.endpoint.post(&ping.id, &ping.to_json()).await.is_err();
         Ok(refused.then_some("it accepts no `io.cairndb.ping` either: check the secret"))
     }
-}
-
-/// Doubles with each failure. Up to a quarter is taken off at random, so that senders do not retry together.
-fn backoff(failures: u32) -> Duration {
-    let full = BACKOFF_MIN.saturating_mul(2u32.saturating_pow(failures - 1)).min(BACKOFF_MAX);
-    full - full * u32::from(clock::random::<1>()[0]) / 1024
 }

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api::certified::{Certify, Uncertified};
-use cairn_base::clock::{Stopwatch, unix_ms};
+use cairn_base::{
+    backoff::Backoff,
+    clock::{Stopwatch, unix_ms},
+};
 use cairn_ledger::{
     encoding::Reader, ids::Height, receipt::SetChange, validator_set::ValidatorSet,
 };
@@ -30,7 +33,7 @@ const SIGNATURE_WITHIN: Duration = Duration::from_secs(8);
 /// No attempt begins after this time. It covers the new connections after an election.
 const ATTEMPTS_WITHIN: Duration = Duration::from_secs(4);
 
-const FIRST_BACKOFF: Duration = Duration::from_millis(25);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(25), ATTEMPTS_WITHIN);
 
 /// A confirmation that is dated back further counts only if no quorum answers without it.
 const BACKDATED_MS: u64 = 1000;
@@ -63,7 +66,7 @@ impl Certifier {
         question: &Question,
         checkpoint: Height,
     ) -> Result<At<String>, Uncertified> {
-        let (since, mut backoff) = (Stopwatch::start(), FIRST_BACKOFF);
+        let (since, mut backoff) = (Stopwatch::start(), BACKOFF);
         let Ok(_place) = timeout(ATTEMPTS_WITHIN, self.collections.acquire()).await else {
             return Err(Uncertified::Unavailable("too many certified reads wait here".to_owned()));
         };
@@ -71,13 +74,12 @@ impl Certifier {
             let set = Arc::clone(&self.query.history().epoch().set);
             let me =
                 self.signer.voter.read().as_ref().and_then(|it| set.index_of(&it.key.public()));
+            let pause = backoff.next_pause();
             match (Attempt { certifier: self, set, me }).run(question, checkpoint).await {
-                Err(Uncertified::Unavailable(_)) if since.elapsed() + backoff < ATTEMPTS_WITHIN => {
-                }
+                Err(Uncertified::Unavailable(_)) if since.elapsed() + pause < ATTEMPTS_WITHIN => {}
                 ended => return ended,
             }
-            sleep(backoff).await;
-            backoff *= 2;
+            sleep(pause).await;
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use std::{thread, time::Duration};
 
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::{
+    backoff::{Backoff, jitter},
+    clock::{self, Stopwatch},
+};
 
 use crate::{
     Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
@@ -13,8 +16,8 @@ use crate::{
 
 /// For so long a pending transaction may hold the inputs, or a conflict may lack its confirmation.
 const PENDING_WITHIN: Duration = Duration::from_secs(60);
-/// The first and the longest pause before the same bytes are sent again, in milliseconds.
-const PAUSE_MS: (u64, u64) = (20, 500);
+/// The pauses before the same bytes are sent again.
+const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// How a transfer ended. An error is neither, and may have an unknown outcome.
 pub(super) enum Attempt {
@@ -32,7 +35,7 @@ pub(super) fn attempt(
     wait: Wait,
     earlier: &[Parsed],
 ) -> Result<Attempt> {
-    let (since, mut pause_ms, mut was_refused) = (Stopwatch::start(), PAUSE_MS.0, false);
+    let (since, mut backoff, mut was_refused) = (Stopwatch::start(), BACKOFF, false);
     let (mut has_lost_attempt, mut was_sent) = (false, false);
     loop {
         let mut answer = client.submit(transfer.bytes(), wait).map_err(|error| match was_sent {
@@ -68,12 +71,11 @@ pub(super) fn attempt(
                 if since.elapsed() >= PENDING_WITHIN {
                     return Err(answer.error().leaves_unknown(transfer.id()));
                 }
-                let jitter = u64::from_le_bytes(clock::random()) % pause_ms;
-                thread::sleep(Duration::from_millis(pause_ms / 2 + jitter));
-                if pause_ms == PAUSE_MS.1 {
+                let pause = backoff.next_pause();
+                thread::sleep(jitter(pause, 0.5..1.5));
+                if pause == backoff.max() {
                     client.fail_over(answer.at);
                 }
-                pause_ms = (2 * pause_ms).min(PAUSE_MS.1);
             }
             _ => return Err(rejection(&answer, transfer.bytes())),
         }

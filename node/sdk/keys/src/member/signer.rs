@@ -2,7 +2,10 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::{
+    backoff::Backoff,
+    clock::{self, Stopwatch},
+};
 use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -21,8 +24,8 @@ const REMEMBERED: usize = 256;
 /// The most threads that a slow signer holds up.
 const CALLERS_MAX: usize = 8;
 
-/// The pause after a failure. It doubles up to a minute.
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+/// The pauses after failed requests.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), MINUTE);
 
 /// Domain tag of the message of [`Signer::check`]. Its signature means nothing.
 const CHECK_TAG: &[u8] = b"cairn/signer-check/1";
@@ -49,7 +52,7 @@ struct State {
 struct Outage {
     error: SignerError,
     since_request: Stopwatch,
-    backoff: Duration,
+    failures: u32,
 }
 
 impl Signer {
@@ -107,7 +110,7 @@ impl Signer {
 impl State {
     fn admit(&mut self) -> Result<(), SignerError> {
         if let Some(outage) = &self.outage
-            && outage.since_request.elapsed() < outage.backoff
+            && outage.since_request.elapsed() < BACKOFF.after_failures(outage.failures)
         {
             return Err(outage.error.clone());
         }
@@ -121,7 +124,7 @@ impl State {
     }
 
     fn record(&mut self, message: &[u8], answer: &Result<[u8; 64], SignerError>) {
-        let backoff = self.outage.take().map_or(FIRST_BACKOFF, |it| MINUTE.min(2 * it.backoff));
+        let failures = self.outage.take().map_or(1, |it| it.failures.saturating_add(1));
         match answer {
             Ok(signature) => {
                 self.signatures.push_front((message.to_vec(), *signature));
@@ -129,7 +132,7 @@ impl State {
             }
             Err(error) => {
                 let (error, since_request) = (error.clone(), Stopwatch::start());
-                self.outage = Some(Outage { error, since_request, backoff });
+                self.outage = Some(Outage { error, since_request, failures });
             }
         }
     }

@@ -13,12 +13,16 @@ use std::{
 };
 
 use cairn_api_types::AssetOrigin;
+use cairn_base::{backoff::Backoff, clock::Stopwatch, files::is_full};
 use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
     ids::{Height, TransactionId},
     json::{self, Strictness},
 };
+use cairn_query::origin::first_transaction;
+use cairn_store::{StoreError, StoreReader};
+use cairn_telemetry::metrics::Metrics;
 use tantivy::{TantivyError, directory::error::OpenWriteError};
 use tokio::runtime::Runtime;
 
@@ -32,10 +36,6 @@ use super::{
     writer::{FieldValues, Writer},
 };
 use crate::{IndexProblem, document::Transaction};
-use cairn_base::{clock::Stopwatch, files::is_full};
-use cairn_query::origin::first_transaction;
-use cairn_store::{StoreError, StoreReader};
-use cairn_telemetry::metrics::Metrics;
 
 const LOG_TARGET: &str = "cairn_node::search::index::feed";
 
@@ -209,7 +209,8 @@ impl Feed {
         if is_index && !error.is_full() && self.failures > 1 && has_room(&self.state.path) {
             self.useless = Some(error.to_string());
         }
-        let pause = self.options.retry * (1 << self.failures.saturating_sub(1).min(6));
+        let pause =
+            Backoff::new(self.options.retry, 64 * self.options.retry).after_failures(self.failures);
         let mut asked = self.state.asked.subscribe();
         self.runtime.block_on(async {
             let stopped = asked.wait_for(|asked| *asked == Asked::Stop);
