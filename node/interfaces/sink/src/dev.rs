@@ -132,10 +132,8 @@ impl DevSql {
         fs::create_dir_all(&home)?;
         command.env("CAIRN_DATABASE", &self.url);
         self.running.push(Child::start("the sink", command, home.join("node.log"))?);
-        self.running[index].wait_until(|_| {
-            let probe = ureq::get(format!("http://{listen}/readyz")).config().proxy(None);
-            probe.timeout_global(Some(Duration::from_secs(1))).build().call().is_ok()
-        })
+        self.running[index]
+            .wait_until(|_| cairn_base::http::probe(&format!("http://{listen}/readyz")).is_some())
     }
 }
 

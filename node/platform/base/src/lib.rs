@@ -9,6 +9,8 @@ pub mod backoff;
 pub mod clock;
 pub mod exit;
 pub mod files;
+#[cfg(feature = "http")]
+pub mod http;
 pub mod pace;
 pub mod terminal;
 pub mod text;

@@ -37,7 +37,7 @@ mod transaction_trace;
 #[cfg(test)]
 mod tests;
 
-pub use collector::Authorities;
+pub use cairn_base::http::Authorities;
 pub use transaction_trace::{DecisionTimes, TraceStage, TransactionTrace};
 
 use collector::Collector;

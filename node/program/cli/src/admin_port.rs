@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, path::Path, time::Duration};
 
-use cairn_base::exit::Failure;
+use cairn_base::{exit::Failure, http};
 use ureq::{Agent, Body, http::Response};
 
 use crate::{
@@ -27,12 +27,7 @@ impl<'a> AdminPort<'a> {
         ca: Option<&Path>,
         context: &Context,
     ) -> Result<Self, Failure> {
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .timeout_global(Some(TIMEOUT))
-            .tls_config(client::tls(context.profile.ca(ca).as_deref())?)
-            .proxy(None);
-        Ok(Self { agent: config.build().into(), admin })
+        Ok(Self { agent: agent(ca, TIMEOUT, context)?, admin })
     }
 
     /// The body, and the height in the response.
@@ -69,4 +64,14 @@ impl<'a> AdminPort<'a> {
         }
         Err(fail(&format!("answered {status}: {}", String::from_utf8_lossy(&body).trim())))
     }
+}
+
+/// A client for admin ports. It trusts the certificate authority `ca`, or else that of the profile.
+pub(super) fn agent(
+    ca: Option<&Path>,
+    timeout: Duration,
+    context: &Context,
+) -> Result<Agent, Failure> {
+    let tls = client::tls(context.profile.ca(ca).as_deref())?;
+    Ok(http::admin_settings(tls, timeout).max_redirects(http::REDIRECTS_MAX).build().into())
 }

@@ -11,7 +11,10 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    http,
+};
 use cairn_ledger::limits::TRANSACTION_BYTES_MAX;
 use cairn_tables::{items::ITEM_BYTES_MAX, json::Json};
 use clap::Args;
@@ -183,10 +186,9 @@ impl Source {
         }
         let url = source_url(url).map_err(|why| Failure::new(ExitCode::Usage, why))?;
         let settings = context.profile.settings(connection)?;
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .timeout_global(Some(TIMEOUT))
-            .tls_config(client::tls(settings.ca.as_deref())?);
+        let config = http::settings(client::tls(settings.ca.as_deref())?)
+            .max_redirects(http::REDIRECTS_MAX)
+            .timeout_global(Some(TIMEOUT));
         Ok(Self { agent: config.build().into(), url })
     }
 

@@ -15,6 +15,7 @@ use serde_json::json;
 use ureq::Agent;
 
 use crate::{
+    admin_port,
     console::print::Printed,
     context::{Context, client},
     top::{Admin, admins},
@@ -81,12 +82,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     }
     let file = File::options().write(true).create_new(true).open(out).map_err(fail)?;
     let mut bundle = Bundle(tar::Builder::new(GzEncoder::new(file, Compression::default())));
-    let settings = Agent::config_builder()
-        .http_status_as_error(false)
-        .timeout_global(Some(TIMEOUT))
-        .tls_config(client::tls(context.profile.ca(ca.as_deref()).as_deref())?)
-        .proxy(None);
-    let agent: Agent = settings.build().into();
+    let agent = admin_port::agent(ca.as_deref(), TIMEOUT, context)?;
     let mut silent = Vec::new();
     let mut admin = admin.clone();
     if admin.is_empty() {

@@ -196,17 +196,8 @@ struct Poller {
 impl Poller {
     fn new(admin: Admin, settings: PollSettings) -> Self {
         let PollSettings { tls, timeout, since } = settings;
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .user_agent(concat!("cairn/", env!("CARGO_PKG_VERSION")))
-            .timeout_global(Some(timeout))
-            .tls_config(tls)
-            // Admin ports are reached directly, without a proxy. A kept connection may be closed
-            // when it is needed, which would look like a validator that is down.
-            .proxy(None)
-            .max_idle_connections(0)
-            .build();
+        // A kept connection may be closed when it is needed, which would look like a validator that is down.
+        let config = cairn_base::http::admin_settings(tls, timeout).max_idle_connections(0).build();
         Self { agent: config.into(), admin, since, timeout, genesis_chain: None }
     }
 

@@ -130,14 +130,10 @@ impl Builder {
         if urls.is_empty() {
             return Err(SettingsError::NoUrl.into());
         }
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .user_agent(concat!("cairn/", env!("CARGO_PKG_VERSION")))
+        let config = cairn_base::http::settings(tls::config(&authorities)?)
             .timeout_connect(Some(self.connect_timeout))
             .max_idle_connections(self.idle_connections)
             .max_idle_connections_per_host(self.idle_connections)
-            .tls_config(tls::config(&authorities)?)
             .build();
         let agent = config.into();
         let shared =

@@ -7,6 +7,7 @@ mod terms;
 
 use std::{fmt, io, path::PathBuf};
 
+pub use cairn_base::http::AuthoritiesFault;
 use cairn_ledger::refusal::Refusal;
 use cairn_verifier::VerifyError;
 
@@ -358,24 +359,6 @@ pub enum SettingsError {
         /// What is wrong.
         fault: AuthoritiesFault,
     },
-}
-
-/// Why CA certificates cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum AuthoritiesFault {
-    /// The file cannot be read.
-    #[error("cannot be read: {0}")]
-    Unreadable(io::Error),
-    /// The file has so many bytes.
-    #[error("{0} bytes are too many for a file of certificates")]
-    TooLarge(u64),
-    /// The text is invalid PEM.
-    #[error(transparent)]
-    Pem(Box<dyn std::error::Error + Send + Sync>),
-    /// The text has no certificate.
-    #[error("contains no PEM certificate, which begins with -----BEGIN CERTIFICATE-----")]
-    Empty,
 }
 
 fn joined(items: &[impl fmt::Display], separator: &str) -> String {

@@ -101,12 +101,8 @@ impl Remotes {
     /// When a file cannot be read.
     pub fn transports(&self) -> Result<Vec<Arc<dyn Transport>>, SinkError> {
         let authorities = self.ca.clone().map_or(Authorities::Public, Authorities::File);
-        let config = Agent::config_builder()
-            .tls_config(tls::config(&authorities).map_err(SinkError::config)?)
-            .timeout_connect(Some(CONNECT_TIMEOUT))
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .build();
+        let tls = tls::config(&authorities).map_err(SinkError::config)?;
+        let config = cairn_base::http::settings(tls).timeout_connect(Some(CONNECT_TIMEOUT)).build();
         let open = |url: &String| {
             let (root, key, key_file) = match url.rsplit_once("/key/") {
                 Some((root, key)) => (root, Some(key.to_owned().into()), None),

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::{clock::Stopwatch, http};
 use parking_lot::{Mutex, RwLock};
 use serde_json::Value;
 use tokio::{
@@ -22,7 +23,6 @@ use super::{
     super::files::Watcher,
     tokens::{Bearer, InvalidToken, KeySet, TokenRules, check_token},
 };
-use cairn_base::clock::Stopwatch;
 
 const LOG_TARGET: &str = "cairn_node::api::access::issuer";
 
@@ -237,7 +237,7 @@ async fn keep_fetching(
 struct Source {
     issuer: String,
     url: Option<String>,
-    authorities: Option<Vec<ureq::tls::Certificate<'static>>>,
+    authorities: Option<http::Authorities>,
 }
 
 impl Source {
@@ -266,16 +266,10 @@ impl Source {
     }
 
     fn agent(&self) -> ureq::Agent {
-        let mut tls = ureq::tls::TlsConfig::builder();
-        if let Some(authorities) = &self.authorities {
-            tls = tls.root_certs(ureq::tls::RootCerts::new_with_certs(authorities));
-        }
-        let config = ureq::Agent::config_builder()
+        http::settings(http::tls(self.authorities.as_ref()))
             .timeout_global(Some(FETCH_WITHIN))
-            .max_redirects(0)
-            .tls_config(tls.build())
-            .build();
-        config.into()
+            .build()
+            .into()
     }
 }
 
@@ -329,17 +323,6 @@ fn read_file(file: &PathBuf) -> Result<KeySet, String> {
 ///
 /// # Errors
 /// A sentence that names the file.
-pub fn authorities_of(file: &Path) -> Result<Vec<ureq::tls::Certificate<'static>>, String> {
-    let fail = |why: &dyn fmt::Display| format!("{}: {why}", file.display());
-    let text = std::fs::read(file).map_err(|error| fail(&error))?;
-    let mut found = Vec::new();
-    for item in ureq::tls::parse_pem(&text) {
-        if let ureq::tls::PemItem::Certificate(certificate) = item.map_err(|error| fail(&error))? {
-            found.push(certificate);
-        }
-    }
-    if found.is_empty() {
-        return Err(fail(&"contains no certificate in PEM format"));
-    }
-    Ok(found)
+pub fn authorities_of(file: &Path) -> Result<http::Authorities, String> {
+    http::read_authorities(file).map_err(|fault| format!("{}: {fault}", file.display()))
 }

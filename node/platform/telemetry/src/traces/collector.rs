@@ -15,18 +15,18 @@ use std::{
 };
 
 use axum::http::{HeaderName, HeaderValue};
+use cairn_base::{
+    clock::{self, Stopwatch},
+    http::{self, Authorities},
+};
 use parking_lot::{Condvar, Mutex};
 
 use super::{
     FinishedTrace, TraceQueues, TraceSettings, otlp,
     spans::{self, Attribute, Span},
 };
-use cairn_base::clock::{self, Stopwatch};
 
 const LOG_TARGET: &str = "cairn_node::traces::collector";
-
-/// Certificates of the authorities that may sign a collector's certificate.
-pub type Authorities = Vec<ureq::tls::Certificate<'static>>;
 
 /// Maximum number of traces in a request.
 const TRACES_PER_REQUEST: usize = 64;
@@ -85,7 +85,7 @@ impl Collector {
         let sender = SpanSender {
             url: format!("{}/v1/traces", settings.endpoint.trim_end_matches('/')),
             headers: settings.headers,
-            agent: agent(authorities),
+            agent: http::settings(http::tls(authorities.as_ref())).build().into(),
             resource,
             shared,
             shutdown: Arc::clone(&shutdown),
@@ -108,20 +108,6 @@ impl Collector {
         // The channel never carries a value: this returns when it is closed or the time is over.
         let _ = self.ended.lock().recv_timeout(SHUTDOWN_TIMEOUT);
     }
-}
-
-fn agent(authorities: Option<Authorities>) -> ureq::Agent {
-    let mut tls = ureq::tls::TlsConfig::builder();
-    if let Some(authorities) = authorities {
-        tls = tls.root_certs(ureq::tls::RootCerts::new_with_certs(&authorities));
-    }
-    let config = ureq::Agent::config_builder()
-        .user_agent(concat!("cairn/", env!("CARGO_PKG_VERSION")))
-        .http_status_as_error(false)
-        .max_redirects(0)
-        .tls_config(tls.build())
-        .build();
-    config.into()
 }
 
 struct SpanSender {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use cairn_api_types::status::NodeStatus;
-use cairn_base::{clock::Stopwatch, exit::Failure};
+use cairn_base::{clock::Stopwatch, exit::Failure, http};
 use cairn_ledger::quorum::is_quorum;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -23,9 +23,6 @@ use super::{layout::ValidatorHome, shards};
 
 /// Interval at which the processes are polled.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Timeout of a request to an admin port.
-const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the start waits for observers.
 const OBSERVERS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -219,18 +216,8 @@ pub(super) async fn status(home: &ValidatorHome) -> Option<NodeStatus> {
 
 /// The body of a successful answer at a node's admin port.
 pub(super) async fn ask_admin(home: &ValidatorHome, path: &str) -> Option<String> {
-    let ask = async {
-        let mut stream = TcpStream::connect(("127.0.0.1", home.ports()[2].1)).await?;
-        // An answer in HTTP/1.0 has no chunks, and ends with the connection.
-        let request = format!("GET {path} HTTP/1.0\r\nhost: 127.0.0.1\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        io::Result::Ok(answer)
-    };
-    let answer = timeout(READY_TIMEOUT, ask).await.ok()?.ok()?;
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
+    let url = format!("http://127.0.0.1:{}{path}", home.ports()[2].1);
+    tokio::task::spawn_blocking(move || http::probe(&url)).await.ok()?
 }
 
 /// Sends SIGTERM to all, waits, and sends SIGKILL to those that still run.

@@ -1,16 +1,11 @@
 //! The certificate authorities that a client trusts.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::PathBuf;
 
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
+use cairn_base::http::{parse_authorities, read_authorities, tls};
+use ureq::tls::TlsConfig;
 
-use crate::{AuthoritiesFault, Result, SettingsError};
-
-/// Largest file of CA certificates, in bytes.
-const FILE_BYTES_MAX: u64 = 4 << 20;
+use crate::{Result, SettingsError};
 
 /// The source of the CA certificates.
 #[derive(Clone, Debug)]
@@ -29,32 +24,10 @@ pub enum Authorities {
 /// [`SettingsError::Authorities`] if the certificates cannot be read.
 pub fn config(authorities: &Authorities) -> Result<TlsConfig> {
     let (roots, file) = match authorities {
-        Authorities::Public => return Ok(TlsConfig::builder().build()),
-        Authorities::File(path) => (read(path).and_then(|pem| roots(&pem)), Some(path.clone())),
-        Authorities::Pem(pem) => (roots(pem), None),
+        Authorities::Public => return Ok(tls(None)),
+        Authorities::File(path) => (read_authorities(path), Some(path.clone())),
+        Authorities::Pem(pem) => (parse_authorities(pem), None),
     };
     let roots = roots.map_err(|fault| SettingsError::Authorities { file, fault })?;
-    Ok(TlsConfig::builder().root_certs(roots).build())
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, AuthoritiesFault> {
-    let size = fs::metadata(path).map_err(AuthoritiesFault::Unreadable)?.len();
-    if size > FILE_BYTES_MAX {
-        return Err(AuthoritiesFault::TooLarge(size));
-    }
-    fs::read(path).map_err(AuthoritiesFault::Unreadable)
-}
-
-fn roots(pem: &[u8]) -> Result<RootCerts, AuthoritiesFault> {
-    let mut found = Vec::new();
-    for item in parse_pem(pem) {
-        let item = item.map_err(|error| AuthoritiesFault::Pem(error.into()))?;
-        if let PemItem::Certificate(certificate) = item {
-            found.push(certificate);
-        }
-    }
-    if found.is_empty() {
-        return Err(AuthoritiesFault::Empty);
-    }
-    Ok(RootCerts::new_with_certs(&found))
+    Ok(tls(Some(&roots)))
 }

@@ -50,8 +50,9 @@ impl Endpoint {
             SinkError::config("`endpoint` must be a URL that begins with https:// or http://")
         })?;
         crate::events::install_tls_provider();
+        // Not the blocking client of `cairn_base::http`: a webhook's endpoint is verified with the system's authorities.
         let builder = Client::builder()
-            .user_agent(concat!("cairn/", env!("CARGO_PKG_VERSION")))
+            .user_agent(cairn_base::http::USER_AGENT)
             .redirect(redirect::Policy::none())
             .timeout(Duration::from_secs(target.timeout_seconds.into()));
         let builder = match (url.scheme(), &target.ca_file) {

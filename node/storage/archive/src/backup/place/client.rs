@@ -120,6 +120,7 @@ fn is_metadata_host(host: &str) -> bool {
     }
 }
 
+/// `object_store` sends its requests through reqwest, so buckets cannot use `cairn_base::http`.
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> StoreResult<HttpClient> {
         let direct = reqwest::Client::builder().no_proxy().tls_certs_only([]);
