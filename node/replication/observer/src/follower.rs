@@ -6,7 +6,7 @@ use cairn_chain::{
     executor::{CommitError, Executor, Stored},
     shell::{Fatal, decode_blocks},
 };
-use cairn_ledger::{block::Block, execution::Outcome, recovery::is_recovery};
+use cairn_ledger::{block::Block, chain::check_next, execution::Outcome, recovery::is_recovery};
 use cairn_store::Store;
 use cairn_telemetry::{metrics::value_of, traces::DecisionTimes};
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -111,16 +111,14 @@ impl Follower {
     fn verify(&self, answer: &[u8]) -> Result<Vec<Block>, String> {
         let query = &self.upstream.ledger.query;
         let (history, tip) = (query.history(), query.tip());
-        let (mut height, mut parent, mut verified) = (tip.height.next(), tip.block, Vec::new());
+        let (height, mut parent, mut verified) = (tip.height.next(), tip.reference(), Vec::new());
         let blocks = decode_blocks(answer, history.epoch().set.founders());
         let malformed =
             format!("its blocks from {height} on are malformed, or differ from their headers");
         for block in blocks.map_err(|_| malformed)? {
-            let header = &block.header;
-            if (header.height, header.parent) != (height, parent) {
-                return Err(format!("its block {height} does not follow the blocks here"));
-            }
-            history.verify(&block).map_err(|error| format!("its block {height}: {error}"))?;
+            let (header, height) = (&block.header, parent.height.next());
+            check_next(parent, &block, history.at(height))
+                .map_err(|fault| format!("its block {height}: {fault}"))?;
             // The signatures of a recovery alone do not make it valid. It is checked on the tip.
             if is_recovery(header) && !verified.is_empty() {
                 break;
@@ -129,7 +127,7 @@ impl Follower {
                 checked.map_err(|why| format!("its recovery at height {height}: {why}"))?;
             }
             let is_last = header.changes_federation() || is_recovery(header);
-            (height, parent) = (height.next(), header.id());
+            parent = header.reference();
             verified.push(block);
             if is_last {
                 break;

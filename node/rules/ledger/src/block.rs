@@ -6,9 +6,14 @@ mod summary;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
+pub(crate) use leaf::{DataSpans, PartHashes, data_spans, with_metadata};
+pub use leaf::{Parts, leaf, leaf_in, leaf_of_parts};
+pub use lineage::{BlockReference, Lineage};
 use sha2::{Digest, Sha256};
+pub use summary::{matches_on, seal_on};
 
 use crate::{
+    chain::{ChainFault, check_parent},
     cores::OneCore,
     encoding::{DecodeError, Reader, Writer},
     erasure::mark_of,
@@ -25,11 +30,6 @@ use crate::{
     state::StateHash,
     vote::Certificate,
 };
-
-pub(crate) use leaf::{DataSpans, PartHashes, data_spans, with_metadata};
-pub use leaf::{Parts, leaf, leaf_in, leaf_of_parts};
-pub use lineage::{BlockReference, Lineage};
-pub use summary::{matches_on, seal_on};
 
 /// Domain tags of an encoded header, in protocol 1, in protocol 2, and from protocol 3 on.
 const HEADER_TAG: &[u8; 14] = b"cairn/header/1";
@@ -331,7 +331,7 @@ impl Block {
         let signers_max = header.signers_max(validators);
         let certificate = Certificate::decode(reader.bytes(CERTIFICATE_BYTES_MAX)?, signers_max)?;
         let malformed = reader.malformed();
-        if certificate.height != header.height || certificate.block != header.id() {
+        if !certificate.is_for(&header) {
             return Err(malformed);
         }
         let count = header.transactions as usize;
@@ -426,6 +426,10 @@ pub struct Tip {
 }
 
 impl Tip {
+    /// The height and the id of the last block.
+    pub fn reference(&self) -> BlockReference {
+        BlockReference { height: self.height, block_id: self.block }
+    }
     /// The time of the next block, if its proposer's clock shows `now_ms`.
     pub fn next_time(&self, now_ms: u64) -> u64 {
         now_ms.max(self.time_ms.saturating_add(1))
@@ -523,12 +527,12 @@ pub enum HeaderFault {
 /// accepted: when the parent's time is ahead, no later block could have an earlier one, and the
 /// chain would stand still until the clocks have caught up.
 pub fn follows(tip: &Tip, header: &Header, now_ms: u64) -> Result<(), HeaderFault> {
-    let expected = tip.height.0.checked_add(1).map(Height);
+    let parent = check_parent(tip.reference(), header);
     let earliest = tip.time_ms.saturating_add(1);
     let conditions = [
         ("chain", header.chain == tip.chain),
-        ("height", Some(header.height) == expected),
-        ("parent", header.parent == tip.block),
+        ("height", parent != Err(ChainFault::OtherHeight)),
+        ("parent", parent.is_ok()),
         ("order_from", header.order_from == tip.order),
         ("order_to", header.has_valid_advance()),
         ("time_ms", !is_recovery(header) || header.time_ms == earliest),

@@ -29,7 +29,7 @@
 //!     chain continues after it lost its quorum for good. [`protocol`]: the rules in force, and
 //!     [`upgrade`]: how they change.
 //! 12. [`block`] and [`vote`]: headers, blocks, votes and certificates. [`quorum`]: shares of the
-//!     voting power.
+//!     voting power. [`chain`]: whether blocks from elsewhere are decided, and form a chain.
 //! 13. [`receipt`]: an offline proof that a transaction was decided. The crate `cairn-verifier`
 //!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
 //! 14. [`erasure`]: how data leaves a block that still verifies.
@@ -52,6 +52,7 @@ macro_rules! planted {
 
 pub mod audit;
 pub mod block;
+pub mod chain;
 pub mod class;
 pub mod condition;
 pub mod cores;

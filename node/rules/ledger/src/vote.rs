@@ -98,6 +98,10 @@ pub enum CertificateError {
 }
 
 impl Certificate {
+    /// Whether the certificate names the height and the id of this header.
+    pub fn is_for(&self, header: &Header) -> bool {
+        (self.height, self.block) == (header.height, header.id())
+    }
     /// Verifies the certificate of a block on which the validators of the genesis vote.
     pub fn verify(&self, genesis: &Genesis) -> Result<(), CertificateError> {
         self.verify_by(genesis.set())
@@ -106,8 +110,8 @@ impl Certificate {
     pub fn verify_by(&self, set: &ValidatorSet) -> Result<(), CertificateError> {
         self.verify_with(set, |validator| validator.consensus_key)
     }
-    /// Verifies the certificate of a block with this header. That of a [`recovery`] has signatures
-    /// with member keys.
+    /// Verifies the signatures: with member keys if the header is a [`recovery`], else with consensus keys.
+    /// [`crate::chain::check_decided`] also checks that the certificate is for that header.
     pub fn verify_header(
         &self,
         header: &Header,

@@ -5,7 +5,12 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_api_types::feed::{PAGE_BLOCKS_MAX, PAGE_BYTES};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_ledger::{block::Header, ids::Height, recovery::is_recovery};
+use cairn_ledger::{
+    block::{BlockReference, Header},
+    chain::{ChainFault, check_parent},
+    ids::Height,
+    recovery::is_recovery,
+};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -224,21 +229,20 @@ impl Follower {
 
     /// Checks that a page continues the position.
     fn check_order(&self, head: Option<&Header>, headers: &[Header]) -> Result<(), Fault> {
-        let Position { mut height, mut block, .. } = self.position;
+        let Position { height, block, .. } = self.position;
         if head.map_or(Height(0), |it| it.height) < height {
             return Err(Fault::Lagging(height));
         }
         if head.is_some_and(|it| it.height == height && it.id() != block) {
             return Err(Fault::OtherBranch);
         }
+        let mut parent = BlockReference { height, block_id: block };
         for header in headers {
-            if header.height != height.next() {
-                return Err(Fault::Withholding(height.next()));
-            }
-            if header.parent != block {
-                return Err(Fault::OtherBranch);
-            }
-            (height, block) = (header.height, header.id());
+            check_parent(parent, header).map_err(|fault| match fault {
+                ChainFault::OtherHeight => Fault::Withholding(parent.height.next()),
+                _ => Fault::OtherBranch,
+            })?;
+            parent = header.reference();
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::{self, Header},
+    chain::{check_decided, parse_committed},
     erasure::refused_id,
     execution::Outcome,
     federation::FederationTip,
@@ -76,10 +77,8 @@ impl Voters {
         trust: &Trust,
     ) -> Result<(), Fault> {
         let (height, Membership { changed, recoveries, .. }) = (header.height, &*self.membership);
-        if (certificate.height, certificate.block) != (height, header.id()) {
-            return Err(Fault::in_block(height, "the certificate is of another block"));
-        }
-        certificate.verify_header(header, &self.set).map_err(|why| Fault::in_block(height, why))?;
+        check_decided(header, certificate, &self.set)
+            .map_err(|why| Fault::in_block(height, why))?;
         trust.check(header).map_err(Fault::invalid)?;
         let mut named = trust.recoveries().iter().filter(|it| it.height < height);
         if let Some(missed) = named.find(|it| !recoveries.contains(it)) {
@@ -97,13 +96,11 @@ impl Voters {
     /// Verifies a block apart from its parent, and becomes the validators after it.
     pub(crate) fn take(&mut self, bytes: &[u8], trust: &Trust) -> Result<Block, Fault> {
         let height = block::front(bytes).map_err(Fault::invalid)?.height;
-        let block::Block { header, body, outcomes, certificate } =
-            block::Block::decode(bytes, self.set.founders())
-                .map_err(|_| Fault::in_block(height, "its content does not match its header"))?;
-        self.check(&header, &certificate, trust)?;
-        let committed = body.iter().zip(&outcomes).filter(|(_, it)| **it == Outcome::Committed);
-        let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-        let parsed: Result<Vec<_>, _> = parse_all_stored(&committed).into_iter().collect();
+        let block = block::Block::decode(bytes, self.set.founders())
+            .map_err(|_| Fault::in_block(height, "its content does not match its header"))?;
+        self.check(&block.header, &block.certificate, trust)?;
+        let parsed: Result<Vec<_>, _> = parse_committed(&block).into_iter().collect();
+        let block::Block { header, body, outcomes, certificate } = block;
         let parsed = parsed.map_err(|_| Fault::in_block(height, TOO_NEW))?;
         let voters = Arc::clone(&self.set);
         if header.changes_federation() {

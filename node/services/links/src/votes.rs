@@ -9,6 +9,7 @@ use cairn_api_types::links::{LinkVotes, NoticePage, NoticeRequest};
 use cairn_keys::member::{Draft, MemberKey};
 use cairn_ledger::{
     block::Lineage,
+    chain::check_decided,
     federation::hash_of_parts,
     ids::{ChainId, Height},
     json::Strictness,
@@ -148,8 +149,7 @@ impl Linker {
                     && block.header.chain == chain
                     && block.header.height > height
                     && Lineage::of(&block.voters, &recoveries) == lineage
-                    && block.certificate.block == block.header.id()
-                    && block.certificate.verify_header(&block.header, &block.voters).is_ok()
+                    && check_decided(&block.header, &block.certificate, &block.voters).is_ok()
                 {
                     recoveries.extend(is_recovery(&block.header).then(|| block.header.reference()));
                     lineage = Lineage { voters: *validators, ..Lineage::of(founders, &recoveries) };

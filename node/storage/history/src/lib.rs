@@ -12,6 +12,7 @@ use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header},
+    chain::parse_committed,
     execution::Outcome,
     federation::{Election, FederationTip},
     genesis::Genesis,
@@ -24,7 +25,6 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
     vote::CertificateError,
 };
-
 use cairn_store::{Store, StoreError};
 use parking_lot::RwLock;
 
@@ -190,10 +190,7 @@ impl History {
     /// Executes the elections, votes and registrations of a block. Returns the step that it replaces.
     fn execute(&mut self, block: &Block) -> Result<Option<Step>, StoreError> {
         let Header { height, order_to, .. } = block.header;
-        let body = block.body.iter().zip(&block.outcomes);
-        let committed = body.filter(|(_, outcome)| **outcome == Outcome::Committed);
-        let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-        let parsed: Vec<Parsed> = parse_all_stored(&committed).into_iter().flatten().collect();
+        let parsed: Vec<Parsed> = parse_committed(block).into_iter().flatten().collect();
         let tip = self.tip.get_mut().follow(&block.header, &parsed);
         let why = "its transactions lead to another federation";
         let tip = tip.ok_or_else(|| corrupt(height, why))?;
@@ -400,10 +397,9 @@ fn corrupt(height: Height, what: &str) -> StoreError {
 
 #[cfg(test)]
 mod tests {
-    use cairn_store::memory::MemoryStore;
+    use cairn_store::{memory::MemoryStore, testing::Federation};
 
     use super::*;
-    use cairn_store::testing::Federation;
 
     #[test]
     fn a_peer_cannot_pass_another_block_off_as_a_change() {

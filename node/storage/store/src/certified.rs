@@ -15,7 +15,7 @@ pub(super) fn check(block: &Block, genesis: &Genesis) -> Result<(), StoreError> 
     if header.chain != genesis.chain() {
         return Err(foreign("is of another chain".to_owned()));
     }
-    if certificate.block != header.id() || certificate.height != header.height {
+    if !certificate.is_for(header) {
         return Err(foreign("has the certificate of another block".to_owned()));
     }
     // The caller has verified the certificate of a block whose validators the genesis does not name.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::{self, Block, Body},
+    chain::{check_decided, check_parent},
     cores::OneCore,
     execution::{Outcome, candidates, committed},
     federation::FederationTip,
@@ -47,7 +48,7 @@ impl Executor {
     /// A sentence that says why not.
     pub fn check_recovery(&self, block: &Block) -> Result<(), String> {
         let (header, set) = (&block.header, self.federation.set());
-        let verdict = block.certificate.verify_header(header, set);
+        let verdict = check_decided(header, &block.certificate, set);
         verdict.map_err(|error| error.to_string())?;
         self.examine_recovery(block)
     }
@@ -73,7 +74,7 @@ impl Executor {
         if tip.block == header.id() {
             return Err(format!("it was applied already, as block {}", tip.height));
         }
-        if tip.height.next() != header.height || tip.block != header.parent {
+        if check_parent(tip.reference(), header).is_err() {
             return Err(format!(
                 "it follows block {} {}, and the last one here is {} {}",
                 header.height.0.saturating_sub(1),

@@ -1,8 +1,10 @@
 //! A header with its certificate: the answer with which a peer proves which branch it is on.
 
 use bytes::Bytes;
+use cairn_history::History;
 use cairn_ledger::{
     block::{Block, Header},
+    chain::check_decided,
     encoding::{Reader, Writer},
     ids::Height,
     limits::{FRAME_BYTES_MAX, VALIDATORS_MAX},
@@ -11,8 +13,6 @@ use cairn_ledger::{
 };
 use cairn_mesh::{FORMER_MEMBER, Peer};
 use cairn_store::Store;
-
-use cairn_history::History;
 
 /// A header, and a certificate that is not verified yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,9 +31,7 @@ impl CertifiedHeader {
 
     /// Whether the certificate is for this header, and valid. `set` votes at its height.
     pub fn is_decided_by(&self, set: &ValidatorSet) -> bool {
-        let Self { header, certificate } = self;
-        (certificate.height, certificate.block) == (header.height, header.id())
-            && certificate.verify_header(header, set).is_ok()
+        check_decided(&self.header, &self.certificate, set).is_ok()
     }
 
     /// The bytes that are sent to a peer.

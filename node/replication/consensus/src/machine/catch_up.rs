@@ -2,15 +2,15 @@
 //! reports to have them. Certificates are verified; peers are not trusted.
 
 use cairn_ledger::{
-    block::{Header, follows},
-    ids::Height,
+    block::{Header, HeaderFault, follows},
+    chain::{ChainFault, check_decided},
+    ids::{Height, Peer},
     recovery::is_recovery,
     vote::{Certificate, CertificateError},
 };
 
 use super::{Effect, Machine, Phase, Timer};
 use crate::message::ROUND_MAX;
-use cairn_ledger::ids::Peer;
 
 /// The number of statuses for which a peer is not asked after it sent an invalid block.
 const DISTRUST_FALSE: u32 = 120;
@@ -24,6 +24,17 @@ const CREDIT_MAX: u64 = 8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fetch {
     from: Peer,
+}
+
+/// Why a block from a peer is not accepted as the next one.
+#[derive(Debug, thiserror::Error)]
+enum Unproven {
+    #[error("it is of round {0}, at most {ROUND_MAX} is read")]
+    Round(u32),
+    #[error(transparent)]
+    Undecided(#[from] ChainFault),
+    #[error(transparent)]
+    NotNext(#[from] HeaderFault),
 }
 
 impl Machine {
@@ -113,31 +124,27 @@ impl Machine {
     }
 
     /// Whether the certificate is valid for the block, and the block follows the tip.
-    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), String> {
-        if certificate.height != header.height || certificate.block != header.id() {
-            return Err("its certificate is for another block".to_owned());
-        }
+    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), Unproven> {
         if certificate.round > ROUND_MAX {
-            return Err(format!(
-                "it is of round {}, at most {ROUND_MAX} is read",
-                certificate.round
-            ));
+            return Err(Unproven::Round(certificate.round));
         }
-        self.verify(header, certificate).map_err(|error| error.to_string())?;
-        // A quorum has accepted its time, so only the order is checked.
-        follows(&self.tip, header, header.time_ms).map_err(|fault| fault.to_string())
+        self.verify(header, certificate)?;
+        // A quorum has accepted the block's time, so it only has to be later than that of the parent.
+        Ok(follows(&self.tip, header, header.time_ms)?)
     }
 
-    fn verify(&self, header: &Header, certificate: &Certificate) -> Result<(), CertificateError> {
-        let verdict = certificate.verify_header(header, &self.set);
+    fn verify(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
+        let verdict = check_decided(header, certificate, &self.set);
         #[cfg(feature = "planted-bugs")]
-        let verdict = self.plant_skip_last(certificate, verdict);
+        if let Err(ChainFault::Certificate(error)) = verdict {
+            return Ok(self.plant_skip_last(certificate, Err(error))?);
+        }
         verdict
     }
 
     /// Two certificates for different blocks of one height mean that more than a third of the power
     /// signed twice. The validator stops. Recoveries, and heights below the tip, need the validators of
-    /// earlier heights: `node::branch_check` compares them.
+    /// earlier heights: the server's `branch_check` compares them.
     fn check_fork(
         &mut self,
         from: Peer,
@@ -148,8 +155,6 @@ impl Machine {
         let block = header.id();
         if block == self.tip.block
             || is_recovery(header)
-            || certificate.height != header.height
-            || certificate.block != block
             || self.verify(header, certificate).is_err()
         {
             return;

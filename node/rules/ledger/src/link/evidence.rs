@@ -5,6 +5,7 @@ use sha2::{Digest, Sha256};
 use super::{Notice, kept_with_notices, lineage};
 use crate::{
     block::{Block, Header, PartHashes},
+    chain::check_decided,
     encoding::{DecodeError, Reader, Writer},
     execution::Outcome,
     ids::Hash,
@@ -39,9 +40,8 @@ impl Certified {
     pub fn holds(&self) -> bool {
         let Self { header, certificate, voters } = self;
         lineage(header).is_some_and(|it| it.voters == self.voters_hash() || is_recovery(header))
-            && (certificate.height, certificate.block) == (header.height, header.id())
             && voters.chain() == header.chain
-            && certificate.verify_header(header, voters).is_ok()
+            && check_decided(header, certificate, voters).is_ok()
     }
 
     pub(super) fn voters_hash(&self) -> Hash {

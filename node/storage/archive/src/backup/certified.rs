@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{self, Block},
+    block::{self, Block, BlockReference},
+    chain::{ChainFault, check_next, parse_committed},
     execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
@@ -125,10 +126,11 @@ impl CertifiedChain {
     fn take(&mut self, pair: (&[u8], &[u8])) -> Result<Block, BlockFault> {
         let block = self.decode(pair)?;
         let header = &block.header;
-        if (header.height, header.parent) != (self.height.next(), self.block) {
-            return Err(BlockFault::NotNext);
-        }
-        block.certificate.verify_header(header, self.federation.set())?;
+        let parent = BlockReference { height: self.height, block_id: self.block };
+        check_next(parent, &block, self.federation.set()).map_err(|fault| match fault {
+            ChainFault::Certificate(error) => error.into(),
+            _ => BlockFault::NotNext,
+        })?;
         self.follow(&block)?;
         self.height = header.height;
         self.block = header.id();
@@ -148,10 +150,7 @@ impl CertifiedChain {
     fn follow(&mut self, block: &Block) -> Result<(), BlockFault> {
         let mut parsed: Vec<Parsed> = Vec::new();
         if block.header.changes_federation() {
-            let all = block.body.iter().zip(&block.outcomes);
-            let committed = all.filter(|(_, outcome)| **outcome == Outcome::Committed);
-            let committed: Vec<_> = committed.map(|(bytes, _)| Arc::clone(bytes)).collect();
-            parsed = parse_all_stored(&committed).into_iter().flatten().collect();
+            parsed = parse_committed(block).into_iter().flatten().collect();
             self.changes.push(block.header.height.0);
         }
         let next = self.federation.follow(&block.header, &parsed);
