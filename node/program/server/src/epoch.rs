@@ -227,10 +227,9 @@ impl EpochOpener {
         let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
-        let (links, wanted) =
-            (join::Links::Mesh(Arc::clone(&epoch.mesh)), Arc::clone(&wants_snapshot));
+        let (mesh, wanted) = (Arc::clone(&epoch.mesh), Arc::clone(&wants_snapshot));
         let pruning =
-            crate::pruning::run(Arc::clone(&self.node), links, self.status.sender(), wanted);
+            crate::pruning::run(Arc::clone(&self.node), mesh, self.status.sender(), wanted);
         tasks.push(tokio::spawn(pruning).abort_handle());
         let duties = Duties { node, status: &self.status, epoch: &epoch, shell: &shell };
         tasks.extend(duties.start(&self.recovery, &self.fork));

@@ -26,11 +26,7 @@ use crate::{
     LOG_TARGET,
     certified::ValidatorLinks,
     config::{Config, ObserverConfig},
-    epoch::{
-        Node,
-        join::{Links, SnapshotFetch},
-        require_protocol,
-    },
+    epoch::{Node, join::SnapshotFetch, require_protocol},
     failures::fatal_failure,
     governance::listed_addresses,
     recovery::{
@@ -92,7 +88,7 @@ impl RunningObserver {
         self.vital.spawn(check_branches(node(), upstream()));
         self.pruning.spawn(crate::pruning::run(
             node(),
-            Links::Upstream(upstream()),
+            upstream(),
             self.status.clone(),
             Arc::default(),
         ));
@@ -104,7 +100,7 @@ impl RunningObserver {
         let (node, upstream) = (&*self.node, &self.freshness.upstream);
         let connect = |history: &Arc<History>| {
             node.query.set_history(Arc::clone(history));
-            Ok(Links::Upstream(Arc::clone(upstream)))
+            Ok(Arc::clone(upstream) as _)
         };
         node.query
             .set_history(SnapshotFetch { node, connect: &connect, report: &|_| {} }.run().await?);

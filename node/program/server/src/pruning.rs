@@ -11,7 +11,10 @@ use std::{
 
 use cairn_api_types::{NodeStatus, SinkState, SinkStatus};
 use cairn_base::exit::Failure;
-use cairn_chain::shell::{SnapshotRequest, StoredRange};
+use cairn_chain::{
+    fetch::{BlockSource, Fetch},
+    shell::{SnapshotRequest, StoredRange},
+};
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_mesh::Peer;
 use cairn_pruning::{Facts, Hold, KEPT_BLOCKS, Pruner, Round};
@@ -24,14 +27,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    config::Config,
-    epoch::{
-        Node,
-        join::{Ask, Links},
-    },
-    store_failure,
-};
+use crate::{config::Config, epoch::Node, store_failure};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
@@ -62,7 +58,7 @@ pub(crate) fn open(
 /// Runs until it is aborted, or has set `wants_snapshot`.
 pub(crate) async fn run(
     node: Arc<Node>,
-    links: Links,
+    source: Arc<dyn BlockSource>,
     status: watch::Sender<NodeStatus>,
     wants_snapshot: Arc<AtomicBool>,
 ) {
@@ -83,7 +79,7 @@ pub(crate) async fn run(
             .zip(history.epoch().set.validators())
             .filter(|(_, it)| it.member_key != node.member_key.public());
         let others: Vec<Peer> = others.map(|(peer, _)| peer).collect();
-        let answers = join_all(others.iter().map(|peer| ask(&links, *peer, tip))).await;
+        let answers = join_all(others.iter().map(|peer| ask(&*source, *peer, tip))).await;
         // The indexes of another epoch stand for other validators.
         if node.query.history().epoch().made != history.epoch().made {
             continue;
@@ -118,8 +114,10 @@ pub(crate) async fn run(
     }
 }
 
-async fn ask(links: &Links, peer: Peer, tip: Height) -> Option<(Peer, StoredRange)> {
-    let answer = timeout(ANSWER_WITHIN, links.request(peer, SnapshotRequest::Stored(tip))).await;
+async fn ask(source: &dyn BlockSource, peer: Peer, tip: Height) -> Option<(Peer, StoredRange)> {
+    let answer =
+        timeout(ANSWER_WITHIN, source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Stored(tip))))
+            .await;
     Some((peer, StoredRange::decode(&answer.ok()?.ok()?).ok()?))
 }
 

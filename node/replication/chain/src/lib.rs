@@ -8,7 +8,9 @@
 //! message that contains it, and [`shell`] syncs the journal before it sends anything.
 
 pub mod executor;
+pub mod fetch;
 pub mod identity;
 pub mod journal;
+pub mod repair;
 pub mod role;
 pub mod shell;

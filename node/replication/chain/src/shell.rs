@@ -52,9 +52,9 @@ use super::{
     journal::{self, Journal, JournalError, OwnSignature, SignRefused},
     role::{Role, Signer},
 };
+use crate::repair::{self, Repair};
 
 mod abstention;
-mod block_repair;
 mod block_sync;
 mod certified;
 mod direct;
@@ -94,7 +94,7 @@ use self::{
 };
 pub use self::{
     certified::CertifiedHeader,
-    peers::{Request, ask_blocks, ask_consent, decode_blocks},
+    peers::{Request, ask_consent, decode_blocks},
     process_host::guests,
     snapshots::{Offer, SnapshotRequest, StoredRange, answer as answer_snapshot},
 };
@@ -448,15 +448,18 @@ impl Shell {
         parts.mesh.serve(Channel::Blocks, Arc::new(blocks));
 
         let (mesh, events) = (parts.mesh.clone(), parts.mesh.events());
+        let history = parts.history.clone();
+        let repair = Repair {
+            source: parts.mesh.clone(),
+            store: parts.store.clone(),
+            write: parts.store_repaired.clone(),
+            history: Box::new(move || history.clone()),
+            log: repair::log,
+        };
         let mut tasks = vec![
             runtime.spawn(reports.clone().keep_asking(mesh, events, status.clone())),
             runtime.spawn(watch_peers(parts.mesh.clone(), parts.mesh.events(), inbox.clone())),
-            runtime.spawn(block_repair::run(
-                parts.mesh.clone(),
-                parts.store.clone(),
-                parts.store_repaired.clone(),
-                parts.history.clone(),
-            )),
+            runtime.spawn(repair.run()),
         ];
         tasks.extend(parts.feed(&mut chain, runtime));
         match plain_role {

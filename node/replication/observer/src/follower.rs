@@ -1,4 +1,7 @@
 //! Fetches certified blocks, executes them like a validator, and stores them.
+//!
+//! It does not ask through `cairn_chain::fetch`, which names a source by its place among today's validators: an
+//! observer that is behind must also ask addresses whose election it has not reached.
 
 use std::{sync::Arc, time::Duration};
 

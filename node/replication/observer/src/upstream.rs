@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use bytes::Bytes;
 use cairn_api_types::SourceState;
 use cairn_base::{backoff::Backoff, clock::Stopwatch, terminal::harmless};
-use cairn_chain::shell::{CertifiedHeader, highest_of_a_quorum};
+use cairn_chain::{
+    fetch::{BlockSource, Fetch},
+    shell::{CertifiedHeader, highest_of_a_quorum},
+};
 use cairn_ledger::ids::{Height, PublicKey};
 use cairn_mesh::{AskError, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection};
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -185,13 +188,6 @@ impl Upstream {
         self.ask_validator(peer, &Request::SignRead(request), within).await
     }
 
-    /// The validators of the next block to which it has a connection.
-    pub fn reachable(&self) -> Vec<Peer> {
-        let history = self.ledger.query.history();
-        let all = (0..).zip(history.epoch().set.validators());
-        all.filter_map(|(peer, it)| self.address_of(it.member_key).map(|_| peer)).collect()
-    }
-
     /// Continues after the last block of a snapshot.
     pub fn skip_to_tip(&self) {
         let (tip, history) = (self.ledger.query.tip(), self.ledger.query.history());
@@ -318,5 +314,29 @@ impl Upstream {
             wanted = Height(report.height.0.saturating_add(1));
             pause.await;
         }
+    }
+}
+
+#[async_trait::async_trait]
+impl BlockSource for Upstream {
+    fn reachable(&self) -> Vec<Peer> {
+        let history = self.ledger.query.history();
+        let all = (0..).zip(history.epoch().set.validators());
+        all.filter_map(|(peer, it)| self.address_of(it.member_key).map(|_| peer)).collect()
+    }
+
+    async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
+        let request = match request {
+            Fetch::Blocks(from, most) => Request::Blocks { from, most },
+            Fetch::Header(height) => Request::CertifiedHeader(height),
+            Fetch::Snapshot(request) => Request::Snapshot(request),
+        };
+        self.ask_validator(peer, &request, Duration::from_secs(20)).await
+    }
+
+    fn name_of(&self, peer: Peer) -> String {
+        let history = self.ledger.query.history();
+        let validator = history.epoch().set.validators().get(usize::from(peer));
+        validator.map_or_else(|| peer.to_string(), |it| it.name.clone())
     }
 }

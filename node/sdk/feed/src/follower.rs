@@ -1,5 +1,7 @@
 //! Reads the blocks after a position. It stays with one source until that fails, or until the certified
 //! tip of another shows that it lags or withholds blocks.
+//!
+//! Unlike `cairn_chain::fetch` it runs outside a node, without a store or a key, and reads pages of the HTTP API.
 
 use std::{sync::Arc, time::Duration};
 

@@ -145,7 +145,7 @@ mod tests {
         {
             assert_eq!(granted(&mut allowance, proven_at, tip), count, "{proven_at:?}");
         }
-        allowance.renewal_pause = Duration::ZERO;
+        allowance.renewed = None;
         assert_eq!(granted(&mut allowance, Some(10), 12), 1);
     }
 }

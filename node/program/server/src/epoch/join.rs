@@ -12,7 +12,6 @@
 //!
 //! A validator or an observer also takes steps 2 to 4 when the validators have pruned its next block.
 
-mod links;
 mod sources;
 
 use std::{
@@ -25,7 +24,12 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::clock::Stopwatch;
+use cairn_base::{clock::Stopwatch, exit::Failure};
+use cairn_chain::{
+    fetch::{BlockSource, Fetch},
+    shell::{CertifiedHeader, Offer, SnapshotRequest},
+};
+use cairn_history::History;
 use cairn_ledger::{
     block::{Block, Header},
     encoding::Reader,
@@ -42,7 +46,6 @@ use tokio::{
 };
 
 use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources, has_a_correct_one};
-pub(crate) use self::{links::Links, sources::Ask};
 use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
@@ -53,9 +56,6 @@ use crate::{
     status::StatusPublisher,
     store_failure,
 };
-use cairn_base::exit::Failure;
-use cairn_chain::shell::{CertifiedHeader, Offer, SnapshotRequest};
-use cairn_history::History;
 
 /// A snapshot is taken if the ledger of the peers is more than so many times as large.
 const LARGER_BY: u64 = 10;
@@ -90,14 +90,16 @@ pub(super) struct JoinAttempts {
 /// The validators that are known so far, and the connections to them.
 struct KnownValidators {
     history: Arc<History>,
-    links: Links,
+    source: Arc<dyn BlockSource>,
 }
+
+type Connect<'a> = dyn Fn(&Arc<History>) -> Result<Arc<dyn BlockSource>, Failure> + 'a;
 
 /// Fetches and installs a snapshot. No block may be stored meanwhile.
 pub(crate) struct SnapshotFetch<'a> {
     pub(crate) node: &'a Node,
     /// Connects to the validators of a history.
-    pub(crate) connect: &'a dyn Fn(&Arc<History>) -> Result<Links, Failure>,
+    pub(crate) connect: &'a Connect<'a>,
     /// Reports the progress.
     pub(crate) report: &'a dyn Fn(&str),
 }
@@ -157,12 +159,12 @@ impl Joiner<'_> {
     }
 
     /// Connects to the validators of a history, and serves them nothing.
-    fn connect(&self, history: &Arc<History>) -> Result<Links, Failure> {
+    fn connect(&self, history: &Arc<History>) -> Result<Arc<dyn BlockSource>, Failure> {
         let peers =
             Peers::of(&self.node.config, &self.node.genesis, history, &self.node.member_key)?;
         let mesh = self.mesh.open(self.node, peers, history);
         self.mesh.start(&mesh)?;
-        Ok(Links::Mesh(mesh))
+        Ok(mesh)
     }
 
     fn report_joining(&self, progress: &str) {
@@ -179,7 +181,7 @@ impl SnapshotFetch<'_> {
         let watch = Stopwatch::start();
         let mut known = self.known(self.node.query.history())?;
         let joined = self.fetch_snapshot(&mut known).await;
-        known.links.stop().await;
+        known.source.close().await;
         match joined {
             Ok(Height(height)) => {
                 tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
@@ -215,7 +217,7 @@ impl SnapshotFetch<'_> {
                 &mut iter::from_fn(|| receiver.blocking_recv()).flatten(),
             )
         });
-        let sources = Sources::new(&known.links, &known.history.epoch().set, height);
+        let sources = Sources::new(&*known.source, &known.history.epoch().set, height);
         let mut queue: ChunkQueue = (0..=u8::MAX).map(|it| (IdRange::of_shard(it), None)).collect();
         let mut fetched = Ok(());
         while let Some((next, _)) = queue.front().filter(|_| fetched.is_ok() && !sender.is_closed())
@@ -241,16 +243,16 @@ impl SnapshotFetch<'_> {
         &self,
         known: &mut KnownValidators,
     ) -> Result<(Block, Header), NotJoined> {
-        let KnownValidators { history, links } = known;
+        let (history, source) = (&mut known.history, &*known.source);
         let ask = |peer| {
-            let answer = links.request(peer, SnapshotRequest::Offer);
+            let answer = source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Offer));
             async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
         };
-        let offers = join_all(links.reachable().into_iter().map(ask)).await;
+        let offers = join_all(source.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
         let (before, recoveries) = (history.epoch().made, history.recoveries().len());
         for (peer, offer) in &offers {
-            if let Err(why) = follow_changes(links, history, *peer, offer.changed).await {
+            if let Err(why) = follow_changes(source, history, *peer, offer.changed).await {
                 tracing::debug!(target: "cairn_node::node", why, from = *peer, "a change of the federation was not taken");
             }
         }
@@ -258,7 +260,7 @@ impl SnapshotFetch<'_> {
             return Err(NotJoined::Failed(failure));
         }
         if history.epoch().made != before {
-            links.stop().await;
+            source.close().await;
             *known = self.known(Arc::clone(history)).map_err(NotJoined::Failed)?;
             return Err(NotJoined::Yet("the validators keep changing".to_owned()));
         }
@@ -275,8 +277,8 @@ impl SnapshotFetch<'_> {
             return Err(NotJoined::Yet(format!("the chain of the peers is too short: {why}")));
         }
         for peer in having(height) {
-            if let Some((last, next)) = certified_pair(links, history, peer, height).await
-                && let Some(named) = named_headers(links, history, peer).await
+            if let Some((last, next)) = certified_pair(source, history, peer, height).await
+                && let Some(named) = named_headers(source, history, peer).await
             {
                 let check = |header: &Header| history.check_trusted(header);
                 let trusted = named.iter().chain([&next]).try_for_each(check);
@@ -307,7 +309,7 @@ impl SnapshotFetch<'_> {
     }
 
     fn known(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
-        Ok(KnownValidators { links: (self.connect)(&history)?, history })
+        Ok(KnownValidators { source: (self.connect)(&history)?, history })
     }
 }
 
@@ -350,14 +352,14 @@ async fn are_far_ahead(
 
 /// Verifies the changes of the federation that a peer has, up to a height.
 async fn follow_changes(
-    links: &Links,
+    source: &dyn BlockSource,
     history: &mut Arc<History>,
     peer: Peer,
     to: Height,
 ) -> Result<(), String> {
     let (mut blocks, mut followed) = (0, Ok(()));
     while history.tip().changed() < to && followed.is_ok() {
-        followed = next_change(links, history, peer).await.map(|next| *history = Arc::new(next));
+        followed = next_change(source, history, peer).await.map(|next| *history = Arc::new(next));
         blocks += u64::from(followed.is_ok());
     }
     if blocks > 0 {
@@ -368,19 +370,23 @@ async fn follow_changes(
 
 /// The history after the next change that a peer has. From protocol 3 on, it skips ended elections, unless
 /// the node prunes: it would never fetch their blocks, which readers of its feed need.
-async fn next_change(links: &Links, history: &History, peer: Peer) -> Result<History, String> {
+async fn next_change(
+    source: &dyn BlockSource,
+    history: &History,
+    peer: Peer,
+) -> Result<History, String> {
     let skips = history.rules().skips_ended_elections();
     if skips
         && history.prunes()
-        && let Ok(next) = fetch_change(links, history, peer, false).await
+        && let Ok(next) = fetch_change(source, history, peer, false).await
     {
         return Ok(next);
     }
-    fetch_change(links, history, peer, skips).await
+    fetch_change(source, history, peer, skips).await
 }
 
 async fn fetch_change(
-    links: &Links,
+    source: &dyn BlockSource,
     history: &History,
     peer: Peer,
     skips: bool,
@@ -390,7 +396,8 @@ async fn fetch_change(
         true => SnapshotRequest::StepAfter(after),
         false => SnapshotRequest::ChangeAfter(after),
     };
-    let bytes = links.request(peer, request).await.map_err(|error| error.to_string())?;
+    let bytes =
+        source.fetch(peer, Fetch::Snapshot(request)).await.map_err(|error| error.to_string())?;
     let mut reader = Reader::new("change of the federation", &bytes);
     let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
     let elections = elections.map_err(|error| error.to_string())?;
@@ -401,12 +408,12 @@ async fn fetch_change(
 
 /// Fetches and verifies the block before a height, and the header at it.
 async fn certified_pair(
-    links: &Links,
+    source: &dyn BlockSource,
     history: &History,
     peer: Peer,
     height: Height,
 ) -> Option<(Block, Header)> {
-    let fetch = |height| certified(links, history, peer, height);
+    let fetch = |height| certified(source, history, peer, height);
     let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
@@ -415,11 +422,15 @@ async fn certified_pair(
 }
 
 /// The certified headers that a peer has at the heights that the trust file names.
-async fn named_headers(links: &Links, history: &History, peer: Peer) -> Option<Vec<Header>> {
+async fn named_headers(
+    source: &dyn BlockSource,
+    history: &History,
+    peer: Peer,
+) -> Option<Vec<Header>> {
     let named: Vec<_> = history.trust().iter().flat_map(|trust| trust.blocks()).collect();
     let mut headers = Vec::new();
     for block in named {
-        let sent = links.header(&history.epoch().set, block.height, peer).await?;
+        let sent = source.header(peer, block.height, &history.epoch().set).await?;
         let is_right =
             sent.header.height == block.height && sent.is_decided_by(history.at(block.height));
         headers.push(is_right.then_some(sent.header)?);
@@ -427,7 +438,12 @@ async fn named_headers(links: &Links, history: &History, peer: Peer) -> Option<V
     Some(headers)
 }
 
-async fn certified(links: &Links, history: &History, peer: Peer, height: Height) -> Option<Block> {
+async fn certified(
+    source: &dyn BlockSource,
+    history: &History,
+    peer: Peer,
+    height: Height,
+) -> Option<Block> {
     let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
-    links.block(&history.epoch().set, height, peer).await.filter(is_right)
+    source.blocks(peer, height, 1, &history.epoch().set).await.into_iter().next().filter(is_right)
 }

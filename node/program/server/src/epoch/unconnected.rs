@@ -6,23 +6,24 @@
 //!   prefer its replacement. It asks these peers.
 //!
 //! The answering process is not authenticated, and gains nothing by a lie: the chain verifies and executes
-//! each block like one from a peer.
+//! each block like one from a peer. It has an address and no index, so it is no [`fetch::BlockSource`].
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
-use cairn_ledger::ids::{Height, PublicKey};
-use cairn_mesh::{Mesh, Peer};
-use futures_util::future::join_all;
-use tokio::{sync::watch, task::spawn_blocking, time::sleep};
-
-use crate::{LOG_TARGET, governance::listed_addresses};
 use cairn_api::NodeStatus;
 use cairn_chain::{
+    fetch,
     identity::is_more_than_a_third,
     shell::{BlockInbox, CertifiedHeader, PeerReports, Request, decode_blocks},
 };
 use cairn_history::History;
+use cairn_ledger::ids::{Height, PublicKey};
+use cairn_mesh::{Mesh, Peer};
 use cairn_query::Query;
+use futures_util::future::join_all;
+use tokio::{sync::watch, task::spawn_blocking, time::sleep};
+
+use crate::{LOG_TARGET, governance::listed_addresses};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
@@ -134,10 +135,9 @@ impl UnconnectedCatchUp {
     async fn fetch(&self, address: &str) -> Option<()> {
         let (set, first) = (&self.history.epoch().set, self.query.height().next());
         let request = Request::BlocksFrom(first).encode();
-        let (answer, founders) =
-            (self.mesh.inquire(address, request, BLOCKS_WITHIN).await?, set.founders());
-        let blocks = spawn_blocking(move || decode_blocks(&answer.bytes, founders)).await.ok()?;
-        for (height, block) in (first.0..).map(Height).zip(blocks.ok()?) {
+        let answer = self.mesh.inquire(address, request, BLOCKS_WITHIN).await?;
+        let blocks = fetch::decode(answer.bytes, set).await;
+        for (height, block) in (first.0..).map(Height).zip(blocks) {
             if block.header.height != height || !CertifiedHeader::of(&block).is_decided_by(set) {
                 return None;
             }

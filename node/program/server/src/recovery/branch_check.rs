@@ -11,6 +11,12 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::exit::Failure;
+use cairn_chain::{
+    fetch::BlockSource,
+    shell::{CertifiedHeader, PeerReports, Request},
+};
+use cairn_history::History;
 use cairn_ledger::{block::Header, ids::Height};
 use cairn_mesh::{AskError, Channel, Mesh, Peer, PeerEvent};
 use cairn_store::Store;
@@ -21,9 +27,6 @@ use tokio::{
 };
 
 use super::fork::{self, Fork, Stopped};
-use cairn_base::exit::Failure;
-use cairn_chain::shell::{CertifiedHeader, PeerReports, Request, ask_blocks};
-use cairn_history::History;
 
 /// The interval between comparisons with a connected validator. Each new connection begins with one.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
@@ -95,8 +98,11 @@ impl BranchCheck {
             // Earlier programs send whole blocks only.
             Err(AskError::Declined { .. }) => {
                 let height = at_most.min(self.reports.height_of(peer)?);
-                let set = Arc::clone(&self.history.epoch().set);
-                ask_blocks(&self.mesh, set, height, peer).await.first().map(CertifiedHeader::of)
+                self.mesh
+                    .blocks(peer, height, 1, &self.history.epoch().set)
+                    .await
+                    .first()
+                    .map(CertifiedHeader::of)
             }
             Err(AskError::Disconnected(_) | AskError::Silent(_)) => {
                 let answer = self.mesh.inquire(self.mesh.address(peer)?, request, ANSWER_WITHIN);

@@ -56,7 +56,7 @@ const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 /// exchange of statuses.
 const WAITING_MESSAGES_MAX: usize = 1024;
 
-/// The timeout of a request for blocks or a body.
+/// The timeout of a request for a body or a consent.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// No further block is read for a response after this time. A store that needs a request for each
@@ -351,29 +351,6 @@ pub(super) async fn fetch_body(mesh: Arc<Mesh>, inbox: Inbox, header: Header, fr
         }
     };
     inbox.put(Event::Body { header: Box::new(header), body });
-}
-
-/// Requests decided blocks from a peer, beginning at a height. Returns none if the peer has none.
-pub async fn ask_blocks(
-    mesh: &Mesh,
-    set: Arc<ValidatorSet>,
-    height: Height,
-    from: Peer,
-) -> Vec<Block> {
-    let request = Request::BlocksFrom(height).encode();
-    match mesh.ask(from, Channel::Blocks, request, ANSWER_WITHIN).await {
-        Ok(bytes) => {
-            let decoded =
-                tokio::task::spawn_blocking(move || decode_blocks(&bytes, set.founders()));
-            decoded.await.ok().and_then(Result::ok).unwrap_or_default()
-        }
-        Err(error) => {
-            tracing::debug!(
-                target: LOG_TARGET, %error, from, height = height.0, "blocks did not come"
-            );
-            Vec::new()
-        }
-    }
 }
 
 #[cfg(test)]

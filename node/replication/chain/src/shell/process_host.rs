@@ -9,7 +9,10 @@ use cairn_mesh::Contact;
 use cairn_telemetry::traces::DecisionTimes;
 
 use super::*;
-use crate::executor::Stored;
+use crate::{
+    executor::Stored,
+    fetch::{BlockSource, MANY_BLOCKS},
+};
 
 /// The clocks of this machine.
 #[derive(Debug)]
@@ -76,7 +79,7 @@ impl Host for ProcessHost {
         let mut may_fetch = self.may_fetch.clone();
         self.runtime.spawn(async move {
             let _ = may_fetch.wait_for(|may| *may).await;
-            let blocks = peers::ask_blocks(&mesh, set, height, from).await;
+            let blocks = mesh.blocks(from, height, MANY_BLOCKS, &set).await;
             inbox.put(Event::Blocks { from, height, blocks });
         });
     }

@@ -1,4 +1,4 @@
-//! Answers a validator that joins from a snapshot. Its side is `node::join`.
+//! Answers a validator that joins from a snapshot. Its side is `node/program/server/src/epoch/join.rs`.
 
 use std::sync::Arc;
 

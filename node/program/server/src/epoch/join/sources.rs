@@ -11,14 +11,16 @@ use std::{
 };
 
 use bytes::Bytes;
+use cairn_chain::{
+    fetch::{BlockSource, Fetch},
+    shell::{Request, SnapshotRequest},
+};
 use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use cairn_store::{IdRange, SnapshotPart};
 use futures_util::future::{join_all, try_join_all};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
-
-use cairn_chain::shell::{Request, SnapshotRequest};
 
 /// How long a step of the join is repeated.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -32,30 +34,6 @@ const CHUNKS_AT_ONCE: usize = 4;
 /// The ranges that the store has not got yet, in order, with the chunks that were fetched.
 pub(super) type ChunkQueue = VecDeque<(IdRange, Option<Bytes>)>;
 
-/// The validators that can be asked.
-pub(crate) trait Ask {
-    /// Those that are connected.
-    fn reachable(&self) -> Vec<Peer>;
-
-    /// Sends a request and waits for the answer.
-    fn request(
-        &self,
-        to: Peer,
-        request: SnapshotRequest,
-    ) -> impl Future<Output = Result<Bytes, AskError>> + Send;
-}
-
-impl Ask for Mesh {
-    fn reachable(&self) -> Vec<Peer> {
-        self.connected()
-    }
-
-    async fn request(&self, to: Peer, request: SnapshotRequest) -> Result<Bytes, AskError> {
-        let within = Duration::from_secs(if request == SnapshotRequest::Offer { 5 } else { 20 });
-        self.ask(to, Channel::Blocks, Request::Snapshot(request).encode(), within).await
-    }
-}
-
 /// Whether these validators have more than a third of the voting power.
 pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
     let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
@@ -63,16 +41,16 @@ pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Ite
 }
 
 /// The validators that have the snapshot after a block.
-pub(super) struct Sources<'a, A> {
-    peers: &'a A,
+pub(super) struct Sources<'a> {
+    peers: &'a dyn BlockSource,
     set: &'a ValidatorSet,
     height: Height,
     /// How often each one has failed or disagreed. Those with the fewest are asked first.
     faults: RefCell<BTreeMap<Peer, u32>>,
 }
 
-impl<'a, A: Ask> Sources<'a, A> {
-    pub(super) fn new(peers: &'a A, set: &'a ValidatorSet, height: Height) -> Self {
+impl<'a> Sources<'a> {
+    pub(super) fn new(peers: &'a dyn BlockSource, set: &'a ValidatorSet, height: Height) -> Self {
         Self { peers, set, height, faults: RefCell::default() }
     }
 
@@ -146,8 +124,12 @@ impl<'a, A: Ask> Sources<'a, A> {
     /// The chunk of the first validator, if enough of the others confirm it.
     async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, String> {
         let ask = |peer: &Peer| match *peer == peers[0] {
-            true => self.peers.request(*peer, SnapshotRequest::Chunk(self.height, range)),
-            false => self.peers.request(*peer, SnapshotRequest::ChunkHash(self.height, range)),
+            true => {
+                self.peers.fetch(*peer, Fetch::Snapshot(SnapshotRequest::Chunk(self.height, range)))
+            }
+            false => self
+                .peers
+                .fetch(*peer, Fetch::Snapshot(SnapshotRequest::ChunkHash(self.height, range))),
         };
         let mut hashes = join_all(peers.iter().map(ask)).await;
         let chunk = hashes[0].clone();
@@ -175,19 +157,20 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use cairn_ledger::federation::FederationTip;
+    use cairn_store::testing::Federation;
 
     use super::*;
-    use cairn_store::testing::Federation;
 
     /// One letter for each peer: `c` is correct, `l` lies, `s` is silent, `-` is not connected.
     struct Letters(&'static str, AtomicUsize);
 
-    impl Ask for Letters {
+    #[async_trait::async_trait]
+    impl BlockSource for Letters {
         fn reachable(&self) -> Vec<Peer> {
             (0..).zip(self.0.bytes()).filter(|it| it.1 != b'-').map(|it| it.0).collect()
         }
 
-        async fn request(&self, to: Peer, request: SnapshotRequest) -> Result<Bytes, AskError> {
+        async fn fetch(&self, to: Peer, request: Fetch) -> Result<Bytes, AskError> {
             self.1.fetch_add(1, Ordering::Relaxed);
             let chunk = |range: IdRange| match self.0.as_bytes()[usize::from(to)] {
                 b's' => Err(AskError::Silent(to)),
@@ -196,8 +179,8 @@ mod tests {
                 _ => Ok(format!("{range:?}").into()),
             };
             match request {
-                SnapshotRequest::Chunk(_, range) => chunk(range),
-                SnapshotRequest::ChunkHash(_, range) => {
+                Fetch::Snapshot(SnapshotRequest::Chunk(_, range)) => chunk(range),
+                Fetch::Snapshot(SnapshotRequest::ChunkHash(_, range)) => {
                     chunk(range).map(|chunk| Sha256::digest(chunk).to_vec().into())
                 }
                 other => panic!("{other:?}"),
@@ -205,7 +188,7 @@ mod tests {
         }
     }
 
-    impl Sources<'_, Letters> {
+    impl Sources<'_> {
         async fn shard(&self, shard: u8) -> Result<Vec<SnapshotPart>, String> {
             let (mut queue, mut parts) =
                 (ChunkQueue::from([(IdRange::of_shard(shard), None)]), Vec::new());

@@ -1,0 +1,106 @@
+//! Fetches decided blocks, headers and snapshots from validators: over the mesh, or over an observer's connections.
+//!
+//! Nothing here is verified. The caller checks blocks with [`cairn_ledger::chain`].
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_ledger::{block::Block, ids::Height, validator_set::ValidatorSet};
+use cairn_mesh::{AskError, Channel, Mesh, Peer};
+use tokio::task::spawn_blocking;
+
+use crate::shell::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
+
+const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
+
+/// The number of blocks in a request of a caller that needs many.
+pub const MANY_BLOCKS: u16 = 256;
+
+/// A request for decided data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fetch {
+    /// So many blocks from a height on. Over the mesh, the validator chooses their number.
+    Blocks(Height, u16),
+    /// The header at a height with its certificate, or the validator's last header if that is lower.
+    Header(Height),
+    /// A part of a snapshot, or a description of the stored blocks.
+    Snapshot(SnapshotRequest),
+}
+
+/// Connections to the validators.
+#[async_trait]
+pub trait BlockSource: Send + Sync {
+    /// The validators that are connected.
+    fn reachable(&self) -> Vec<Peer>;
+
+    /// Sends a request, and waits for the response until the transport's timeout.
+    async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError>;
+
+    /// The name of a validator, for the log.
+    fn name_of(&self, peer: Peer) -> String {
+        peer.to_string()
+    }
+
+    /// Closes connections that were opened only for these requests.
+    async fn close(&self) {}
+
+    /// The blocks that a validator sends from a height on. There are none if its response is missing or malformed.
+    async fn blocks(&self, peer: Peer, from: Height, count: u16, set: &ValidatorSet) -> Vec<Block> {
+        match self.fetch(peer, Fetch::Blocks(from, count)).await {
+            Ok(bytes) => decode(bytes, set).await,
+            Err(error) => {
+                tracing::debug!(target: LOG_TARGET, %error, from = peer, height = from.0, "blocks did not come");
+                Vec::new()
+            }
+        }
+    }
+
+    /// The header at a height. A validator keeps that of a change of the federation even when it prunes the block.
+    async fn header(
+        &self,
+        peer: Peer,
+        height: Height,
+        set: &ValidatorSet,
+    ) -> Option<CertifiedHeader> {
+        match self.fetch(peer, Fetch::Header(height)).await {
+            // Earlier programs send whole blocks only.
+            Err(AskError::Declined { .. }) => {
+                self.blocks(peer, height, 1, set).await.first().map(CertifiedHeader::of)
+            }
+            response => CertifiedHeader::decode(&response.ok()?),
+        }
+    }
+}
+
+#[async_trait]
+impl BlockSource for Mesh {
+    fn reachable(&self) -> Vec<Peer> {
+        self.connected()
+    }
+
+    async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
+        let (request, seconds) = match request {
+            Fetch::Blocks(from, _) => (Request::BlocksFrom(from), 5),
+            Fetch::Header(height) => (Request::CertifiedHeader(height), 20),
+            Fetch::Snapshot(offer @ SnapshotRequest::Offer) => (Request::Snapshot(offer), 5),
+            Fetch::Snapshot(part) => (Request::Snapshot(part), 20),
+        };
+        self.ask(peer, Channel::Blocks, request.encode(), Duration::from_secs(seconds)).await
+    }
+
+    fn name_of(&self, peer: Peer) -> String {
+        self.name(peer)
+    }
+
+    async fn close(&self) {
+        self.stop().await;
+    }
+}
+
+/// The blocks of a response, or none if it is malformed. Their hashes are computed on a thread that may block.
+pub async fn decode(response: Bytes, set: &ValidatorSet) -> Vec<Block> {
+    let founders = set.founders();
+    let decoded = spawn_blocking(move || decode_blocks(&response, founders)).await;
+    decoded.ok().and_then(Result::ok).unwrap_or_default()
+}

@@ -1,0 +1,163 @@
+//! Fetches the blocks that a store lacks: damaged ones, and those before its snapshot. Validators and observers run it.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_history::History;
+use cairn_ledger::{block::Block, ids::Height};
+use cairn_mesh::Peer;
+use cairn_store::{Store, StoreError};
+use tokio::{task::spawn_blocking, time::sleep};
+
+use crate::{
+    fetch::{BlockSource, MANY_BLOCKS},
+    shell::StoreRepaired,
+};
+
+const LOG_TARGET: &str = "cairn_node::chain::shell::mend";
+
+/// The interval at which the store is asked for damaged blocks.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// The interval while blocks are missing and no peer is connected, because the chain may wait for these blocks.
+const AGAIN_AFTER: Duration = Duration::from_millis(250);
+/// The number of requests without a response after which the next peer is asked.
+const UNANSWERED_MAX: usize = 3;
+
+/// The task that repairs a store.
+pub struct Repair {
+    /// The validators that have the blocks.
+    pub source: Arc<dyn BlockSource>,
+    /// The store that lacks them.
+    pub store: Arc<dyn Store>,
+    /// Stores a verified block.
+    pub write: StoreRepaired,
+    /// Returns the current history, whose validators verify the blocks.
+    pub history: Box<dyn Fn() -> Arc<History> + Send + Sync>,
+    /// Writes an outcome to the log, with the peer's name. Validators and observers have different log targets.
+    pub log: fn(&str, Height, RepairOutcome<'_>),
+}
+
+/// The result of storing the blocks of one response. Of several errors in a row, only the first is reported.
+#[derive(Clone, Copy, Debug)]
+pub enum RepairOutcome<'a> {
+    /// So many damaged blocks were replaced.
+    Replaced(usize),
+    /// A damaged block was not replaced.
+    NotReplaced(&'a StoreError),
+    /// A block before the snapshot was not stored.
+    NotBackfilled(&'a StoreError),
+}
+
+impl Repair {
+    /// Runs until the future is dropped.
+    pub async fn run(self) {
+        let mut has_failed = false;
+        loop {
+            for peer in self.source.reachable() {
+                self.replace_damaged(peer, &mut has_failed).await;
+            }
+            let mut goes_on = false;
+            for peer in self.source.reachable() {
+                goes_on |= self.backfill(peer, &mut has_failed).await;
+            }
+            if goes_on {
+                continue;
+            }
+            let lacks = !self.store.damaged().is_empty() || first_absent(&*self.store).is_some();
+            let alone = self.source.reachable().is_empty() && lacks;
+            sleep(if alone { AGAIN_AFTER } else { LOOK_EVERY }).await;
+        }
+    }
+
+    /// Requests all damaged blocks from one peer.
+    async fn replace_damaged(&self, peer: Peer, has_failed: &mut bool) {
+        let (mut next, mut unanswered) = (Height(0), 0);
+        while unanswered < UNANSWERED_MAX {
+            let damaged = self.store.damaged().into_iter().find(|height| *height >= next);
+            let Some(height) = damaged else { return };
+            next = height.next();
+            // The response contains the following blocks as well, which are often damaged, too.
+            let blocks = self.fetch(peer, height).await;
+            if blocks.is_empty() {
+                unanswered += 1;
+                continue;
+            }
+            let mut damaged = self.store.damaged();
+            damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
+            let (count, error) = self.store_blocks(blocks, move |it| damaged.contains(&it)).await;
+            let log = |outcome| (self.log)(&self.source.name_of(peer), height, outcome);
+            if count > 0 {
+                log(RepairOutcome::Replaced(count));
+            }
+            if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
+                log(RepairOutcome::NotReplaced(error));
+            }
+            *has_failed = error.is_some();
+        }
+    }
+
+    /// Requests blocks before the snapshot from one peer, for [`LOOK_EVERY`] at most. Returns whether the peer has
+    /// provided any.
+    async fn backfill(&self, peer: Peer, has_failed: &mut bool) -> bool {
+        let (watch, first) = (Stopwatch::start(), first_absent(&*self.store));
+        let mut next = first;
+        while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
+            let (blocks, store) = (self.fetch(peer, height).await, Arc::clone(&self.store));
+            let (count, error) =
+                self.store_blocks(blocks, move |it| first_absent(&*store) == Some(it)).await;
+            next = first_absent(&*self.store);
+            if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
+                (self.log)(&self.source.name_of(peer), height, RepairOutcome::NotBackfilled(error));
+            }
+            *has_failed = error.is_some() || *has_failed && count == 0;
+            if count == 0 {
+                break;
+            }
+        }
+        next != first
+    }
+
+    async fn fetch(&self, peer: Peer, from: Height) -> Vec<Block> {
+        self.source.blocks(peer, from, MANY_BLOCKS, &(self.history)().epoch().set).await
+    }
+
+    /// Verifies and stores the wanted blocks. Returns how many were stored, and the error that stopped the rest.
+    async fn store_blocks(
+        &self,
+        blocks: Vec<Block>,
+        is_wanted: impl Fn(Height) -> bool + Send + 'static,
+    ) -> (usize, Option<StoreError>) {
+        let (history, write) = ((self.history)(), Arc::clone(&self.write));
+        let stored = spawn_blocking(move || {
+            let (mut wanted, mut count) =
+                (blocks.iter().filter(|it| is_wanted(it.header.height)), 0);
+            let result = wanted.try_for_each(|block| {
+                let foreign =
+                    |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
+                history.verify(block).map_err(foreign)?;
+                write(block).map(|()| count += 1)
+            });
+            (count, result.err())
+        });
+        stored.await.unwrap_or_default()
+    }
+}
+
+fn first_absent(store: &dyn Store) -> Option<Height> {
+    store.snapshots()?.first_absent()
+}
+
+/// The log lines of a validator.
+pub(crate) fn log(peer: &str, Height(height): Height, outcome: RepairOutcome<'_>) {
+    match outcome {
+        RepairOutcome::Replaced(blocks) => {
+            tracing::info!(target: LOG_TARGET, height, blocks, peer, "damaged blocks were replaced with a peer's");
+        }
+        RepairOutcome::NotReplaced(error) => {
+            tracing::warn!(target: LOG_TARGET, %error, height, "a damaged block could not be replaced");
+        }
+        RepairOutcome::NotBackfilled(error) => {
+            tracing::warn!(target: LOG_TARGET, %error, height, "a block before the snapshot could not be stored");
+        }
+    }
+}
