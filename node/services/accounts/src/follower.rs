@@ -1,4 +1,6 @@
 //! The thread that opens the index and adds stored blocks to it while it is in use.
+//!
+//! Requests wake it, and commits do not, so that an unused index costs nothing. That is why it has its own loop.
 
 use std::{
     fs,
@@ -157,9 +159,8 @@ impl Follower {
         {
             return Ok(Some(full));
         }
-        match self.store.block_to_index(height) {
-            Ok(Some(block)) => add_block(table, &block).map(|()| None),
-            Ok(None) => Ok(Some(StoreError::Damaged { height })),
+        match self.store.block_to_follow(height) {
+            Ok(block) => add_block(table, &block).map(|()| None),
             Err(error) => Ok(Some(error)),
         }
     }

@@ -167,11 +167,10 @@ impl Eraser {
             let block = if is_known_damaged {
                 Err(StoreError::Damaged { height })
             } else {
-                self.store.block_to_index(height)
+                self.store.block_to_follow(height)
             };
             match block {
-                Ok(Some(block)) => self.examine(&block, &files)?,
-                Ok(None) => return Err(StoreError::Damaged { height }),
+                Ok(block) => self.examine(&block, &files)?,
                 Err(StoreError::Pruned { .. }) => {
                     let Scan { notes, unread, .. } = &mut *self.scan.lock();
                     [&mut notes.notable, &mut notes.refusals, unread]

@@ -1,4 +1,7 @@
 //! Runs the scan and the work as two tasks, so that lists and plans stay current while blocks are rewritten.
+//!
+//! The scan has its own loop over the store, because it skips a damaged block and returns to it later. An index must
+//! wait for such a block.
 
 use std::{panic::resume_unwind, sync::Arc, time::Duration};
 

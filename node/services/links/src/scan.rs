@@ -1,6 +1,7 @@
 //! Adds blocks to the index: new ones at once, and earlier ones in the background, the newest first.
 //!
-//! The chain hands over the transactions that it has executed, so a validator parses and hashes none again.
+//! The chain hands over the transactions that it has executed, so a validator parses and hashes none again. For that
+//! reason it has its own loop, and reads only the remaining blocks from the store.
 
 use std::{
     sync::{Arc, Weak, atomic::Ordering},

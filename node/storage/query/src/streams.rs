@@ -3,7 +3,7 @@
 //! A [`EventStream`] is a stream: a position in the chain and a filter. It reads stored blocks when
 //! its reader takes more events; there is no queue for each reader. So no event is lost, and a slow
 //! reader delays neither other readers nor consensus. The events of recent blocks are cached and
-//! shared.
+//! shared, which is why streams do not read with `block_to_follow` as the indexes do.
 //!
 //! `place` defines positions, `events` serializes events, `filter` selects them.
 //! The `api` module sends them to clients.

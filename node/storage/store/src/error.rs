@@ -74,3 +74,10 @@ pub enum StoreError {
     #[error("the store does not answer: {0}")]
     Unreachable(String),
 }
+
+impl StoreError {
+    /// Whether the same read can succeed later: a peer sends the block, or the backend answers again.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Unreachable(_))
+    }
+}

@@ -66,6 +66,15 @@ pub trait StoreReader: Send + Sync + 'static {
         self.block(height)
     }
 
+    /// A block up to the tip, for a service that follows the store with [`Self::tips`].
+    ///
+    /// # Errors
+    /// [`StoreError::Pruned`] is final. Any other block that the store lacks is a transient error, and the service
+    /// asks for it again later: see [`StoreError::is_transient`].
+    fn block_to_follow(&self, height: Height) -> Result<Arc<Block>, StoreError> {
+        self.block_to_index(height)?.ok_or(StoreError::Damaged { height })
+    }
+
     /// The header of a block. This is cheaper than reading the block.
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         Ok(self.block(height)?.map(|block| block.header.clone()))

@@ -104,6 +104,11 @@ enum FeedError {
 }
 
 impl FeedError {
+    /// Whether it ends without a new index: the store gets the block, or disk space is freed.
+    fn is_transient(&self) -> bool {
+        matches!(self, Self::NoRoom) || matches!(self, Self::Store(error) if error.is_transient())
+    }
+
     /// Whether the disk was full. The free space of the disk does not show a user's quota.
     fn is_full(&self) -> bool {
         match self {
@@ -314,6 +319,7 @@ impl Feed {
         })
     }
 
+    /// Adds each new block. The index has its own loop, because it also wakes for purges and for its delayed commits.
     fn follow(&mut self, opened: &mut Opened, writer: &mut Writer) -> Result<(), FeedError> {
         let (mut tips, mut asked) = (self.store.tips(), self.state.asked.subscribe());
         let (mut waiting, mut paths) = (self.state.waiting.subscribe(), Paths::new());
@@ -324,15 +330,8 @@ impl Feed {
             while opened.checkpoint.height < tip && self.is_asked_to(Asked::Follow) {
                 self.purge(opened, writer)?;
                 let documents = match self.take_next(opened, &mut paths) {
-                    // This passes by itself: the block is fetched from a peer, the store is
-                    // reachable again, or disk space is freed. Earlier blocks become searchable
-                    // meanwhile.
-                    Err(
-                        error @ (FeedError::NoRoom
-                        | FeedError::Store(
-                            StoreError::Damaged { .. } | StoreError::Unreachable(_),
-                        )),
-                    ) => {
+                    // The earlier blocks become searchable meanwhile.
+                    Err(error) if error.is_transient() => {
                         if opened.checkpoint.height > self.committed {
                             self.commit(opened, writer)?;
                         }
@@ -400,7 +399,7 @@ impl Feed {
             return Err(FeedError::NoRoom);
         }
         let height = opened.checkpoint.height.next();
-        let block = self.store.block_to_index(height)?.ok_or(FeedError::Gap(height))?;
+        let block = self.store.block_to_follow(height)?;
         let Block { header, body, outcomes, certificate: _ } = &*block;
         let mut documents = Vec::with_capacity(body.len());
         for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)) {

@@ -1,5 +1,7 @@
 //! Fills one store from another, a few blocks at a time. The copy computes its state from them, and each header
 //! confirms it. In place of pruned blocks it takes a snapshot.
+//!
+//! Unlike the services that follow the store, it never waits for a block: it ends when it has reached the tip.
 
 use std::sync::Arc;
 
