@@ -8,6 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cairn_api_types::Tally;
 use cairn_base::{exit::Failure, text};
 use cairn_client::{
     SigningKey, TransactionId, Wait,
@@ -20,6 +21,7 @@ use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
 use crate::{
+    ballot,
     console::{pasted::pasted, print::Printed},
     context::{
         Context,
@@ -177,7 +179,8 @@ fn erase(
     Ok(Printed::fields(&fields, json))
 }
 
-/// Sends the votes that this member has not cast yet.
+/// Sends the votes that this member has not cast yet. A plan is no [`ballot::Ballot`]: it can need several elections,
+/// and its declarations take the path of every other erasure.
 fn vote(
     client: &cairn_client::Client,
     plan: &ErasurePlan,
@@ -187,12 +190,11 @@ fn vote(
     for (erasure, planned) in
         planned_erasures(plan).map_err(failure)?.iter().zip(&plan.declarations)
     {
-        let has_voted =
-            planned.voters.iter().any(|it| it.member_key == member.public() && it.vote.is_some());
+        let has_voted = Tally::of(&planned.voters).has_voted(member.public());
         if !has_voted && cast.insert(erasure.vote_key(&member.public())) {
-            let vote =
-                member.sign_with(|key| erasure.vote(chain, key))?.map_err(Failure::general)?;
-            client.send(&vote, Wait::Committed).map_err(repeatable_failure)?;
+            ballot::commit(client, member, |key| {
+                erasure.vote(chain, key).map_err(Failure::general)
+            })?;
         }
     }
     Ok(())
@@ -201,9 +203,8 @@ fn vote(
 /// The count of the votes, while they are no quorum.
 fn open_election(plan: &ErasurePlan) -> Option<Printed> {
     plan.declarations.iter().find_map(|planned| {
-        let voted = planned.voters.iter().filter(|it| it.vote.is_some());
-        let (power, names) = (voted.clone().map(|it| it.power).sum::<u64>(), Vec::from_iter(voted.map(|it| &*it.name)));
-        let needed = least_quorum(planned.voters.iter().map(|it| it.power).sum());
+        let tally = Tally::of(&planned.voters);
+        let (power, needed, names) = (tally.power(), tally.needed(), tally.voted());
         let fields = [
             ("state", "proposed; nothing is erased yet".to_owned()),
             ("votes", format!("{power} of {needed} needed: {}", names.join(", "))),

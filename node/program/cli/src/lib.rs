@@ -10,6 +10,7 @@ mod archive;
 mod asset;
 mod attest;
 mod backup;
+mod ballot;
 mod bigchaindb;
 mod certified;
 mod class;

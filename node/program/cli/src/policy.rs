@@ -1,5 +1,6 @@
 //! `cairn policy`: shows and elects who may create assets and classes.
 
+use cairn_api_types::Tally;
 use cairn_base::exit::Failure;
 use cairn_client::{
     Wait,
@@ -9,11 +10,13 @@ use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     ids::{ChainId, PublicKey},
     policy::Policy,
+    signature::Sign,
 };
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 use crate::{
+    ballot::{self, Ballot, Standing},
     console::print::Printed,
     context::{
         Context,
@@ -134,13 +137,17 @@ fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
         return Ok(if arguments.dry_run { Printed::nothing() } else { in_force(&policy) });
     }
     let policy = Policy { number: before.number.saturating_add(1), ..policy };
-    let ballot = Ballot { client, chain, key: &key, policy: &policy };
+    let ballot = PolicyBallot { client, chain, member: key.public(), policy: &policy };
     if arguments.dry_run {
-        note!("{}", proposed(&ballot.votes()?.0).table.trim_end());
-        let table = format!("{}\n", String::from_utf8_lossy(&ballot.signed()?));
+        note!("{}", proposed(&ballot.read_votes()?).table.trim_end());
+        let table =
+            format!("{}\n", String::from_utf8_lossy(&key.sign_with(|key| ballot.vote(key))??));
         return Ok(Printed { table, json: None });
     }
-    let result = ballot.cast();
+    let result = ballot::cast(&ballot, client, &key).map(|standing| match standing {
+        Standing::Open(votes) => proposed(&votes),
+        Standing::InForce => in_force(&policy),
+    });
     // Other members may have ended the election meanwhile.
     match current() {
         Ok(now) if now == policy => Ok(in_force(&policy)),
@@ -151,54 +158,37 @@ fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
     }
 }
 
-/// A member's part in the election of one policy.
-struct Ballot<'a> {
+struct PolicyBallot<'a> {
     client: &'a cairn_client::Client,
     chain: ChainId,
-    key: &'a MemberKey,
+    member: PublicKey,
     policy: &'a Policy,
 }
 
-impl Ballot<'_> {
-    /// Sends what is missing: the vote, and with a quorum the declaration.
-    fn cast(&self) -> Result<Printed, Failure> {
-        let (_, has_voted) = self.votes()?;
-        if has_voted {
-            note!("this member has voted for this policy already");
-        } else {
-            self.client.send(&self.signed()?, Wait::Committed).map_err(repeatable_failure)?;
-        }
-        self.conclude().map_err(|failure| {
-            failure.advise("the vote is committed, and the same command finishes the rest")
-        })
-    }
+impl Ballot for PolicyBallot<'_> {
+    type Votes = PolicyVotes;
+    const SUBJECT: &'static str = "policy";
 
-    fn conclude(&self) -> Result<Printed, Failure> {
-        let (votes, _) = self.votes()?;
-        if votes.power < votes.needed_power {
-            return Ok(proposed(&votes));
-        }
-        let declaration = self.key.sign_with(|key| self.policy.declaration(self.chain, key))?;
-        self.client
-            .send(&declaration.map_err(Failure::general)?, Wait::Committed)
-            .map_err(repeatable_failure)?;
-        Ok(in_force(self.policy))
-    }
-
-    fn signed(&self) -> Result<Vec<u8>, Failure> {
-        self.key.sign_with(|key| self.policy.vote(self.chain, key))?.map_err(Failure::general)
-    }
-
-    /// The votes, and whether that of this member is among them.
-    fn votes(&self) -> Result<(PolicyVotes, bool), Failure> {
-        let (votes, key) =
-            (self.client.policy_votes(self.policy).map_err(failure)?, self.key.public());
-        match votes.voters.iter().find(|it| it.member_key == key).map(|it| it.vote.is_some()) {
-            Some(has_voted) => Ok((votes, has_voted)),
-            None => Err(Failure::general(format!(
+    fn read_votes(&self) -> Result<PolicyVotes, Failure> {
+        let (votes, key) = (self.client.policy_votes(self.policy).map_err(failure)?, self.member);
+        if votes.voters.iter().all(|it| it.member_key != key) {
+            return Err(Failure::general(format!(
                 "{key} is not the member key of a validator: `cairn federation members` lists them"
-            ))),
+            )));
         }
+        Ok(votes)
+    }
+
+    fn tally(votes: &PolicyVotes) -> Tally<'_> {
+        Tally::of(&votes.voters)
+    }
+
+    fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+        self.policy.vote(self.chain, member).map_err(Failure::general)
+    }
+
+    fn declaration(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+        self.policy.declaration(self.chain, member).map_err(Failure::general)
     }
 }
 
@@ -211,7 +201,7 @@ fn in_force(policy: &Policy) -> Printed {
 fn proposed(votes: &PolicyVotes) -> Printed {
     let PolicyVotes { voters, power, needed_power, .. } = votes;
     let policy = Policy::from(votes.policy.clone());
-    let names: Vec<_> = voters.iter().filter_map(|it| it.vote.map(|_| it.name.as_str())).collect();
+    let names = Tally::of(voters).voted();
     let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
     let mut fields = fields(&policy, "proposed, and not in force");
     fields.push(("votes", format!("{power} of {needed_power} needed{names}")));

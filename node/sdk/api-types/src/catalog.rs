@@ -7,6 +7,7 @@ use cairn_ledger::{
     class::Class,
     ids::{ChainId, Hash, Height, PublicKey, TransactionId},
     policy::Policy,
+    quorum::least_quorum,
     refusal::Refusal,
     terms::{Declares, File, Subject, Terms},
 };
@@ -326,6 +327,47 @@ pub struct PolicyVoter {
     /// The transaction with its vote.
     #[schema(value_type = Option<schema::Id>)]
     pub vote: Option<TransactionId>,
+}
+
+/// Counts the votes of all members in the election of a policy, a link or an erasure.
+#[derive(Clone, Copy, Debug)]
+pub struct Tally<'a>(&'a [PolicyVoter]);
+
+impl<'a> Tally<'a> {
+    /// `members` includes those that have not voted.
+    pub fn of(members: &'a [PolicyVoter]) -> Self {
+        Self(members)
+    }
+
+    /// The voting power of the votes.
+    pub fn power(self) -> u64 {
+        self.0.iter().filter(|it| it.vote.is_some()).map(|it| it.power).sum()
+    }
+
+    /// The least voting power that elects.
+    pub fn needed(self) -> u64 {
+        least_quorum(self.0.iter().map(|it| it.power).sum())
+    }
+
+    /// Whether the votes are a quorum.
+    pub fn is_elected(self) -> bool {
+        self.power() >= self.needed()
+    }
+
+    /// Whether the member with this key has voted.
+    pub fn has_voted(self, member_key: PublicKey) -> bool {
+        self.0.iter().any(|it| it.member_key == member_key && it.vote.is_some())
+    }
+
+    /// The names of the members that have voted.
+    pub fn voted(self) -> Vec<&'a str> {
+        self.0.iter().filter(|it| it.vote.is_some()).map(|it| &*it.name).collect()
+    }
+
+    /// The names of the members that have not voted.
+    pub fn missing(self) -> Vec<&'a str> {
+        self.0.iter().filter(|it| it.vote.is_none()).map(|it| &*it.name).collect()
+    }
 }
 
 /// What some keys have said about an asset or a key. Anybody can make a statement: judge it by its issuers.

@@ -46,7 +46,7 @@ pub use blocks::{
 };
 pub use catalog::{
     Action, AssetClass, AssetHome, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion,
-    Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
+    Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation, Tally,
     UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues,
 };
 pub use codes::ErrorCode;

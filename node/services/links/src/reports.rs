@@ -2,8 +2,9 @@
 
 use std::{ops::Bound, sync::Arc};
 
-use cairn_api_types::links::{
-    LedgerLink, LedgerLinks, LinkStatus, LinkVotes, MoveReport, MoveStage, NoticePage,
+use cairn_api_types::{
+    Tally,
+    links::{LedgerLink, LedgerLinks, LinkStatus, LinkVotes, MoveReport, MoveStage, NoticePage},
 };
 use cairn_base::clock::{Stopwatch, unix_ms};
 use cairn_ledger::{
@@ -116,13 +117,8 @@ impl Linker {
     pub fn votes(&self, link: &Link) -> Result<LinkVotes, StoreError> {
         let as_of = self.node.query.height();
         let voters = self.node.query.voters(|member| link.vote_key(member), as_of)?;
-        let power = voters.iter().filter_map(|it| it.vote.and(Some(it.power))).sum();
-        Ok(LinkVotes {
-            needed: least_quorum(voters.iter().map(|it| it.power).sum()),
-            power,
-            voters,
-            as_of,
-        })
+        let tally = Tally::of(&voters);
+        Ok(LinkVotes { power: tally.power(), needed: tally.needed(), voters, as_of })
     }
 
     /// The move with this id, or that of the lock, the arrival or the refund with it.

@@ -2,10 +2,16 @@
 //!
 //! The id of a chain proves its genesis, and each set of validators proves the next. A file neither opens a frozen
 //! link nor closes one.
+//!
+//! The transactions are those of `cairn link vote`. That command's steps are not shared, because they go through the
+//! HTTP API, and a validator reads its own state and writes to its own mempool.
 
 use std::sync::Arc;
 
-use cairn_api_types::links::{LinkVotes, NoticePage, NoticeRequest};
+use cairn_api_types::{
+    Tally,
+    links::{LinkVotes, NoticePage, NoticeRequest},
+};
 use cairn_keys::member::{Draft, MemberKey};
 use cairn_ledger::{
     block::Lineage,
@@ -209,8 +215,7 @@ impl Linker {
         let LinkVotes { voters, power, needed, .. } =
             self.votes(link).map_err(|it| it.to_string())?;
         if power < needed {
-            let missing: Vec<_> =
-                voters.into_iter().filter(|it| it.vote.is_none()).map(|it| it.name).collect();
+            let missing = Tally::of(&voters).missing();
             return Err(format!(
                 "it has {power} of the {needed} votes that it needs; {} have not voted for the same terms",
                 missing.join(", ")

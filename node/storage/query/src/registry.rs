@@ -1,6 +1,6 @@
 //! Reads of the registry. They need the state alone, so a validator that has just joined answers them.
 
-use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes};
+use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes, Tally};
 use cairn_ledger::{
     class::unique_form,
     ids::{Height, OutputReference, PublicKey, TransactionId},
@@ -122,9 +122,9 @@ impl Query {
         let voters = self.voters(|member| vote_key(&text, member), as_of)?;
         Ok(PolicyVotes {
             policy: policy.clone().into(),
-            power: voters.iter().filter(|it| it.vote.is_some()).map(|it| it.power).sum(),
+            power: Tally::of(&voters).power(),
+            needed_power: Tally::of(&voters).needed(),
             voters,
-            needed_power: least_quorum(members.total_power()),
             total_power: members.total_power(),
             as_of,
         })

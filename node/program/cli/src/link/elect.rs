@@ -2,12 +2,14 @@
 
 use std::path::PathBuf;
 
+use cairn_api_types::Tally;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{Height, Wait, api::links::LinkVotes};
 use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     block::Lineage,
     link::{Link, LinkState},
+    signature::Sign,
     trust::Trust,
 };
 use cairn_moves::Author;
@@ -15,6 +17,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
+    ballot::{self, Ballot, Standing},
     console::{number, print::Printed},
     context::{
         Context,
@@ -310,28 +313,39 @@ impl Voter {
     }
 }
 
-/// Sends what is missing: the vote, and with a quorum the declaration.
-fn send(
-    Side { client, state, .. }: &Side,
-    link: &Link,
-    key: &MemberKey,
-) -> Result<Printed, Failure> {
-    let member = client.member_name(key.public()).map_err(failure)?;
-    let read_votes = || client.link_votes(link).map_err(failure);
-    if !read_votes()?.voters.iter().any(|it| it.name == member && it.vote.is_some()) {
-        let vote = key.sign_with(|key| Author::new(state.chain, key).vote(link))?;
-        client.send(&vote, Wait::Committed).map_err(repeatable_failure)?;
+fn send(own: &Side, link: &Link, key: &MemberKey) -> Result<Printed, Failure> {
+    own.client.member_name(key.public()).map_err(failure)?;
+    Ok(match ballot::cast(&LinkBallot { own, link }, &own.client, key)? {
+        Standing::Open(votes) => printed(link, Some(&votes)),
+        Standing::InForce => printed(link, None),
+    })
+}
+
+struct LinkBallot<'a> {
+    own: &'a Side,
+    link: &'a Link,
+}
+
+impl Ballot for LinkBallot<'_> {
+    type Votes = LinkVotes;
+    const SUBJECT: &'static str = "version";
+
+    fn read_votes(&self) -> Result<LinkVotes, Failure> {
+        self.own.client.link_votes(self.link).map_err(failure)
     }
-    let unfinished =
-        |it: Failure| it.advise("the vote is committed, and the same command finishes the rest");
-    let votes = read_votes().map_err(unfinished)?;
-    if votes.power < votes.needed {
-        return Ok(printed(link, Some(&votes)));
+
+    fn tally(votes: &LinkVotes) -> Tally<'_> {
+        Tally::of(&votes.voters)
     }
-    let declaration =
-        key.sign_with(|key| Author::new(state.chain, key).elect(link, state.links.len() as u32))?;
-    client.send(&declaration, Wait::Committed).map_err(|it| unfinished(failure(it)))?;
-    Ok(printed(link, None))
+
+    fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+        Ok(Author::new(self.own.state.chain, member).vote(self.link))
+    }
+
+    fn declaration(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+        let state = &self.own.state;
+        Ok(Author::new(state.chain, member).elect(self.link, state.links.len() as u32))
+    }
 }
 
 /// A version that is in force, or with `votes` one that is proposed.
@@ -339,12 +353,9 @@ fn printed(link: &Link, votes: Option<&LinkVotes>) -> Printed {
     let election = votes.map_or_else(
         || "in force".to_owned(),
         |LinkVotes { voters, power, needed, .. }| {
-            let missing = Vec::from_iter(
-                voters.iter().filter(|it| it.vote.is_none()).map(|it| it.name.as_str()),
-            );
             format!(
                 "not in force: {power} of {needed} needed votes; not voted for these values: {}",
-                missing.join(", ")
+                Tally::of(voters).missing().join(", ")
             )
         },
     );

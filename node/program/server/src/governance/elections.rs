@@ -263,7 +263,8 @@ impl Elections {
         refused.map_or(Ok(()), Err)
     }
 
-    /// Votes once: afterwards the votes are spent.
+    /// Submits the same vote as `cairn federation approve`, but to the validator's own mempool. The vote spends an
+    /// output of the election, so it is submitted only once.
     fn vote(&self, id: TransactionId) -> Result<(), String> {
         let text = |error: &dyn std::fmt::Display| error.to_string();
         let election = self.query.transaction(&id).map_err(|error| text(&error))?.found;
