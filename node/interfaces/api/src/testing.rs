@@ -23,7 +23,10 @@ use cairn_ledger::{
 };
 use cairn_mempool::{Lookup, Mempool, MempoolLimits};
 use cairn_mesh::Peer;
-use cairn_order::{AppendError, Batch, Lead, Order, Ordered, ReadError};
+use cairn_order::{
+    AppendError, Batch, Lead, Order, Ordered, ReadError,
+    scripted::{Script, ScriptedLog},
+};
 use cairn_query::Query;
 use cairn_search::Search;
 use cairn_store::{
@@ -51,8 +54,10 @@ pub(crate) const LIST_MAX: usize = 100;
 
 /// The API of one validator, and everything behind it.
 pub struct World {
-    /// The log.
-    pub order: Arc<Instant>,
+    /// The validators that sign the blocks.
+    pub federation: Arc<Federation>,
+    /// The log. It turns every batch into a block before the append returns.
+    pub order: Arc<ScriptedLog>,
     /// The store.
     pub store: Arc<MemoryStore>,
     /// Sets the validator's status.
@@ -86,17 +91,16 @@ impl World {
     ) -> Self {
         let genesis = Arc::clone(&federation.genesis);
         let store = Arc::new(MemoryStore::new(&genesis));
-        let order = Arc::new(Instant {
-            federation,
-            store: Arc::clone(&store),
-            mempool: OnceLock::new(),
-            stuck: AtomicBool::new(false),
-        });
+        let (federation, order) = (Arc::new(federation), ScriptedLog::new(Script::default()));
         let metrics = Arc::new(Metrics::new());
         let lookup: Lookup = Box::new(|_| None);
         let log = Arc::clone(&order) as Arc<dyn Order>;
         let mempool = Mempool::start_with(Some(log), limits, Arc::clone(&metrics), lookup);
-        order.mempool.set(Arc::downgrade(&mempool)).unwrap();
+        let (signers, blocks, pending) =
+            (Arc::clone(&federation), Arc::clone(&store), Arc::downgrade(&mempool));
+        order.script.lock().decide = Some(Arc::new(move |batch| {
+            decide(batch, &signers, &blocks, &pending.upgrade().unwrap())
+        }));
         let query = Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis);
         let query = Arc::new(query.with_list_max(LIST_MAX));
         let status = watch::Sender::new(NodeStatus::default());
@@ -118,7 +122,7 @@ impl World {
             settings,
         });
         let router = api.router();
-        Self { order, store, status, others, api, router }
+        Self { federation, order, store, status, others, api, router }
     }
 
     /// Sends a request with a `Content-Type`, unless `kind` is empty.
@@ -150,50 +154,20 @@ impl World {
     }
 }
 
-/// A log that turns every batch into a block before the append returns; none while it is blocked.
-pub struct Instant {
-    /// The validators that sign the blocks.
-    pub federation: Federation,
-    store: Arc<MemoryStore>,
-    mempool: OnceLock<Weak<Mempool>>,
-    pub(crate) stuck: AtomicBool,
-}
-
-#[async_trait]
-impl Order for Instant {
-    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        if self.stuck.load(Ordering::SeqCst) {
-            return Err(AppendError::Unavailable("there is no leader".to_owned()));
-        }
-        let block = self.federation.commit(&*self.store, &batch.transactions);
-        let id = |bytes: &Arc<[u8]>| {
-            transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
-        };
-        let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
-        self.mempool.get().unwrap().upgrade().unwrap().decided(
-            &block,
-            &ids,
-            &DecisionTimes::default(),
-        );
-        Ok(block.header.order_to)
-    }
-    async fn read(&self, _: Position, _: usize) -> Result<Vec<Ordered>, ReadError> {
-        Ok(Vec::new())
-    }
-    fn end(&self) -> watch::Receiver<Position> {
-        watch::Sender::new(Position(0)).subscribe()
-    }
-    async fn release(&self, _: Position) {}
-    fn is_durable_here(&self) -> bool {
-        true
-    }
-    fn lead(&self, _: &[Peer]) -> Lead {
-        Lead::Here
-    }
-    fn describe(&self) -> String {
-        "decides at once".to_owned()
-    }
-    async fn stop(&self) {}
+/// Commits a batch as a block, and reports the outcomes to the mempool.
+fn decide(
+    batch: &Batch,
+    federation: &Federation,
+    store: &MemoryStore,
+    mempool: &Mempool,
+) -> Position {
+    let block = federation.commit(store, &batch.transactions);
+    let id = |bytes: &Arc<[u8]>| {
+        transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
+    };
+    let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
+    mempool.decided(&block, &ids, &DecisionTimes::default());
+    block.header.order_to
 }
 
 /// A response.

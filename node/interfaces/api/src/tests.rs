@@ -105,13 +105,13 @@ impl World {
 
     /// The genesis as an auditor's verifier reads it.
     fn trusted(&self) -> cairn_verifier::Genesis {
-        let file = self.order.federation.genesis.to_json();
+        let file = self.federation.genesis.to_json();
         cairn_verifier::Genesis::read(file.as_bytes()).unwrap()
     }
 
     /// The admin port, before or after the chain is founded.
     fn admin_port(&self, founded: bool) -> Router {
-        let genesis = Arc::clone(&self.order.federation.genesis);
+        let genesis = Arc::clone(&self.federation.genesis);
         let first = &genesis.validators()[0];
         Admin {
             identity: Identity {
@@ -290,7 +290,7 @@ async fn reads_fail_while_the_store_has_fewer_blocks_than_before() {
     for path in ["/", "/api/v1", "/api/v1/validators", "/api/v2/status", "/api/v2/openapi.json"] {
         assert_eq!(world.get(path).await.status, StatusCode::OK, "{path}");
     }
-    world.order.federation.commit(&*world.store, &[asset("another").bytes]);
+    world.federation.commit(&*world.store, &[asset("another").bytes]);
     for path in &reported {
         assert_eq!(world.get(path).await.status, StatusCode::OK, "{path}");
     }
@@ -455,7 +455,7 @@ async fn a_transaction_is_pending_then_committed_and_has_a_receipt() {
     );
     assert_eq!(reply.header("content-type"), "application/problem+json");
 
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     let reply = world.post("/api/v1/transactions?mode=commit", made.bytes.to_vec()).await;
     assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE);
     let reply = world.post("/api/v2/transactions?wait=committed", made.bytes.to_vec()).await;
@@ -473,7 +473,7 @@ async fn a_transaction_is_pending_then_committed_and_has_a_receipt() {
         (StatusCode::NOT_FOUND, json!("TX_NOT_DECIDED"))
     );
 
-    world.order.stuck.store(false, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = false;
     let decided = async {
         while world.api.mempool.is_pending(&made.id) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -623,7 +623,7 @@ async fn answers_are_counted_by_route_and_never_by_path() {
 async fn a_full_mempool_responds_with_retry_after() {
     let limits = MempoolLimits { transactions: 1, ..MempoolLimits::default() };
     let world = World::with(limits, Duration::from_secs(30));
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     assert_eq!(
         world.post("/api/v1/transactions", text(&asset("a"))).await.status,
         StatusCode::ACCEPTED
@@ -648,7 +648,7 @@ async fn a_refusal_after_admission_has_its_reason_in_v1() {
     let world = World::new();
     let made = asset("a");
     world.commit(&made).await;
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     let body = text(&given(&made, 3));
     let second = world.post("/api/v1/transactions?mode=commit", body);
     let another_validator = async {
@@ -656,8 +656,8 @@ async fn a_refusal_after_admission_has_its_reason_in_v1() {
             tokio::task::yield_now().await;
         }
         // Another transfer of the same token is committed before this one is in the log.
-        world.order.federation.commit(&*world.store, &[given(&made, 2).bytes]);
-        world.order.stuck.store(false, Ordering::SeqCst);
+        world.federation.commit(&*world.store, &[given(&made, 2).bytes]);
+        world.order.script.lock().has_no_leader = false;
     };
     let (second, ()) = tokio::join!(second, another_validator);
     let id = made.id;
@@ -688,7 +688,7 @@ async fn the_admin_port_serves_status_and_health() {
 #[tokio::test]
 async fn the_admin_port_serves_identity_and_genesis() {
     let world = World::new();
-    let genesis = &world.order.federation.genesis;
+    let genesis = &world.federation.genesis;
     let first = &genesis.validators()[0];
     let mut wanted = json!({
         "validator": first.name, "consensus_key": first.consensus_key,
@@ -750,7 +750,7 @@ async fn v2_refusals_have_details() {
     world.commit(&other).await;
     let moved = given(&made, 2);
     world.commit(&moved).await;
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     let waits = given(&other, 2);
     assert_eq!(world.post("/api/v2/transactions", text(&waits)).await.status, 202);
     assert_eq!(world.post("/api/v2/transactions", text(&waits)).await.status, 202, "the same");
@@ -778,7 +778,7 @@ async fn v2_refusals_have_details() {
     );
     let v1 = world.post("/api/v1/transactions", text(&later)).await;
     assert_eq!(v1.status, StatusCode::ACCEPTED, "v1 lets the ledger decide, as upstream does");
-    world.order.stuck.store(false, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = false;
     while world.api.mempool.waiting() > 0 {
         tokio::task::yield_now().await;
     }

@@ -127,7 +127,7 @@ async fn pages_show_the_ledger() {
 #[tokio::test]
 async fn the_federation_page_shows_round_trips_and_how_batches_are_ordered() {
     let world = world();
-    let name = world.order.federation.genesis.validators()[1].name.clone();
+    let name = world.federation.genesis.validators()[1].name.clone();
     world.status.send_modify(|status| {
         let link = cairn_api::Link { round_trip_us: Some(31_240), ..Default::default() };
         status.links.insert(name.clone(), link);
@@ -146,7 +146,7 @@ async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used
     let made = asset("a");
     let (first, second) = (given(&made, 2), given(&made, 3));
     let body = [&made, &first, &second].map(|signed| Arc::clone(&signed.bytes));
-    world.order.federation.commit(&*world.store, &body);
+    world.federation.commit(&*world.store, &body);
     #[rustfmt::skip]
     let table = [
         (&first,  ("host", "ledger.example:9984"),                   "http://ledger.example:9984", "committed"),

@@ -16,99 +16,25 @@ use cairn_ledger::{
     transaction,
     vote::Certificate,
 };
-
-use super::*;
 use cairn_mesh::Peer;
-use cairn_order::{Batch, Lead, Ordered, ReadError};
+use cairn_order::{
+    Batch, Lead, Ordered, ReadError,
+    scripted::{Script, ScriptedLog},
+};
 use cairn_store::testing::{Federation, create, key, transfer};
 
-/// A log that stores its batches, returns the configured results and reports each append.
-struct Log {
-    entries: Mutex<Vec<Batch>>,
-    answers: Mutex<VecDeque<AppendError>>,
-    /// Duration of an append.
-    takes: Duration,
-    /// Durations of the next appends, instead of `takes`.
-    delays: Mutex<VecDeque<Duration>>,
-    closed: AtomicBool,
-    length: watch::Sender<usize>,
+use super::*;
+
+fn log_with_latency(latency: Duration) -> Arc<ScriptedLog> {
+    ScriptedLog::new(Script { latency: Some(latency), ..Script::default() })
 }
 
-impl Log {
-    fn new() -> Arc<Self> {
-        Self::with_duration(Duration::ZERO)
-    }
-
-    fn with_duration(takes: Duration) -> Arc<Self> {
-        Arc::new(Self {
-            entries: Mutex::default(),
-            answers: Mutex::default(),
-            takes,
-            delays: Mutex::default(),
-            closed: AtomicBool::new(false),
-            length: watch::Sender::new(0),
-        })
-    }
-
-    fn closed() -> Arc<Self> {
-        let log = Self::new();
-        log.closed.store(true, Ordering::SeqCst);
-        log
-    }
-
-    fn with_results(answers: impl IntoIterator<Item = AppendError>) -> Arc<Self> {
-        let log = Self::new();
-        log.answers.lock().extend(answers);
-        log
-    }
-
-    /// Waits until the log has that many batches.
-    async fn reaches(&self, length: usize) -> Vec<Batch> {
-        self.length.subscribe().wait_for(|have| *have >= length).await.unwrap();
-        self.entries.lock().clone()
-    }
-
-    fn transactions(&self) -> Vec<Arc<[u8]>> {
-        self.entries.lock().iter().flat_map(|batch| batch.transactions.clone()).collect()
-    }
+fn working_log() -> Arc<ScriptedLog> {
+    log_with_latency(Duration::ZERO)
 }
 
-#[async_trait]
-impl Order for Log {
-    async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        assert!(!batch.transactions.is_empty(), "an empty batch is not worth a place");
-        assert!(batch.transactions.len() <= BATCH_TRANSACTIONS_MAX);
-        assert!(batch.encode().len() <= BATCH_BYTES_MAX);
-        if self.closed.load(Ordering::SeqCst) {
-            std::future::pending::<()>().await;
-        }
-        if let Some(answer) = self.answers.lock().pop_front() {
-            return Err(answer);
-        }
-        let takes = self.delays.lock().pop_front().unwrap_or(self.takes);
-        tokio::time::sleep(takes).await;
-        let mut entries = self.entries.lock();
-        entries.push(batch.clone());
-        self.length.send_replace(entries.len());
-        Ok(Position(entries.len() as u64))
-    }
-    async fn read(&self, _: Position, _: usize) -> Result<Vec<Ordered>, ReadError> {
-        Ok(Vec::new())
-    }
-    fn end(&self) -> watch::Receiver<Position> {
-        watch::Sender::new(Position(0)).subscribe()
-    }
-    async fn release(&self, _: Position) {}
-    fn is_durable_here(&self) -> bool {
-        true
-    }
-    fn lead(&self, _: &[Peer]) -> Lead {
-        Lead::Here
-    }
-    fn describe(&self) -> String {
-        "a log for tests".to_owned()
-    }
-    async fn stop(&self) {}
+fn hanging_log() -> Arc<ScriptedLog> {
+    ScriptedLog::new(Script { hangs: true, ..Script::default() })
 }
 
 fn admitted_bytes(bytes: &[u8]) -> Arc<Admitted> {
@@ -158,22 +84,22 @@ fn refused<'a>(transaction: &'a Admitted, why: &Refusal) -> (&'a [u8], Outcome) 
 
 const FIRST: Place = Place { height: Height(1), index: 0 };
 
-fn with_lookup(log: &Arc<Log>, lookup: Lookup) -> Arc<Mempool> {
+fn with_lookup(log: &Arc<ScriptedLog>, lookup: Lookup) -> Arc<Mempool> {
     let order = Arc::clone(log) as Arc<dyn Order>;
     Mempool::start_with(Some(order), MempoolLimits::default(), Arc::new(Metrics::new()), lookup)
 }
 
-fn limited(log: &Arc<Log>, limits: MempoolLimits) -> Arc<Mempool> {
+fn limited(log: &Arc<ScriptedLog>, limits: MempoolLimits) -> Arc<Mempool> {
     Mempool::start(Arc::clone(log) as Arc<dyn Order>, limits)
 }
 
-fn open(log: &Arc<Log>) -> Arc<Mempool> {
+fn open(log: &Arc<ScriptedLog>) -> Arc<Mempool> {
     limited(log, MempoolLimits::default())
 }
 
 #[tokio::test]
 async fn submitters_get_the_place_of_a_committed_transaction() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
@@ -192,7 +118,7 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
 
 #[tokio::test(start_paused = true)]
 async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
-    let (mempool, first, latency) = (open(&Log::closed()), one("a"), Duration::from_millis(30));
+    let (mempool, first, latency) = (open(&hanging_log()), one("a"), Duration::from_millis(30));
     mempool.submit_all(vec![Arc::clone(&first), one("b")], None).unwrap();
     sleep(latency).await;
     let block = block(1, 1, &[committed(&first)]);
@@ -236,7 +162,7 @@ async fn carried_proofs_enter_a_full_mempool_and_leave_first_in_their_order() {
 
 #[tokio::test]
 async fn submitters_get_the_reason_of_a_refusal() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
@@ -251,7 +177,7 @@ async fn submitters_get_the_reason_of_a_refusal() {
 
 #[tokio::test]
 async fn submitters_of_one_id_get_the_same_outcome() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let transaction = one("a");
     let first = mempool.submit(Arc::clone(&transaction), None).unwrap();
@@ -274,7 +200,7 @@ async fn submitters_of_one_id_get_the_same_outcome() {
 
 #[tokio::test]
 async fn a_duplicate_is_reported_as_committed_in_the_earlier_block() {
-    let log = Log::new();
+    let log = working_log();
     let earlier = Place { height: Height(7), index: 3 };
     let transaction = one("a");
     let id = transaction.id();
@@ -292,7 +218,7 @@ async fn a_duplicate_is_reported_as_committed_in_the_earlier_block() {
 
 #[tokio::test]
 async fn a_refusal_of_other_bytes_with_the_same_id_is_ignored() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
@@ -314,7 +240,7 @@ async fn a_refusal_of_other_bytes_with_the_same_id_is_ignored() {
 
 #[tokio::test]
 async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
@@ -329,7 +255,7 @@ async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
 
 #[tokio::test]
 async fn transactions_after_a_blocks_end_are_not_appended_again() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let (first, second) = (one("a"), one("b"));
     let _first = mempool.submit(Arc::clone(&first), None).unwrap();
@@ -368,10 +294,10 @@ struct Ledger<'a> {
 
 impl Ledger<'_> {
     /// Decides blocks until the mempool appends no more. The clock must be paused.
-    async fn decide(&mut self, log: &Log, mempool: &Mempool) {
+    async fn decide(&mut self, log: &ScriptedLog, mempool: &Mempool) {
         loop {
             sleep(Duration::from_millis(1)).await;
-            let Some(batch) = log.entries.lock().get(self.height).cloned() else { return };
+            let Some(batch) = log.batches().get(self.height).cloned() else { return };
             let (mut outcomes, mut ids) = (Vec::new(), Vec::new());
             for bytes in &batch.transactions {
                 let at = self.chain.iter().position(|it| it.bytes() == bytes).unwrap();
@@ -392,9 +318,9 @@ impl Ledger<'_> {
 
 #[tokio::test(start_paused = true)]
 async fn transfers_that_overtake_their_input_are_appended_again_once_it_is_decided() {
-    let (log, chain) = (Log::new(), chain_of(20));
+    let (log, chain) = (working_log(), chain_of(20));
     let mempool = open(&log);
-    log.delays.lock().push_back(Duration::from_secs(10));
+    log.script.lock().delays.push_back(Duration::from_secs(10));
     let mut ledger = Ledger { chain: &chain, committed: 0, height: 0 };
     let mut outcomes = Vec::new();
     for transaction in &chain {
@@ -416,9 +342,9 @@ async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_o
     let chain = chain_of(2);
     let (asset, transfer) = (&chain[0], &chain[1]);
     for why in [Refusal::AssetMismatch, Refusal::Duplicate(asset.id())] {
-        let log = Log::new();
+        let log = working_log();
         let mempool = open(&log);
-        log.delays.lock().push_back(Duration::from_secs(10));
+        log.script.lock().delays.push_back(Duration::from_secs(10));
         for transaction in &chain {
             mempool.submit_all(vec![Arc::clone(transaction)], None).unwrap();
             sleep(2 * APPEND_DELAY_MAX).await;
@@ -436,7 +362,8 @@ async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_o
 
 #[tokio::test]
 async fn failed_appends_are_retried() {
-    let log = Log::with_results([
+    let log = working_log();
+    log.script.lock().errors.extend([
         AppendError::Unavailable("an election".to_owned()),
         AppendError::Unknown("no answer".to_owned()),
     ]);
@@ -454,19 +381,19 @@ async fn failed_appends_are_retried() {
 
 #[tokio::test(start_paused = true)]
 async fn what_is_held_is_appended_later() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     mempool.set_admission_mode(AdmissionMode::Held);
     mempool.submit_all(vec![one("a")], None).unwrap();
     sleep(Duration::from_secs(10)).await;
-    assert_eq!((mempool.waiting(), *log.length.borrow()), (1, 0));
+    assert_eq!((mempool.waiting(), log.batches().len()), (1, 0));
     mempool.set_admission_mode(AdmissionMode::Closed);
     assert_eq!(log.reaches(1).await[0].transactions.len(), 1);
 }
 
 #[tokio::test]
 async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
-    let log = Log::closed();
+    let log = hanging_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
     mempool.submit_all(many, None).unwrap();
@@ -476,7 +403,7 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
     mempool.stop().await;
     assert_eq!(mempool.waiting(), 0);
 
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
     mempool.submit_all(many.clone(), None).unwrap();
@@ -493,7 +420,7 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
 #[tokio::test(start_paused = true)]
 async fn transactions_that_arrive_during_an_append_are_batched() {
     for (takes_ms, all_in_after_ms) in [(20, 80), (500, 600)] {
-        let log = Log::with_duration(Duration::from_millis(takes_ms));
+        let log = log_with_latency(Duration::from_millis(takes_ms));
         let (mempool, start) = (open(&log), Instant::now());
         for (note, next_after_ms) in [("a", 10), ("b", 1), ("c", 49), ("d", 0)] {
             mempool.submit_all(vec![one(note)], None).unwrap();
@@ -509,7 +436,7 @@ async fn transactions_that_arrive_during_an_append_are_batched() {
 
 #[tokio::test]
 async fn batches_are_limited_in_bytes() {
-    let log = Log::new();
+    let log = working_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..40).map(|at| one(&format!("{at}{}", "x".repeat(50_000)))).collect();
     mempool.submit_all(many, None).unwrap();
@@ -521,7 +448,7 @@ async fn batches_are_limited_in_bytes() {
 #[tokio::test]
 async fn transactions_are_accepted_all_or_none() {
     let limits = MempoolLimits { transactions: 3, ..MempoolLimits::default() };
-    let mempool = limited(&Log::closed(), limits);
+    let mempool = limited(&hanging_log(), limits);
     let _a = mempool.submit(one("a"), None).unwrap();
     let three = vec![one("b"), one("c"), one("d")];
     let busy = Busy { waiting: 1, retry_after_s: 1 };
@@ -532,7 +459,7 @@ async fn transactions_are_accepted_all_or_none() {
     assert!(mempool.submit(one("a"), None).is_ok(), "what is in already takes no room");
 
     let limits = MempoolLimits { bytes: 2 * one("a").bytes().len(), ..MempoolLimits::default() };
-    let mempool = limited(&Log::closed(), limits);
+    let mempool = limited(&hanging_log(), limits);
     mempool.submit_all(vec![one("a"), one("b")], None).unwrap();
     assert!(mempool.submit(one("c"), None).is_err(), "their bytes are bounded too");
 }
@@ -540,7 +467,7 @@ async fn transactions_are_accepted_all_or_none() {
 #[tokio::test]
 async fn the_outcome_is_unknown_after_the_time_limit() {
     let limits = MempoolLimits { timeout: Duration::from_millis(20), ..MempoolLimits::default() };
-    let mempool = limited(&Log::closed(), limits);
+    let mempool = limited(&hanging_log(), limits);
     let outcome = mempool.submit(one("a"), None).unwrap();
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
@@ -548,7 +475,7 @@ async fn the_outcome_is_unknown_after_the_time_limit() {
 
 #[tokio::test]
 async fn stopping_resolves_pending_and_later_transactions() {
-    let mempool = open(&Log::closed());
+    let mempool = open(&hanging_log());
     let outcome = mempool.submit(one("a"), None).unwrap();
     mempool.stop().await;
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
@@ -558,7 +485,7 @@ async fn stopping_resolves_pending_and_later_transactions() {
 
 #[tokio::test]
 async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
-    let mempool = open(&Log::closed());
+    let mempool = open(&hanging_log());
     let transaction = one("a");
     assert!(mempool.admitted(transaction.bytes()).is_none());
     mempool.submit_all(vec![Arc::clone(&transaction)], None).unwrap();
@@ -577,7 +504,7 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
 
 #[tokio::test]
 async fn nothing_builds_on_a_transaction_that_is_only_certified() {
-    let (mempool, transaction) = (open(&Log::closed()), one("expired"));
+    let (mempool, transaction) = (open(&hanging_log()), one("expired"));
     let wanted = Prerequisite::Transaction(transaction.id());
     let _outcome = mempool.certify(Arc::clone(&transaction), None).unwrap();
     assert!(mempool.prerequisite(wanted).is_none());
@@ -588,7 +515,7 @@ async fn nothing_builds_on_a_transaction_that_is_only_certified() {
 #[tokio::test]
 async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
     use transaction::build::{Share, prepare_create};
-    let (mempool, own) = (open(&Log::closed()), key(1).public());
+    let (mempool, own) = (open(&hanging_log()), key(1).public());
     let terms = format!(r#"{{"$cairn":{{"chain":"{}","until":9}}}}"#, Hash::default());
     let member = prepare_create("null", &terms, &[Share::to(own, 1)], &[own]).unwrap();
     let members = transaction::group::bind(&[member.clone(), member]);

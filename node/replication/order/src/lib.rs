@@ -27,6 +27,8 @@ pub mod continued;
 pub mod forward;
 pub mod memory;
 pub mod raft;
+#[cfg(feature = "testing")]
+pub mod scripted;
 mod supervision;
 pub mod tikv;
 

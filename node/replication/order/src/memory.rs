@@ -51,6 +51,11 @@ impl Memory {
         Self::view(Arc::new(Log { entries: Mutex::new(entries), end }))
     }
 
+    #[cfg(feature = "testing")]
+    pub(crate) fn batches(&self) -> Vec<Batch> {
+        self.log.entries.lock().batches.iter().map(|(batch, _)| batch.clone()).collect()
+    }
+
     fn view(log: Arc<Log>) -> Self {
         let mut entries = log.entries.lock();
         let released = Arc::new(Mutex::new(Position(entries.forgotten)));

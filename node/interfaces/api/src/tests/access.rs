@@ -222,7 +222,7 @@ async fn requests_are_limited_in_time_and_number() {
         ..AccessSettings::default()
     };
     let world = world(settings);
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     let owner = key(1);
     let made = create(&owner, "", &[(&[owner.public()], 1)]);
     let asked = request(HERE, "POST", "/api/v1/transactions?mode=commit", &[]);

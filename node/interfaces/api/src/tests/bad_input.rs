@@ -216,7 +216,7 @@ async fn transfers_that_the_state_does_not_allow() {
         ("A35", "the same again",         text(moved),                                        "Invalid transaction (DoubleSpend): input `{spent}` was already spent", 200, ""),
     ];
     chain.hears(rows).await;
-    chain.world.order.stuck.store(true, Ordering::SeqCst);
+    chain.world.order.script.lock().has_no_leader = true;
     assert_eq!(chain.world.post("/api/v1/transactions", text(&chain.waits)).await.status, 202);
     let reply =
         chain.world.post("/api/v2/transactions", moves(contested, &[(&one, contested)], 1)).await;

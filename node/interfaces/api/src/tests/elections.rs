@@ -26,7 +26,7 @@ fn proposed(electorate: &Electorate, data: &str, by: &SigningKey) -> Signed {
 #[tokio::test]
 async fn elections_and_votes_are_accepted_and_read() {
     let world = World::new();
-    let federation = &world.order.federation;
+    let federation = &world.federation;
     let election = proposed(&federation.electorate(), PROPOSAL, &federation.member(0));
     let vote = federation.vote(&election, 1, None);
     // A TRANSFER gives votes to a delegate, and is then not the newest transaction.
@@ -70,7 +70,7 @@ async fn elections_and_votes_are_accepted_and_read() {
 #[tokio::test]
 async fn invalid_elections_have_the_messages_of_bigchaindb() {
     let world = World::new();
-    let federation = &world.order.federation;
+    let federation = &world.federation;
     let (electorate, member) = (federation.electorate(), federation.member(0));
     let others = Federation::new(3).electorate();
     let election = federation.election(0, "two may say yes");

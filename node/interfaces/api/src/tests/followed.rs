@@ -282,7 +282,7 @@ async fn the_first_of_two_equal_requests_has_the_complete_trace() {
     let receiver = Receiver::start();
     let traces = follow(&receiver, 0.0);
     let world = World::traced(MempoolLimits::default(), logging(), Arc::clone(&traces));
-    world.order.stuck.store(true, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = true;
     let body = text(&asset("twice"));
     let [first, second] = ["1a".repeat(16), "2b".repeat(16)];
     for id in [&first, &second] {
@@ -295,7 +295,7 @@ async fn the_first_of_two_equal_requests_has_the_complete_trace() {
     assert_eq!(said(&trace(&receiver, &second)), "joined");
     let known = traces_of(&receiver.asked());
     assert!(known.iter().all(|spans| hex::encode(&spans[0].trace_id) != first), "it goes on");
-    world.order.stuck.store(false, Ordering::SeqCst);
+    world.order.script.lock().has_no_leader = false;
     assert_eq!(said(&trace(&receiver, &first)), "committed");
     traces.stop();
 }

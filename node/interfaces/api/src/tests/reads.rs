@@ -46,7 +46,7 @@ impl Story {
         let refused = transfer(made.id, &[(&key(2), split.output(0))], &[(&[public(5)], 4)]);
         for block in [vec![&made], vec![&split, &other], vec![&moved, &refused]] {
             let bytes: Vec<_> = block.iter().map(|signed| Arc::clone(&signed.bytes)).collect();
-            world.order.federation.commit(&*world.store, &bytes);
+            world.federation.commit(&*world.store, &bytes);
         }
         Self { world, made, split, moved, other, refused }
     }
@@ -130,7 +130,7 @@ async fn blocks_are_listed_in_either_order_and_page_by_page() {
         }
     }
     let first = story.json("/blocks?limit=1").await;
-    story.world.order.federation.commit(&*story.world.store, &[]);
+    story.world.federation.commit(&*story.world.store, &[]);
     let cursor = first["next_cursor"].as_str().unwrap();
     let rest = story.json(&format!("/blocks?cursor={cursor}")).await;
     assert_eq!(
@@ -148,7 +148,7 @@ async fn a_block_contains_committed_and_refused_transactions() {
         ["[".repeat(30_000), "]".repeat(30_000)].concat().into_bytes().into(),
         b"{\"a\" : 1e9}".as_slice().into(),
     ];
-    story.world.order.federation.commit(&*story.world.store, &junk);
+    story.world.federation.commit(&*story.world.store, &junk);
     let block = story.json("/blocks/3").await;
     assert_eq!(block["header"]["height"], 3);
     assert_eq!(block["header"]["proposer"], "validator-000");
@@ -222,7 +222,7 @@ async fn a_header_can_be_verified_from_its_response() {
 #[tokio::test]
 async fn the_federation_and_this_validator_are_described() {
     let story = Story::tell().await;
-    let genesis = &story.world.order.federation.genesis;
+    let genesis = &story.world.federation.genesis;
     let named: Vec<_> = genesis.validators().iter().map(|it| json!(it)).collect();
     let voters =
         |height: u64| json!({"height": height, "total_power": 4, "quorum": 3, "validators": named});
@@ -315,7 +315,7 @@ async fn requests_wait_for_a_height_and_then_fail_with_the_current_one() {
         let path = format!("{path}?min_height={height}");
         let decide = async {
             tokio::task::yield_now().await;
-            story.world.order.federation.commit(&*story.world.store, &[]);
+            story.world.federation.commit(&*story.world.store, &[]);
         };
         let (reply, ()) = tokio::join!(story.get(&path), decide);
         assert_eq!(reply.status, StatusCode::OK, "{path}: {}", reply.text);

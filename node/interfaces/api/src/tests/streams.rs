@@ -53,7 +53,7 @@ impl Served {
     /// Commits a block.
     fn decide(&self, transactions: &[&Signed]) {
         let bytes: Vec<_> = transactions.iter().map(|signed| Arc::clone(&signed.bytes)).collect();
-        self.world.order.federation.commit(&*self.world.store, &bytes);
+        self.world.federation.commit(&*self.world.store, &bytes);
     }
 
     async fn socket(&self, at: SocketAddr, path: &str) -> WebSocket {

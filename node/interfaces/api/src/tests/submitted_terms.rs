@@ -78,7 +78,7 @@ async fn results(world: &World, path: &str, list: &[&Signed]) -> Vec<Value> {
 /// Decides a block of another validator.
 fn decide(world: &World, list: &[&Signed]) {
     let body = Vec::from_iter(list.iter().map(|it| Arc::clone(&it.bytes)));
-    let block = world.order.federation.commit(&*world.store, &body);
+    let block = world.federation.commit(&*world.store, &body);
     let ids = Vec::from_iter(list.iter().map(|it| Some(it.id)));
     world.api.mempool.decided(&block, &ids, &Default::default());
 }

@@ -23,7 +23,7 @@ fn public(number: u32) -> PublicKey {
 
 fn store(world: &World, transactions: &[Signed]) {
     let body: Vec<_> = transactions.iter().map(|signed| Arc::clone(&signed.bytes)).collect();
-    world.order.federation.commit(&*world.store, &body);
+    world.federation.commit(&*world.store, &body);
 }
 
 /// The text between `start` and the next quotation mark.

@@ -170,48 +170,23 @@ mod tests {
 
     use super::*;
     use cairn_mempool::MempoolLimits;
-    use cairn_mesh::Peer;
-    use cairn_order::{AppendError, Batch, Lead};
-
-    /// A log with an entry that is not a batch, and whose first batch is appended during a read.
-    struct Racing(watch::Sender<Position>);
-
-    #[async_trait::async_trait]
-    impl Order for Racing {
-        async fn append(&self, _batch: &Batch) -> Result<Position, AppendError> {
-            Err(AppendError::Unavailable("this log is read-only".to_owned()))
-        }
-        async fn read(&self, after: Position, _most: usize) -> Result<Vec<Ordered>, ReadError> {
-            if *self.0.borrow() == Position(1) {
-                self.0.send_replace(Position(2));
-                return Ok(Vec::new());
-            }
-            let batch = Batch { transactions: vec![Arc::from(&b"late"[..])] };
-            let all = [Ordered { position: Position(2), batch }];
-            Ok(all.into_iter().filter(|entry| entry.position > after).collect())
-        }
-        fn end(&self) -> watch::Receiver<Position> {
-            self.0.subscribe()
-        }
-        async fn release(&self, _up_to: Position) {}
-        fn is_durable_here(&self) -> bool {
-            true
-        }
-        fn lead(&self, _: &[Peer]) -> Lead {
-            Lead::Here
-        }
-        fn describe(&self) -> String {
-            "a race".to_owned()
-        }
-        async fn stop(&self) {}
-    }
+    use cairn_order::{
+        Batch,
+        scripted::{Script, ScriptedLog},
+    };
 
     #[test]
     fn a_batch_that_comes_while_the_log_is_read_is_not_passed_by() {
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
         let (sender, events) = channel();
         let (_tip, tip) = watch::channel(Tip::genesis(ChainId([7; 32])));
-        let order: Arc<dyn Order> = Arc::new(Racing(watch::channel(Position(1)).0));
+        let batch = |text: &str| Batch { transactions: vec![Arc::from(text.as_bytes())] };
+        let order: Arc<dyn Order> = ScriptedLog::new(Script {
+            appended_during_read: Some(batch("late")),
+            ..Script::default()
+        });
+        // The first read passes over this entry, as it does over one that is no batch.
+        runtime.block_on(order.append(&batch("unread"))).unwrap();
         let inbox = Inbox { sender, closed: Arc::new(AtomicBool::new(false)) };
         let _entered = runtime.enter();
         let mempool = Mempool::start(Arc::clone(&order), MempoolLimits::default());

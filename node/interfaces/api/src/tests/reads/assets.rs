@@ -118,7 +118,7 @@ async fn pages_of_provenance_stay_at_the_height_of_the_first() {
     let first = story.json(&format!("{path}?limit=2")).await;
     let cursor = first["next_cursor"].as_str().unwrap();
     let on = transfer(made.id, &[(&key(4), moved.output(0))], &[(&[public(6)], 3)]);
-    story.world.order.federation.commit(&*story.world.store, &[on.bytes]);
+    story.world.federation.commit(&*story.world.store, &[on.bytes]);
     let rest = story.get(&format!("{path}?limit=2&cursor={cursor}")).await;
     assert_eq!(rest.json(), json!({"as_of": 3, "items": [last], "next_cursor": null}));
     assert_eq!(rest.header("cairn-height"), "3");
@@ -184,7 +184,7 @@ async fn assets_are_found_by_their_content() {
     let first = story.get("/assets?limit=1").await;
     assert_eq!(first.header("cairn-height"), "3");
     let cursor = first.json()["next_cursor"].as_str().unwrap().to_owned();
-    story.world.order.federation.commit(&*story.world.store, &[asset("later").bytes]);
+    story.world.federation.commit(&*story.world.store, &[asset("later").bytes]);
     let rest = story.json(&format!("/assets?limit=9&cursor={cursor}&as_of=3")).await;
     assert_eq!(rest, json!({"as_of": 3, "items": [other], "next_cursor": null}));
     assert_eq!(story.pages("/assets", 2).await.len(), 3);
@@ -262,7 +262,7 @@ async fn pages_with_large_rows_are_shorter() {
     for block in 0..2 {
         let large = (0..40).map(|at| asset(&format!("{block}-{at}-{}", "x".repeat(60_000))));
         let bytes: Vec<_> = large.map(|signed| signed.bytes).collect();
-        story.world.order.federation.commit(&*story.world.store, &bytes);
+        story.world.federation.commit(&*story.world.store, &bytes);
     }
     let page = story.get("/assets?limit=1000").await;
     assert!(page.text.len() < 5 * 1024 * 1024, "{} bytes", page.text.len());

@@ -31,7 +31,7 @@ struct Catalog {
 impl Catalog {
     fn new() -> Self {
         let world = World::newest(&NoPages);
-        let federation = &world.order.federation;
+        let federation = &world.federation;
         let members = (0..3).map(|at| federation.member(at)).collect();
         let scenario = TermsScenario::new(federation.genesis.chain(), members);
         let file = File { name: "deed.pdf".to_owned(), size: 3, sha256: Hash([0xab; 32]) };
