@@ -1,4 +1,6 @@
 //! A federation of real processes: started by `cairn dev`, stopped when dropped.
+//!
+//! The benchmark measures the settings that users get, so it does not use the harness of `node/tests/processes`.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},

@@ -1,5 +1,8 @@
 //! Real validators: processes with their own directories and ports. Tests kill, pause and restart
 //! them and delete their disks.
+//!
+//! The benchmark and all scripts let `cairn dev` make their federations. These tests write the files themselves,
+//! because they also need earlier protocols, released programs, and validators that are not members yet.
 
 use std::{
     fs::{self, File},

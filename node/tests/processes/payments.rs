@@ -1,7 +1,6 @@
 //! Payments with the command: each call pays once, whatever else pays at the same moment, and every
 //! balance that is shown is right.
 
-#[path = "payments/model.rs"]
 mod model;
 
 use std::{

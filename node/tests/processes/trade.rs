@@ -1,8 +1,6 @@
 //! Classes, further issues, swaps, groups, escrow and statements, written with the command.
 
-#[path = "trade/ledgers.rs"]
 mod ledgers;
-#[path = "trade/privacy.rs"]
 mod privacy;
 
 use std::fs;

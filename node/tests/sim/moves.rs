@@ -4,13 +4,9 @@
 //! `world` has the clients, the faults and the invariants, and `liar` the carriers that lie. `cases` has fixed
 //! sequences on the same ledgers.
 
-#[path = "moves/cases.rs"]
 mod cases;
-#[path = "moves/ledger.rs"]
 mod ledger;
-#[path = "moves/liar.rs"]
 mod liar;
-#[path = "moves/world.rs"]
 mod world;
 
 use std::collections::BTreeMap;

@@ -24,6 +24,7 @@ use cairn_store::{
         fault_injection::{CallOutcome, FaultInjector, StoreCall},
     },
 };
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings, Space, Write};
 
 use crate::{
@@ -31,7 +32,6 @@ use crate::{
     log::LogBackend,
     plants::Planted,
     random::Random,
-    servers::Servers,
     slots::Slots,
     volume::{Death, InMemory, Volume},
     world,
@@ -126,7 +126,7 @@ impl Drop for Cluster {
 
 #[test]
 fn one_seed_is_the_same_run_in_tikv_and_on_memory() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let cluster = Arc::new(Cluster::start());

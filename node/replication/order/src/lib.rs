@@ -37,10 +37,6 @@ mod contract;
 #[cfg(test)]
 mod faults;
 
-#[cfg(test)]
-#[path = "../../../tests/tikv/servers.rs"]
-mod servers;
-
 /// Transactions that are ordered together. They are untrusted, because the log may contain
 /// anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -43,10 +43,6 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
-#[cfg(test)]
-#[path = "../../../tests/tikv/servers.rs"]
-mod servers;
-
 pub use copied::with_changes;
 pub use error::StoreError;
 pub use files::{Directory, replace};

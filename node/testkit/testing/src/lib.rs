@@ -7,6 +7,7 @@ use tokio::net::TcpSocket;
 
 pub mod collector;
 pub mod stub;
+pub mod tikv;
 
 /// An address that refuses connections. This process holds its port without listening, so no other
 /// server can take it.

@@ -1,4 +1,4 @@
-//! Changes between two embedded stores, step by step. `node/tests/tikv/parity.rs` has those with TiKV.
+//! Changes between two embedded stores, step by step. `node/tests/tikv_federation/parity.rs` has those with TiKV.
 
 use std::fs;
 

@@ -2,10 +2,9 @@
 
 use std::{fs, path::PathBuf, sync::OnceLock, time::Duration};
 
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings};
 use tokio::time;
-
-use super::servers::Servers;
 
 /// Time limit of everything that the tests wait for.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);

@@ -1,11 +1,9 @@
 //! Scans of a range that lies in many regions.
 
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings, Write};
 
-use super::{
-    common::{DEADLINE, Scratch, fetch, key, until},
-    servers::Servers,
-};
+use super::common::{DEADLINE, Scratch, fetch, key, until};
 
 const REGIONS: usize = 12;
 const KEYS: usize = 4 * REGIONS;

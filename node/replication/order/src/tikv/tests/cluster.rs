@@ -1,9 +1,9 @@
 //! The contract tests of the log on a PD and three stores, which are real processes.
 
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings, Space};
 
 use super::*;
-use crate::servers::Servers;
 
 /// A directory that is removed when the value is dropped.
 struct Directory(std::path::PathBuf);
@@ -35,7 +35,7 @@ async fn nodes(client: &Client, name: &str, count: u16) -> Nodes {
 /// One test, because starting the servers takes several seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_on_servers_fulfils_the_contract() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let directory = Directory::new();

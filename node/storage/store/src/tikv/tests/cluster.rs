@@ -3,11 +3,11 @@
 
 use std::sync::{OnceLock, Weak};
 
+use cairn_base::clock::Stopwatch;
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings};
 
 use super::*;
-use crate::servers::Servers;
-use cairn_base::clock::Stopwatch;
 
 /// Running servers and their directory.
 pub(super) struct Cluster {
@@ -37,7 +37,7 @@ pub(super) fn space(servers: &Servers, genesis: &Genesis) -> Space {
 
 #[test]
 fn with_servers_the_store_fulfils_the_contract() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let cluster = cluster();
@@ -73,7 +73,7 @@ fn write(client: &Client, write: cairn_tikv::Write) {
 
 #[test]
 fn with_servers_forged_and_removed_rows_are_restored() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let (cluster, scratch, federation) = (cluster(), Scratch::new(), Federation::new(4));
@@ -134,7 +134,7 @@ fn files_have_name(path: &Path) -> bool {
 
 #[test]
 fn with_servers_no_file_has_erased_text() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let cluster = cluster();
@@ -165,7 +165,7 @@ fn with_servers_no_file_has_erased_text() {
 
 #[test]
 fn calls_time_out_while_all_servers_are_down() {
-    if crate::servers::skipped() {
+    if cairn_testing::tikv::skipped() {
         return;
     }
     let scratch = [Scratch::new(), Scratch::new()];

@@ -4,12 +4,13 @@
 
 use std::time::Duration;
 
+use cairn_testing::tikv::Servers;
+
 use super::{
     admin::{TikvAdmin, TikvFederation, leading_store, pending_transactions},
     client::Load,
     federation::{Federation, until},
     outages::{further, random_pause},
-    servers::Servers,
 };
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];

@@ -7,12 +7,12 @@ use cairn_faults::{
     relay::Relay,
 };
 use cairn_ledger::ids::TransactionId;
+use cairn_testing::tikv::Servers;
 
 use super::{
     backend,
     federation::{Backend, Federation, Node, Scratch, until},
     in_tikv,
-    servers::Servers,
 };
 
 #[test]

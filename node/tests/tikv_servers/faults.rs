@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use cairn_testing::tikv::Servers;
 use serde_json::{Value, json};
 use tikv_client::{CheckLevel, TransactionOptions};
 
-use super::{
-    servers::Servers,
-    world::{Scratch, Writer, assert_all_there, connect, key, options, until, value},
-};
+use super::world::{Scratch, Writer, assert_all_there, connect, key, options, until, value};
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 

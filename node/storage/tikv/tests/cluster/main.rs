@@ -3,23 +3,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-#[path = "cluster/common.rs"]
 mod common;
-#[path = "cluster/connecting.rs"]
 mod connecting;
-#[path = "cluster/faults.rs"]
 mod faults;
-#[path = "cluster/garbage.rs"]
 mod garbage;
-#[path = "cluster/locks.rs"]
 mod locks;
-#[path = "cluster/outcomes.rs"]
 mod outcomes;
-#[path = "cluster/reading.rs"]
 mod reading;
-#[path = "cluster/regions.rs"]
 mod regions;
-#[path = "../../../tests/tikv/servers.rs"]
-mod servers;
-#[path = "cluster/spaces.rs"]
 mod spaces;

@@ -1,8 +1,6 @@
 //! Starts PD and stores for a test, as processes that the test may kill, pause and restart. They
 //! exit when the value is dropped or the test is killed.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
-
 use std::{
     io::{BufRead, BufReader, Write},
     path::{Path, PathBuf},
@@ -25,9 +23,9 @@ const NOT_BUILT: &str = "PD and the TiKV stores are not built: `make tikv-build`
 const PROGRAMS_WITH_SERVERS: [&str; 3] = ["cluster", "tikv_federation", "tikv_servers"];
 
 /// PD and stores, supervised by `cairn-tikv-dev up`.
-pub(crate) struct Servers {
+pub struct Servers {
     /// PD's endpoints, as HOST:PORT with commas between them.
-    pub(crate) pd: String,
+    pub pd: String,
     directory: PathBuf,
     supervisor: Child,
 }
@@ -35,26 +33,27 @@ pub(crate) struct Servers {
 impl Servers {
     /// Starts three stores on free ports with data in a directory, or restarts those that the
     /// directory has.
-    pub(crate) fn start(directory: &Path) -> Self {
+    pub fn start(directory: &Path) -> Self {
         Self::start_with(directory, &["--base-port", "0"])
     }
 
     /// The same with more options for `cairn-tikv-dev up`.
-    pub(crate) fn start_with(directory: &Path, options: &[&str]) -> Self {
+    pub fn start_with(directory: &Path, options: &[&str]) -> Self {
         Self::start_by(Command::new(program()), directory, options)
     }
 
     /// Starts a single store, which takes less time.
-    pub(crate) fn with_one_store(directory: &Path, options: &[&str]) -> Self {
+    pub fn with_one_store(directory: &Path, options: &[&str]) -> Self {
         Self::start_with(directory, &[&["--base-port", "0", "--stores", "1"], options].concat())
     }
 
-    pub(crate) fn endpoints(&self) -> Vec<String> {
+    /// PD's endpoints as a list.
+    pub fn endpoints(&self) -> Vec<String> {
         self.pd.split(',').map(str::to_owned).collect()
     }
 
     /// Makes a region begin at each key.
-    pub(crate) fn split(&self, keys: impl Iterator<Item = Vec<u8>>) {
+    pub fn split(&self, keys: impl Iterator<Item = Vec<u8>>) {
         let hex = |key: Vec<u8>| {
             key.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
         };
@@ -63,15 +62,14 @@ impl Servers {
     }
 
     /// Where a store serves its metrics.
-    pub(crate) fn status_address(&self, store: &str) -> String {
+    pub fn status_address(&self, store: &str) -> String {
         let (_, address) = self.addresses().into_iter().find(|it| it.0 == store).expect("a store");
         let address: std::net::SocketAddr = address.parse().expect("an address");
         format!("{}:{}", address.ip(), address.port() + 10)
     }
 
     /// Restarts the servers with the ticks and heartbeats of a TiKV in production.
-    #[allow(dead_code, reason = "not every test program uses it")]
-    pub(crate) fn with_production_timing(self) -> Self {
+    pub fn with_production_timing(self) -> Self {
         let directory = self.directory.clone();
         drop(self);
         let mut command = Command::new(program());
@@ -98,23 +96,23 @@ impl Servers {
     }
 
     /// Sends SIGKILL to `pd` or `store-1` to `store-3`. Only [`Servers::revive`] starts it again.
-    pub(crate) fn kill(&self, name: &str) {
+    pub fn kill(&self, name: &str) {
         let died = self.signal(name, Signal::KILL);
         self.until(name, |pid| pid != died);
     }
 
     /// Pauses a process: its connections stay open, and it does not respond.
-    pub(crate) fn pause(&self, name: &str) {
+    pub fn pause(&self, name: &str) {
         self.signal(name, Signal::STOP);
     }
 
     /// Continues a paused process.
-    pub(crate) fn resume(&self, name: &str) {
+    pub fn resume(&self, name: &str) {
         self.signal(name, Signal::CONT);
     }
 
     /// Starts killed processes, and waits until all run.
-    pub(crate) fn revive(&self) {
+    pub fn revive(&self) {
         let supervisor = i32::try_from(self.supervisor.id()).expect("a pid");
         send(supervisor, Signal::HUP);
         for (name, _) in self.processes() {
@@ -123,7 +121,7 @@ impl Servers {
     }
 
     /// All processes with their pid; 0 for one that does not run.
-    pub(crate) fn processes(&self) -> Vec<(String, i32)> {
+    pub fn processes(&self) -> Vec<(String, i32)> {
         let state = self.state();
         let processes = state["processes"].as_array().expect("a list");
         processes
@@ -137,7 +135,7 @@ impl Servers {
     }
 
     /// The address of each server, as HOST:PORT.
-    pub(crate) fn addresses(&self) -> Vec<(String, String)> {
+    pub fn addresses(&self) -> Vec<(String, String)> {
         let address = |process: &Value| {
             let name = process["name"].as_str().expect("a name").to_owned();
             (name, process["address"].as_str().expect("an address").to_owned())
@@ -189,7 +187,7 @@ fn send(pid: i32, signal: Signal) {
 
 /// Whether a test has to return because the servers are not built. It prints SKIPPED then, and
 /// panics in continuous integration.
-pub(crate) fn skipped() -> bool {
+pub fn skipped() -> bool {
     if std::env::var_os(PROGRAM_VARIABLE).is_some() || path().exists() {
         return false;
     }
@@ -201,7 +199,10 @@ pub(crate) fn skipped() -> bool {
 }
 
 fn program() -> PathBuf {
-    if PROGRAMS_WITH_SERVERS.contains(&env!("CARGO_CRATE_NAME")) && skipped() {
+    // Cargo names a test program NAME-HASH.
+    let running = std::env::current_exe().expect("the test program has a path");
+    let name = running.file_name().and_then(|it| it.to_str()?.split('-').next());
+    if name.is_some_and(|it| PROGRAMS_WITH_SERVERS.contains(&it)) && skipped() {
         std::process::exit(0);
     }
     let path = path();
@@ -214,7 +215,6 @@ fn path() -> PathBuf {
     if let Some(path) = std::env::var_os(PROGRAM_VARIABLE) {
         return path.into();
     }
-    // Tests of several packages use these servers.
     let script = Path::new(env!("CARGO_MANIFEST_DIR"))
         .ancestors()
         .map(|folder| folder.join("e2e/tikv/build.sh"))

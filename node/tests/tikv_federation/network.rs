@@ -12,12 +12,13 @@ use std::{
     time::Duration,
 };
 
+use cairn_testing::tikv::Servers;
+
 use super::{
     admin::{TikvFederation, leading_store},
     client::Load,
     federation::{Node, until},
     outages::further,
-    servers::Servers,
 };
 
 /// A user id that no account of a test machine should have.

@@ -11,55 +11,29 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-#[path = "sim/byzantine.rs"]
 mod byzantine;
-#[path = "sim/changes.rs"]
 mod changes;
-#[path = "sim/clocks.rs"]
 mod clocks;
-#[path = "sim/copies.rs"]
 mod copies;
-#[path = "sim/federation.rs"]
 mod federation;
-#[path = "sim/hardware.rs"]
 mod hardware;
-#[path = "sim/host.rs"]
 mod host;
-#[path = "sim/invariants.rs"]
 mod invariants;
-#[path = "sim/links.rs"]
 mod links;
-#[path = "sim/log.rs"]
 mod log;
-#[path = "sim/moves.rs"]
 mod moves;
-#[path = "sim/network.rs"]
 mod network;
-#[path = "sim/node.rs"]
 mod node;
-#[path = "sim/observers.rs"]
 mod observers;
-#[path = "sim/plants.rs"]
 mod plants;
-#[path = "sim/proposals.rs"]
 mod proposals;
-#[path = "sim/random.rs"]
 mod random;
-#[path = "sim/recovery.rs"]
 mod recovery;
-#[path = "sim/roster.rs"]
 mod roster;
-#[path = "tikv/servers.rs"]
-mod servers;
-#[path = "sim/slots.rs"]
 mod slots;
-#[path = "sim/terms.rs"]
 mod terms;
-#[path = "sim/tikv.rs"]
 mod tikv;
-#[path = "sim/volume.rs"]
 mod volume;
-#[path = "sim/world.rs"]
 mod world;
 
 /// What `cairn_node` exports too. Without that crate, planted bugs do not compile the whole program again.

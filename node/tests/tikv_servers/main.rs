@@ -3,11 +3,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-#[path = "tikv/faults.rs"]
 mod faults;
-#[path = "tikv/guarantees.rs"]
 mod guarantees;
-#[path = "tikv/servers.rs"]
-mod servers;
-#[path = "tikv/world.rs"]
 mod world;

@@ -3,12 +3,12 @@
 
 use std::{collections::HashSet, ops::Range};
 
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Pair, Settings, Write};
 
 use super::{
     federation::{Backend, Federation, Node, Scratch, until},
     in_tikv,
-    servers::Servers,
 };
 
 /// A federation with its own TiKV servers, and a client for their keys.

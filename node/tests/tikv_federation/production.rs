@@ -2,13 +2,14 @@
 
 use std::fs;
 
+use cairn_testing::tikv::Servers;
+
 use super::{
     admin::{TikvAdmin, leading_store},
     client::Load,
     federation::{Federation, Scratch},
     in_tikv,
     outages::further,
-    servers::Servers,
 };
 
 #[test]

@@ -9,48 +9,34 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-#[path = "tikv/admin.rs"]
+use cairn_testing::tikv::Servers;
+
 mod admin;
-#[path = "tikv/archives.rs"]
 mod archives;
-#[path = "processes/client.rs"]
+#[path = "../processes/client.rs"]
 mod client;
-#[path = "processes/crashes.rs"]
+#[path = "../processes/crashes.rs"]
 mod crashes;
-#[path = "processes/federation.rs"]
+#[path = "../processes/federation.rs"]
 #[expect(dead_code, reason = "other tests use the rest")]
 mod federation;
-#[path = "tikv/full_disk.rs"]
 mod full_disk;
-#[path = "tikv/independence.rs"]
 mod independence;
-#[path = "tikv/leftovers.rs"]
 mod leftovers;
-#[path = "tikv/limits.rs"]
 mod limits;
-#[path = "processes/members.rs"]
+#[path = "../processes/members.rs"]
 mod members;
-#[path = "tikv/network.rs"]
 mod network;
-#[path = "tikv/outages.rs"]
 mod outages;
-#[path = "tikv/parity.rs"]
 mod parity;
-#[path = "tikv/partial_writes.rs"]
 mod partial_writes;
-#[path = "tikv/production.rs"]
 mod production;
-#[path = "tikv/servers.rs"]
-mod servers;
-#[path = "tikv/state.rs"]
 mod state;
-#[path = "tikv/tampering.rs"]
 mod tampering;
-#[path = "processes/terms.rs"]
+#[path = "../processes/terms.rs"]
 mod terms;
 
 use federation::{Backend, Scratch};
-use servers::Servers;
 
 /// Log and state in one cluster that all tests here share, each federation with a prefix of its own.
 fn backend() -> Backend {

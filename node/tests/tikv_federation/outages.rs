@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings, Write};
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
     client::Load,
     federation::{Backend, Federation, Scratch, until},
     in_tikv,
-    servers::Servers,
 };
 
 /// Waits until the clients have this many more transactions acknowledged.

@@ -1,0 +1,73 @@
+//! Four real `cairn` processes with faults: SIGKILL at any time, lost or full disks, data
+//! directories of another chain. The federation must not fork or lose an acknowledged transaction,
+//! and a process that cannot run must report the reason.
+//!
+//! `CAIRN_PROGRAM=FILE` runs another program as the validators; `CAIRN_OTHER_PROGRAM=FILE` as every
+//! second one, to test two versions together.
+
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
+
+mod access;
+mod accounts;
+mod address;
+mod backup_claims;
+mod backups;
+mod bigchaindb;
+mod certified;
+mod claims;
+mod class_imports;
+mod client;
+mod clocks;
+mod commands;
+mod costs;
+mod crashes;
+mod damage;
+mod duplicates;
+mod elections;
+mod erasure;
+mod everyday;
+mod federation;
+mod founding;
+mod full_disk;
+mod governance;
+mod heal;
+mod idle;
+mod joining;
+mod library;
+mod links;
+mod long_outage;
+mod lost_log;
+mod machines;
+mod member_files;
+mod members;
+mod mock;
+mod moves;
+mod observer_admissions;
+mod observers;
+mod old_machines;
+mod orders;
+mod outbox;
+mod partial_copies;
+mod payments;
+mod policies;
+mod pruning;
+mod random;
+mod receipts;
+mod recovery;
+mod released;
+mod repair;
+mod search_off;
+mod signers;
+mod start_errors;
+mod streams;
+mod tables;
+mod terms;
+mod traces;
+mod trade;
+mod upgrade;
+mod voting;
+
+/// What a federation is made with by default.
+fn backend() -> federation::Backend {
+    federation::Backend { order: "raft", store: "embedded", section: String::new() }
+}
