@@ -8,7 +8,9 @@ use axum::{
 };
 use cairn_api::{NodeStatus, access::InProcess};
 use cairn_base::exit::Failure;
-use cairn_feed::{Context, Ledger, Recoveries, Reporter, Request, SinkError, Transport};
+use cairn_feed::{
+    Context, Ledger, Recoveries, Reporter, Request, SinkError, Transport, TransportError,
+};
 use cairn_ledger::{genesis::Genesis, ids::Height, trust::Trust};
 use cairn_telemetry::metrics::Metrics;
 use tokio::{
@@ -139,16 +141,16 @@ impl Transport for OwnApi {
         "this node"
     }
 
-    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String> {
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), TransportError> {
         let (bytes_max, mut routes) = (request.bytes_max, self.routes.clone());
-        let mut request = request.to("").map_err(|error| error.to_string())?.map(Body::from);
+        let mut request = request.to("").map_err(TransportError::new)?.map(Body::from);
         request.extensions_mut().insert(InProcess);
         let exchange = async move {
             let Ok(response) = routes.call(request).await;
             let (head, body) = response.into_parts();
-            let body = to_bytes(body, bytes_max).await.map_err(|error| error.to_string())?;
+            let body = to_bytes(body, bytes_max).await.map_err(TransportError::new)?;
             Ok((head.status.as_u16(), body.into()))
         };
-        self.runtime.spawn(exchange).await.map_err(|error| error.to_string())?
+        self.runtime.spawn(exchange).await.map_err(TransportError::new)?
     }
 }

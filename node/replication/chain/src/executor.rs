@@ -28,6 +28,8 @@ use cairn_ledger::{
     vote::Certificate,
 };
 
+pub use self::recovery::RecoveryFault;
+
 mod recovery;
 
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
@@ -560,7 +562,10 @@ impl Executor {
             None => diverged(what),
         };
         let executed = match is_recovery(header) {
-            true => self.execute_recovery(&synced.body).map_err(differs)?,
+            true => self.execute_recovery(&synced.body).map_err(|fault| match fault {
+                RecoveryFault::Store(error) => error.into(),
+                fault => differs(fault.to_string()),
+            })?,
             false => self.execute(replayed(synced, known), Subject::Given(header))?,
         };
         executed.matches(header).map_err(|fault| differs(fault.to_string()))?;

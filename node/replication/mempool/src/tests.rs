@@ -1,11 +1,5 @@
 //! Tests of the mempool, with a log that can be stopped, return errors or omit batches.
 
-use std::{
-    collections::VecDeque,
-    sync::atomic::{AtomicBool, Ordering},
-};
-
-use async_trait::async_trait;
 use cairn_ledger::{
     block::{Block, Header},
     execution::Outcome,
@@ -16,11 +10,7 @@ use cairn_ledger::{
     transaction,
     vote::Certificate,
 };
-use cairn_mesh::Peer;
-use cairn_order::{
-    Batch, Lead, Ordered, ReadError,
-    scripted::{Script, ScriptedLog},
-};
+use cairn_order::scripted::{Script, ScriptedLog};
 use cairn_store::testing::{Federation, create, key, transfer};
 
 use super::*;

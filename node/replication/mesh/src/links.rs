@@ -11,7 +11,7 @@ use std::{
 
 use cairn_base::{
     backoff::{Backoff, jitter},
-    clock::{self, Stopwatch},
+    clock::Stopwatch,
 };
 use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;

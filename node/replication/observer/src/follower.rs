@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_chain::{
-    executor::{CommitError, Executor, Stored},
+    executor::{CommitError, Executor, RecoveryFault, Stored},
     shell::{Fatal, decode_blocks},
 };
 use cairn_ledger::{block::Block, chain::check_next, execution::Outcome, recovery::is_recovery};
@@ -97,7 +97,7 @@ impl Follower {
                 None => Err(Undelivered::Failed("it has not answered".to_owned())),
                 Some(Err(why)) => Err(Undelivered::Failed(why)),
                 Some(Ok(bytes)) if bytes.is_empty() => Err(Undelivered::NoBlock),
-                Some(Ok(bytes)) => block_in_place(|| self.verify(&bytes)).map_err(Undelivered::Lie),
+                Some(Ok(bytes)) => block_in_place(|| self.verify(&bytes)),
             };
             let sources = &mut upstream.sources.lock();
             match blocks {
@@ -111,23 +111,26 @@ impl Follower {
     }
 
     /// The blocks of an answer, as far as the current validators vote on them. At least one.
-    fn verify(&self, answer: &[u8]) -> Result<Vec<Block>, String> {
+    fn verify(&self, answer: &[u8]) -> Result<Vec<Block>, Undelivered> {
         let query = &self.upstream.ledger.query;
         let (history, tip) = (query.history(), query.tip());
         let (height, mut parent, mut verified) = (tip.height.next(), tip.reference(), Vec::new());
         let blocks = decode_blocks(answer, history.epoch().set.founders());
         let malformed =
             format!("its blocks from {height} on are malformed, or differ from their headers");
-        for block in blocks.map_err(|_| malformed)? {
+        for block in blocks.map_err(|_| Undelivered::Lie(malformed))? {
             let (header, height) = (&block.header, parent.height.next());
             check_next(parent, &block, history.at(height))
-                .map_err(|fault| format!("its block {height}: {fault}"))?;
+                .map_err(|fault| Undelivered::Lie(format!("its block {height}: {fault}")))?;
             // The signatures of a recovery alone do not make it valid. It is checked on the tip.
             if is_recovery(header) && !verified.is_empty() {
                 break;
             } else if is_recovery(header) {
                 let checked = self.executor.check_recovery(&block);
-                checked.map_err(|why| format!("its recovery at height {height}: {why}"))?;
+                checked.map_err(|fault| match fault {
+                    RecoveryFault::Store(error) => Undelivered::Failed(error.to_string()),
+                    fault => Undelivered::Lie(format!("its recovery at height {height}: {fault}")),
+                })?;
             }
             let is_last = header.changes_federation() || is_recovery(header);
             parent = header.reference();

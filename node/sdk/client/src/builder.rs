@@ -2,8 +2,6 @@
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
-use ureq::Agent;
-
 use crate::{
     Client, Notice, Result, SettingsError, Trust,
     client::{Credential, Observer, Shared},

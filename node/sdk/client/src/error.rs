@@ -5,7 +5,7 @@ mod payment;
 mod sealing;
 mod terms;
 
-use std::{fmt, io, path::PathBuf};
+use std::{fmt, path::PathBuf};
 
 pub use cairn_base::http::AuthoritiesFault;
 use cairn_ledger::refusal::Refusal;

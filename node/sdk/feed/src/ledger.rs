@@ -93,14 +93,15 @@ impl Ledger {
     /// When none answers, or two differ.
     pub async fn genesis_of(transports: &[Arc<dyn Transport>]) -> Result<Arc<Genesis>, SinkError> {
         let ask = |transport: Arc<dyn Transport>| async move {
-            let trust =
-                transport.send(request("/api/v2/trust", None)).await.and_then(
-                    |answer| match answer {
-                        (200, body) => Trust::from_json(&String::from_utf8_lossy(&body))
-                            .map_err(|_| "its answer is no trust file".to_owned()),
-                        (status, body) => Err(rejection(status, &body)),
-                    },
-                );
+            let trust = transport
+                .send(request("/api/v2/trust", None))
+                .await
+                .map_err(|it| it.to_string())
+                .and_then(|answer| match answer {
+                    (200, body) => Trust::from_json(&String::from_utf8_lossy(&body))
+                        .map_err(|_| "its answer is no trust file".to_owned()),
+                    (status, body) => Err(rejection(status, &body)),
+                });
             let name = transport.name();
             let trust = trust.map_err(|why| format!("{name} does not serve the genesis: {why}"))?;
             Ok((name.to_owned(), Arc::clone(trust.genesis())))
@@ -206,7 +207,7 @@ impl Ledger {
                 },
                 Ok((410, body)) => rejection(410, &body),
                 Ok((status, _)) => format!("status {status}"),
-                Err(why) => why,
+                Err(error) => error.to_string(),
             };
             faults.push(format!("{}: {why}", source.transport.name()));
         }

@@ -34,7 +34,7 @@ pub use self::{
     position::Position,
     reporter::{Pending, Reporter},
     secret::{Secret, secret},
-    transport::{Answer, Remotes, Request, Transport},
+    transport::{Answer, Remotes, Request, Transport, TransportError},
     verify::{Block, Transaction},
 };
 

@@ -184,7 +184,7 @@ impl Source {
     ) -> Result<Vec<u8>, Fault> {
         let path = format!("/api/v2/feed?{query}&wait_ms={}", wait.as_millis());
         let request = Request { path, body: None, bytes_max, timeout: wait + timeout };
-        match self.transport.send(request).await.map_err(Fault::Unreachable)? {
+        match self.transport.send(request).await.map_err(|it| Fault::Unreachable(it.to_string()))? {
             (200, page) => Ok(page),
             (410, body) => Err(Fault::Pruned(rejection(410, &body))),
             (status, body) => Err(Fault::Unreachable(rejection(status, &body))),

@@ -23,7 +23,31 @@ pub trait Transport: fmt::Debug + Send + Sync {
     fn name(&self) -> &str;
 
     /// Returns status and body of the response, or why there is none.
-    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String>;
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), TransportError>;
+}
+
+/// Why a request got no response.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct TransportError(Cause);
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+impl TransportError {
+    /// Wraps the error of a transport.
+    pub fn new(cause: impl Into<Cause>) -> Self {
+        Self(cause.into())
+    }
+
+    /// Whether the server's certificate is of an authority that the client does not trust.
+    pub fn is_unknown_authority(&self) -> bool {
+        let tls = match self.0.downcast_ref() {
+            Some(ureq::Error::Rustls(error)) => Some(error),
+            Some(ureq::Error::Io(error)) => error.get_ref().and_then(|it| it.downcast_ref()),
+            _ => None,
+        };
+        tls == Some(&rustls::CertificateError::UnknownIssuer.into())
+    }
 }
 
 /// A GET, or with a body a POST.
@@ -128,7 +152,7 @@ impl Remote {
         secret(self.key.as_ref(), self.key_file.as_deref(), "CAIRN_API_KEY")
     }
 
-    fn exchange(&self, request: Request) -> Result<(u16, Vec<u8>), Box<dyn std::error::Error>> {
+    fn exchange(&self, request: Request) -> Result<(u16, Vec<u8>), Cause> {
         let Request { bytes_max, timeout, .. } = request;
         let mut request = request.to(&self.root)?;
         if let Some(key) = self.key()?.filter(|it| !it.expose().is_empty()) {
@@ -152,9 +176,46 @@ impl Transport for Remote {
         &self.root
     }
 
-    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String> {
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), TransportError> {
         let remote = self.clone();
-        let exchange = move || remote.exchange(request).map_err(|error| error.to_string());
-        tokio::task::spawn_blocking(exchange).await.map_err(|error| error.to_string())?
+        let exchange = move || remote.exchange(request).map_err(TransportError);
+        tokio::task::spawn_blocking(exchange).await.map_err(TransportError::new)?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use rustls::{ServerConfig, ServerConnection, crypto::ring, pki_types::PrivateKeyDer};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_unknown_authority_is_told_from_a_closed_connection() {
+        let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
+        let config = ServerConfig::builder_with_provider(ring::default_provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let config = config.with_single_cert(vec![own.cert.der().clone()], key).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let urls = vec![format!("https://{}", listener.local_addr().unwrap())];
+        std::thread::spawn(move || {
+            let mut server = ServerConnection::new(config.into()).unwrap();
+            drop(server.complete_io(&mut listener.accept().unwrap().0));
+            drop(listener.accept());
+        });
+        let transport =
+            &Remotes { urls, ca: None, api_key: None, api_key_file: None }.transports().unwrap()[0];
+        let request = Request {
+            path: "/".to_owned(),
+            body: None,
+            bytes_max: 1,
+            timeout: Duration::from_secs(60),
+        };
+        for expected in [true, false] {
+            let error = transport.send(request.clone()).await.unwrap_err();
+            assert_eq!(error.is_unknown_authority(), expected, "{error}");
+        }
     }
 }

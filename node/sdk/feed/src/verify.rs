@@ -11,7 +11,7 @@ use cairn_ledger::{
     federation::FederationTip,
     ids::TransactionId,
     refusal::RecordedRefusal,
-    transaction::{Parsed, parse_all_stored},
+    transaction::Parsed,
     trust::{Trust, TrustError},
     validator_set::ValidatorSet,
     vote::Certificate,

@@ -147,9 +147,9 @@ impl Linker {
         let proof =
             self.counterpart(link.chain).seen.lock().check(&link, trusted.as_ref(), &page)?;
         let transaction = proof.as_ref().and_then(|it| self.key().author().prove(&link, it));
-        if let Some(Err(why)) = transaction.as_ref().map(|it| self.check_alone(it)) {
+        if let Some(Err(why)) = transaction.as_ref().map(|it| self.check_alone(it)).transpose()? {
             return match self.link_to(link.chain)? == Some(link) {
-                true => Err(CarryError::Page(why)),
+                true => Err(CarryError::Page(why.to_string())),
                 false => self.check(page, changed),
             };
         }

@@ -11,7 +11,6 @@ use cairn_ledger::{
     block::Lineage,
     ids::{ChainId, Hash, Height, TransactionId},
     link::{Link, LinkState, Move, MoveState, link_key},
-    quorum::least_quorum,
     transaction::parse_stored,
 };
 use cairn_store::StoreError;

@@ -2,7 +2,7 @@
 //!
 //! A request with the right to read causes this, so whatever a reader could cause without end has a rate.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc};
 
 use cairn_base::{
     backoff::Backoff,

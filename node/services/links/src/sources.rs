@@ -11,7 +11,7 @@ use cairn_api_types::{
     links::{NoticePage, NoticeRequest},
 };
 use cairn_base::terminal::harmless;
-use cairn_feed::{BodyKind, Remotes, Request, Transport};
+use cairn_feed::{BodyKind, Remotes, Request, Transport, TransportError};
 
 use crate::file::FileEntry;
 
@@ -102,6 +102,8 @@ impl Source {
     }
 }
 
-fn with_remedy(why: String) -> String {
-    if why.contains("UnknownIssuer") { why + ": set `ca_file` in the file of links" } else { why }
+fn with_remedy(error: TransportError) -> String {
+    let remedy =
+        if error.is_unknown_authority() { ": set `ca_file` in the file of links" } else { "" };
+    format!("{error}{remedy}")
 }

@@ -12,7 +12,7 @@ use cairn_api_types::{
     Tally,
     links::{LinkVotes, NoticePage, NoticeRequest},
 };
-use cairn_keys::member::{Draft, MemberKey};
+use cairn_keys::member::{Draft, MemberKey, SignerError};
 use cairn_ledger::{
     block::Lineage,
     chain::check_decided,
@@ -21,22 +21,41 @@ use cairn_ledger::{
     json::Strictness,
     link::{Link, LinkProof, LinkState},
     recovery::is_recovery,
+    refusal::Refusal,
     signature::SigningKey,
     transaction,
     trust::Trust,
 };
 use cairn_moves::Author;
+use cairn_store::StoreError;
 use futures_util::future::join_all;
 
 use crate::{
     LOG_TARGET, Linker,
-    deliver::{Submitted, decided, decoded},
+    deliver::{CarryError, Submitted, decided, decoded},
     file::{FileEntries, FileEntry},
     sources::{Endpoints, Source},
 };
 
 /// The validators and recoveries of a ledger after each of its changes, from the genesis on.
 type Succession = Vec<(Height, Lineage)>;
+
+/// Why a version of a link is not in force yet.
+#[derive(Debug, thiserror::Error)]
+enum VoteError {
+    #[error(
+        "it has {power} of the {needed} votes that it needs; {missing} have not voted for the same terms"
+    )]
+    NoQuorum { power: u64, needed: u64, missing: String },
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Unsigned(#[from] SignerError),
+    #[error(transparent)]
+    Unsent(#[from] CarryError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
 
 impl Linker {
     /// Works towards all entries. Returns the first obstacle, which holds up no other entry.
@@ -56,7 +75,9 @@ impl Linker {
         let mut problem = None;
         for (name, wanted) in entries.keys().zip(wanted) {
             let result = match wanted {
-                Ok(Some(link)) => self.put_in_force(link, member.clone()).await,
+                Ok(Some(link)) => {
+                    self.put_in_force(link, member.clone()).await.map_err(|it| it.to_string())
+                }
                 other => other.map(drop),
             };
             problem = problem.or(result.err().map(|why| format!("link {name}: {why}")));
@@ -180,7 +201,11 @@ impl Linker {
         }
     }
 
-    async fn put_in_force(self: &Arc<Self>, link: Link, member: MemberKey) -> Result<(), String> {
+    async fn put_in_force(
+        self: &Arc<Self>,
+        link: Link,
+        member: MemberKey,
+    ) -> Result<(), VoteError> {
         let version = link.clone();
         decided(self.blocking(move |it| it.vote(&version, &member)).await?).await;
         // A refusal means that another validator was faster. The next attempt shows any other cause.
@@ -190,52 +215,44 @@ impl Linker {
         Ok(())
     }
 
-    fn vote(&self, link: &Link, member: &MemberKey) -> Result<Submitted, String> {
+    fn vote(&self, link: &Link, member: &MemberKey) -> Result<Submitted, VoteError> {
         let cast =
             self.in_registry(|registry, view| registry.get(view, link.vote_key(&member.public())));
-        if cast.map_err(|it| it.to_string())?.is_some() || self.is_superseded(link) {
+        if cast?.is_some() || self.is_superseded(link) {
             return Ok(Submitted::default());
         }
-        self.check_alone(&Author::new(self.chain, &Draft(member.public())).vote(link))?;
-        let vote = member
-            .sign_with(|key| Author::new(self.chain, key).vote(link))
-            .map_err(|it| it.to_string())?;
+        self.check_alone(&Author::new(self.chain, &Draft(member.public())).vote(link))??;
+        let vote = member.sign_with(|key| Author::new(self.chain, key).vote(link))?;
         tracing::info!(target: LOG_TARGET, link = link.name, chain = %link.chain, "votes for a link");
-        self.submit(vec![vote]).map_err(|it| it.to_string())
+        Ok(self.submit(vec![vote])?)
     }
 
     /// Validators that conclude at once send the same transaction.
-    fn conclude(&self, link: &Link) -> Result<Submitted, String> {
-        let count = self
-            .in_registry(|registry, view| registry.link_count(view))
-            .map_err(|it| it.to_string())?;
+    fn conclude(&self, link: &Link) -> Result<Submitted, VoteError> {
+        let count = self.in_registry(|registry, view| registry.link_count(view))?;
         if self.is_superseded(link) {
             return Ok(Submitted::default());
         }
-        let LinkVotes { voters, power, needed, .. } =
-            self.votes(link).map_err(|it| it.to_string())?;
+        let LinkVotes { voters, power, needed, .. } = self.votes(link)?;
         if power < needed {
-            let missing = Tally::of(&voters).missing();
-            return Err(format!(
-                "it has {power} of the {needed} votes that it needs; {} have not voted for the same terms",
-                missing.join(", ")
-            ));
+            let missing = Tally::of(&voters).missing().join(", ");
+            return Err(VoteError::NoQuorum { power, needed, missing });
         }
         let election =
             Author::new(self.chain, &SigningKey::from_seed(self.chain.0)).elect(link, count);
-        self.check_alone(&election)?;
-        self.submit(vec![election]).map_err(|it| it.to_string())
+        self.check_alone(&election)??;
+        Ok(self.submit(vec![election])?)
     }
 
     fn is_superseded(&self, link: &Link) -> bool {
         matches!(self.link_to(link.chain), Ok(Some(now)) if now.number >= link.number)
     }
 
-    /// Keeps a transaction out of the blocks that each attempt would have refused anew.
-    pub(crate) fn check_alone(&self, bytes: &[u8]) -> Result<(), String> {
-        let parsed =
-            transaction::parse(bytes.into(), Strictness::Strict).map_err(|it| it.to_string())?;
-        let results = self.node.query.check([&parsed]).map_err(|it| it.to_string())?;
-        results.into_iter().collect::<Result<(), _>>().map_err(|it| it.to_string())
+    /// Checks a transaction against the state. Without that, each attempt would add a refused transaction to a block.
+    pub(crate) fn check_alone(&self, bytes: &[u8]) -> Result<Result<(), Refusal>, StoreError> {
+        match transaction::parse(bytes.into(), Strictness::Strict) {
+            Ok(parsed) => Ok(self.node.query.check([&parsed])?.into_iter().collect()),
+            Err(refusal) => Ok(Err(refusal)),
+        }
     }
 }

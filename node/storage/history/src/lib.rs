@@ -13,15 +13,14 @@ use std::{path::Path, sync::Arc};
 use cairn_ledger::{
     block::{Block, Header},
     chain::parse_committed,
-    execution::Outcome,
     federation::{Election, FederationTip},
     genesis::Genesis,
     ids::{Height, Position},
     protocol::Protocol,
     receipt::SetChange,
     recovery::is_recovery,
-    transaction::{Parsed, parse_all_stored},
-    trust::Trust,
+    transaction::Parsed,
+    trust::{Trust, TrustError},
     validator_set::ValidatorSet,
     vote::CertificateError,
 };
@@ -70,6 +69,24 @@ pub struct History {
 enum Replay {
     Block(Height),
     Elections(Checkpoint),
+}
+
+/// Why a block from a peer is not taken as the next change of the federation.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SkipError {
+    /// The known validators have not certified the block.
+    #[error("block {0}: {1}")]
+    Undecided(Height, CertificateError),
+    /// The trust file contradicts the block.
+    #[error(transparent)]
+    Untrusted(#[from] TrustError),
+    /// The block changes nothing, or another change comes before it.
+    #[error("block {0} is not the next change of the federation")]
+    NotNext(Height),
+    /// The block is valid, and this node's disk has failed.
+    #[error("no copy of block {0} can be written")]
+    Unwritable(Height),
 }
 
 impl History {
@@ -227,14 +244,11 @@ impl History {
 
     /// The history after a later block that changed the federation, which comes from a peer and is not in
     /// the store. `elections` are those of [`Self::step_after`]. A copy of both is kept.
-    ///
-    /// # Errors
-    /// A sentence that says why it is not the next step.
-    pub fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, String> {
+    pub fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, SkipError> {
         let (height, mut next) = (change.header.height, self.fork());
-        self.verify(change).map_err(|error| format!("block {height}: {error}"))?;
-        self.check_trusted(&change.header).map_err(|error| error.to_string())?;
-        let not_next = || format!("block {height} is not the next change of the federation");
+        self.verify(change).map_err(|error| SkipError::Undecided(height, error))?;
+        self.check_trusted(&change.header)?;
+        let not_next = || SkipError::NotNext(height);
         let before = change.header.federation.as_ref().ok_or_else(not_next)?.changed;
         if before > self.tip().changed() && self.rules().skips_ended_elections() {
             next.set_elections(elections, before).map_err(|_| not_next())?;
@@ -244,8 +258,7 @@ impl History {
         if next.tip().changed() != height || height <= self.tip().changed() {
             return Err(not_next());
         }
-        let unkept = || format!("no copy of block {height} can be written");
-        next.write_last_step(change, replaced).then_some(next).ok_or_else(unkept)
+        next.write_last_step(change, replaced).then_some(next).ok_or(SkipError::Unwritable(height))
     }
 
     fn fork(&self) -> Self {
@@ -406,8 +419,8 @@ mod tests {
         let federation = Federation::new(4);
         let history = History::founded(&federation.genesis);
         let mut block = (*federation.commit(&MemoryStore::new(&federation.genesis), &[])).clone();
-        assert!(history.skip_to(&block, &[]).unwrap_err().contains("not the next change"));
+        assert!(matches!(history.skip_to(&block, &[]), Err(SkipError::NotNext(_))));
         block.certificate.signatures.truncate(2);
-        assert!(history.skip_to(&block, &[]).unwrap_err().starts_with("block 1: "));
+        assert!(matches!(history.skip_to(&block, &[]), Err(SkipError::Undecided(Height(1), _))));
     }
 }

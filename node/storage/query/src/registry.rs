@@ -6,7 +6,6 @@ use cairn_ledger::{
     ids::{Height, OutputReference, PublicKey, TransactionId},
     json::Value,
     policy::Policy,
-    quorum::least_quorum,
     registry::{Kind, Registry, class_key, policy_key, unique_key, vote_key},
     rules::View,
 };

@@ -29,10 +29,10 @@ use cairn_chain::{
     fetch::{BlockSource, Fetch},
     shell::{CertifiedHeader, Offer, SnapshotRequest},
 };
-use cairn_history::History;
+use cairn_history::{History, SkipError};
 use cairn_ledger::{
     block::{Block, Header},
-    encoding::Reader,
+    encoding::{DecodeError, Reader},
     ids::Height,
     validator_set::ValidatorSet,
 };
@@ -78,7 +78,18 @@ enum NotJoined {
     Failed(Failure),
 }
 
-/// What a process does only once.
+/// Why a peer has not provided the next change of the federation.
+#[derive(Debug, thiserror::Error)]
+enum ChangeError {
+    #[error(transparent)]
+    Unanswered(#[from] AskError),
+    #[error(transparent)]
+    Malformed(#[from] DecodeError),
+    #[error(transparent)]
+    Refused(#[from] SkipError),
+}
+
+/// The steps of joining that a process takes only once.
 #[derive(Debug, Default)]
 pub(super) struct JoinAttempts {
     /// The chain has waited in vain for enough offers.
@@ -225,7 +236,7 @@ impl SnapshotFetch<'_> {
             (self.report)(&format!("has fetched {} % of it", u32::from(next.shard()) * 100 / 256));
             match sources.advance(&mut queue).await {
                 Ok(parts) => _ = sender.send(parts).await,
-                Err(why) => fetched = Err(NotJoined::Because(why)),
+                Err(error) => fetched = Err(NotJoined::Because(error.to_string())),
             }
         }
         drop(sender);
@@ -253,7 +264,7 @@ impl SnapshotFetch<'_> {
         let (before, recoveries) = (history.epoch().made, history.recoveries().len());
         for (peer, offer) in &offers {
             if let Err(why) = follow_changes(source, history, *peer, offer.changed).await {
-                tracing::debug!(target: "cairn_node::node", why, from = *peer, "a change of the federation was not taken");
+                tracing::debug!(target: "cairn_node::node", %why, from = *peer, "a change of the federation was not taken");
             }
         }
         if let Some(failure) = self.abandoned_by(history, recoveries) {
@@ -356,7 +367,7 @@ async fn follow_changes(
     history: &mut Arc<History>,
     peer: Peer,
     to: Height,
-) -> Result<(), String> {
+) -> Result<(), ChangeError> {
     let (mut blocks, mut followed) = (0, Ok(()));
     while history.tip().changed() < to && followed.is_ok() {
         followed = next_change(source, history, peer).await.map(|next| *history = Arc::new(next));
@@ -374,7 +385,7 @@ async fn next_change(
     source: &dyn BlockSource,
     history: &History,
     peer: Peer,
-) -> Result<History, String> {
+) -> Result<History, ChangeError> {
     let skips = history.rules().skips_ended_elections();
     if skips
         && history.prunes()
@@ -390,20 +401,17 @@ async fn fetch_change(
     history: &History,
     peer: Peer,
     skips: bool,
-) -> Result<History, String> {
+) -> Result<History, ChangeError> {
     let after = history.tip().changed();
     let request = match skips {
         true => SnapshotRequest::StepAfter(after),
         false => SnapshotRequest::ChangeAfter(after),
     };
-    let bytes =
-        source.fetch(peer, Fetch::Snapshot(request)).await.map_err(|error| error.to_string())?;
+    let bytes = source.fetch(peer, Fetch::Snapshot(request)).await?;
     let mut reader = Reader::new("change of the federation", &bytes);
-    let elections = if skips { reader.bytes(bytes.len()) } else { Ok(&[][..]) };
-    let elections = elections.map_err(|error| error.to_string())?;
-    let change = Block::decode(reader.rest(), history.epoch().set.founders());
-    let change = change.map_err(|error| error.to_string())?;
-    block_in_place(|| history.skip_to(&change, elections))
+    let elections = if skips { reader.bytes(bytes.len())? } else { &[] };
+    let change = Block::decode(reader.rest(), history.epoch().set.founders())?;
+    Ok(block_in_place(|| history.skip_to(&change, elections))?)
 }
 
 /// Fetches and verifies the block before a height, and the header at it.

@@ -184,7 +184,7 @@ impl ChainRecovery {
             registrations.sort();
             let why = match block_in_place(|| self.executor().recovery(&registrations)) {
                 Ok((block, after)) => return Ok(Document::new(&block, after.set())),
-                Err(why) => why,
+                Err(fault) => fault.to_string(),
             };
             registrations.push(self.spare_of(epoch, intact.next().ok_or(why)?).await?);
         }
@@ -228,7 +228,7 @@ impl ChainRecovery {
             self.collect_signatures(&epoch, &epoch.asked(&without)?, &mut document).await?;
         }
         let block = document.block().map_err(|error| error.to_string())?;
-        block_in_place(|| self.executor().check_recovery(&block))?;
+        block_in_place(|| self.executor().check_recovery(&block)).map_err(|it| it.to_string())?;
         epoch.chain.put(block);
         if self.query.reaches(height, STORED_WITHIN).await
             && block_in_place(|| self.store.header(height)).is_ok_and(|it| it == Some(header))

@@ -4,29 +4,63 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{self, Block, Body},
-    chain::{check_decided, check_parent},
+    block::{self, Block, BlockReference, Body, HeaderFault},
+    chain::{ChainFault, check_decided, check_parent},
     cores::OneCore,
     execution::{Outcome, candidates, committed},
     federation::FederationTip,
-    recovery::is_recovery,
+    ids::Height,
+    recovery::{RecoveryError, is_recovery},
     vote::Certificate,
 };
+use cairn_store::StoreError;
 
 use super::{Executed, Executor};
+
+/// Why a recovery cannot be made, or is not the next block.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecoveryFault {
+    /// The store cannot be read. This says nothing about the block or its sender.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The block is an ordinary one.
+    #[error("it is no recovery")]
+    NoRecovery,
+    /// The recovery is the last stored block.
+    #[error("it was applied already, as block {0}")]
+    Applied(Height),
+    /// The recovery continues another block than the last stored one.
+    #[error("it follows block {} {}, and the last one here is {} {}", parent.height, parent.block_id, tip.height, tip.block_id)]
+    OtherParent {
+        /// The block that the recovery names.
+        parent: BlockReference,
+        /// The last stored block.
+        tip: BlockReference,
+    },
+    /// The rules refuse one of the registrations, with this text.
+    #[error("a registration is refused: {0}")]
+    Refused(String),
+    /// The rules for recoveries do not allow these new keys.
+    #[error(transparent)]
+    Rules(#[from] RecoveryError),
+    /// The header differs from the result of executing the block.
+    #[error(transparent)]
+    Header(#[from] HeaderFault),
+    /// The members have not certified it.
+    #[error(transparent)]
+    Undecided(#[from] ChainFault),
+}
 
 impl Executor {
     /// The next block, which registers these consensus keys; without signatures. Returns the
     /// federation after it, too.
-    ///
-    /// # Errors
-    /// A sentence that says why the chain cannot be recovered like this.
-    pub fn recovery(&self, registrations: &Body) -> Result<(Block, FederationTip), String> {
+    pub fn recovery(&self, registrations: &Body) -> Result<(Block, FederationTip), RecoveryFault> {
         let Executed { candidates, decisions, federation, link } =
             self.execute_recovery(registrations)?;
         for outcome in &decisions.outcomes {
             if let Outcome::Refused(why) = outcome {
-                return Err(format!("a registration is refused: {}", why.text));
+                return Err(RecoveryFault::Refused(why.text.to_string()));
             }
         }
         let (tip, _) = self.store.tip();
@@ -43,55 +77,37 @@ impl Executor {
     }
 
     /// Checks whether a signed recovery is the next block. It is not stored.
-    ///
-    /// # Errors
-    /// A sentence that says why not.
-    pub fn check_recovery(&self, block: &Block) -> Result<(), String> {
-        let (header, set) = (&block.header, self.federation.set());
-        let verdict = check_decided(header, &block.certificate, set);
-        verdict.map_err(|error| error.to_string())?;
-        self.examine_recovery(block)
-    }
-
-    /// The same without its signatures.
-    ///
-    /// # Errors
-    /// A sentence that says why not.
-    pub fn examine_recovery(&self, block: &Block) -> Result<(), String> {
+    pub fn check_recovery(&self, block: &Block) -> Result<(), RecoveryFault> {
+        check_decided(&block.header, &block.certificate, self.federation.set())?;
         self.recovered_by(block).map(|_| ())
     }
 
     /// The federation after a recovery that is the next block, whoever has signed it.
-    ///
-    /// # Errors
-    /// A sentence that says why it is not.
-    pub fn recovered_by(&self, block: &Block) -> Result<FederationTip, String> {
+    pub fn recovered_by(&self, block: &Block) -> Result<FederationTip, RecoveryFault> {
         let header = &block.header;
         if !is_recovery(header) {
-            return Err("it is no recovery".to_owned());
+            return Err(RecoveryFault::NoRecovery);
         }
         let (tip, _) = self.store.tip();
         if tip.block == header.id() {
-            return Err(format!("it was applied already, as block {}", tip.height));
+            return Err(RecoveryFault::Applied(tip.height));
         }
         if check_parent(tip.reference(), header).is_err() {
-            return Err(format!(
-                "it follows block {} {}, and the last one here is {} {}",
-                header.height.0.saturating_sub(1),
-                header.parent,
-                tip.height,
-                tip.block
-            ));
+            let parent = BlockReference {
+                height: Height(header.height.0.saturating_sub(1)),
+                block_id: header.parent,
+            };
+            return Err(RecoveryFault::OtherParent { parent, tip: tip.reference() });
         }
-        block::follows(&tip, header, header.time_ms).map_err(|fault| fault.to_string())?;
+        block::follows(&tip, header, header.time_ms)?;
         let executed = self.execute_recovery(&block.body)?;
-        executed.matches(header).map_err(|fault| fault.to_string())?;
+        executed.matches(header)?;
         Ok(executed.federation)
     }
 
-    pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, String> {
+    pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, RecoveryFault> {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
-        let decisions = self.run(&candidates, 0).map_err(|error| error.to_string())?;
+        let decisions = self.run(&candidates, 0)?;
         let height = self.store.tip().0.height.next();
         let committed = committed(&candidates, &decisions.outcomes);
         #[cfg(feature = "planted-bugs")]
@@ -101,8 +117,7 @@ impl Executor {
             let link = link.map(|link| block::FederationLink { extension, ..link });
             return Ok(Executed { candidates, decisions, federation, link });
         }
-        let recovered = self.federation.recovered(height, committed);
-        let (federation, link) = recovered.map_err(|error| error.to_string())?;
+        let (federation, link) = self.federation.recovered(height, committed)?;
         Ok(Executed { candidates, decisions, federation, link: Some(link) })
     }
 }

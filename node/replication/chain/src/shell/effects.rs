@@ -516,7 +516,7 @@ impl<H: Host> Chain<H> {
         {
             let from = self.name(from);
             tracing::warn!(
-                target: LOG_TARGET, height = height.0, from, why, "a recovery was refused"
+                target: LOG_TARGET, height = height.0, from, %why, "a recovery was refused"
             );
             return false;
         }

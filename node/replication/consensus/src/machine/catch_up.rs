@@ -6,7 +6,7 @@ use cairn_ledger::{
     chain::{ChainFault, check_decided},
     ids::{Height, Peer},
     recovery::is_recovery,
-    vote::{Certificate, CertificateError},
+    vote::Certificate,
 };
 
 use super::{Effect, Machine, Phase, Timer};

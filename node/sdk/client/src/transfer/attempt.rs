@@ -4,7 +4,7 @@ use std::{thread, time::Duration};
 
 use cairn_base::{
     backoff::{Backoff, jitter},
-    clock::{self, Stopwatch},
+    clock::Stopwatch,
 };
 
 use crate::{

@@ -21,7 +21,7 @@ use cairn_store::testing::{Federation, create, key};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
 
-use crate::{Request, Transport};
+use crate::{Request, Transport, TransportError};
 
 /// The seeds of the member keys.
 const MEMBERS: [u8; 4] = [129, 130, 131, 132];
@@ -194,11 +194,14 @@ impl Transport for Node {
         "a node"
     }
 
-    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), String> {
+    async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), TransportError> {
         if request.path == "/api/v2/status?current=true" {
             return Ok((if *self.is_cut_off.lock() { 503 } else { 200 }, Vec::new()));
         }
-        let query = request.path.strip_prefix("/api/v2/feed?").ok_or("no such route")?;
+        let query = request
+            .path
+            .strip_prefix("/api/v2/feed?")
+            .ok_or(TransportError::new("no such route"))?;
         self.requests.lock().push(query.to_owned());
         let number = |name, default: usize| {
             query.split('&').find_map(|it| it.strip_prefix(name)?.parse().ok()).unwrap_or(default)
@@ -219,7 +222,7 @@ impl Transport for Node {
         let Some(blocks) = (if blocks.is_empty() { Some(blocks) } else { (self.lie)(blocks) })
         else {
             tokio::time::sleep(request.timeout).await;
-            return Err("timeout".to_owned());
+            return Err(TransportError::new("timeout"));
         };
         let blocks = blocks.into_iter().map(Box::new).map(Ok::<_, Infallible>);
         Ok((200, FeedPage::encode(all.last(), blocks, 4).unwrap()))

@@ -1,16 +1,13 @@
 //! Checks the hashes and certificates of blocks as they are added to a backup. Each block is read back, and
 //! proven by the validators that voted on it; its transactions are not executed again.
 
-use std::sync::Arc;
-
 use cairn_ledger::{
     block::{self, Block, BlockReference},
     chain::{ChainFault, check_next, parse_committed},
-    execution::Outcome,
     federation::FederationTip,
     genesis::Genesis,
     ids::{BlockId, Height},
-    transaction::{Parsed, parse_all_stored},
+    transaction::Parsed,
 };
 
 use super::{

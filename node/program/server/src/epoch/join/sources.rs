@@ -34,6 +34,26 @@ const CHUNKS_AT_ONCE: usize = 4;
 /// The ranges that the store has not got yet, in order, with the chunks that were fetched.
 pub(super) type ChunkQueue = VecDeque<(IdRange, Option<Bytes>)>;
 
+/// Why a chunk was not fetched.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ChunkError {
+    #[error("a chunk is too large")]
+    TooLarge,
+    #[error("validators with more than a third of the voting power must confirm it: {0}")]
+    Unconfirmed(Unconfirmed),
+}
+
+/// Why one attempt has not confirmed a chunk.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unconfirmed {
+    #[error("too few are connected")]
+    TooFew,
+    #[error(transparent)]
+    Unanswered(AskError),
+    #[error("they have different ones")]
+    Different,
+}
+
 /// Whether these validators have more than a third of the voting power.
 pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
     let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
@@ -59,14 +79,14 @@ impl<'a> Sources<'a> {
     pub(super) async fn advance(
         &self,
         queue: &mut ChunkQueue,
-    ) -> Result<Vec<SnapshotPart>, String> {
+    ) -> Result<Vec<SnapshotPart>, ChunkError> {
         let front = queue.drain(..CHUNKS_AT_ONCE.min(queue.len())).map(async |(range, chunk)| {
             let chunk = match chunk {
                 Some(chunk) => chunk,
                 None => self.chunk(range, range.shard().into()).await?,
             };
-            Ok::<_, String>(match chunk.is_empty() {
-                true => range.halves().ok_or("a chunk is too large")?.map(|it| (it, None)).into(),
+            Ok::<_, ChunkError>(match chunk.is_empty() {
+                true => range.halves().ok_or(ChunkError::TooLarge)?.map(|it| (it, None)).into(),
                 false => vec![(range, Some(chunk))],
             })
         });
@@ -80,13 +100,13 @@ impl<'a> Sources<'a> {
     }
 
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
-    async fn chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, String> {
+    async fn chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
         let (begun, mut attempt) = (Instant::now(), 0);
         loop {
             let mut peers = self.ranked(turn);
             let suffice = |count: &usize| has_a_correct_one(self.set, peers[..*count].to_vec());
             let why = match (1..=peers.len()).find(suffice) {
-                None => "too few are connected".to_owned(),
+                None => Unconfirmed::TooFew,
                 Some(count) => {
                     match attempt {
                         0 => peers.truncate(count),
@@ -103,9 +123,7 @@ impl<'a> Sources<'a> {
                 }
             };
             if begun.elapsed() >= STEP_TIMEOUT {
-                return Err(format!(
-                    "validators with more than a third of the voting power must confirm it: {why}"
-                ));
+                return Err(ChunkError::Unconfirmed(why));
             }
             attempt += 1;
             sleep(RETRY_AFTER).await;
@@ -122,7 +140,7 @@ impl<'a> Sources<'a> {
     }
 
     /// The chunk of the first validator, if enough of the others confirm it.
-    async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, String> {
+    async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, Unconfirmed> {
         let ask = |peer: &Peer| match *peer == peers[0] {
             true => {
                 self.peers.fetch(*peer, Fetch::Snapshot(SnapshotRequest::Chunk(self.height, range)))
@@ -146,8 +164,8 @@ impl<'a> Sources<'a> {
         }
         match (chunk, hashes.iter().find_map(|hash| hash.as_ref().err())) {
             (Ok(chunk), _) if hashes[0].as_ref().ok() == right => Ok(chunk),
-            (_, Some(error)) => Err(error.to_string()),
-            (_, None) => Err("they have different ones".to_owned()),
+            (_, Some(error)) => Err(Unconfirmed::Unanswered(error.clone())),
+            (_, None) => Err(Unconfirmed::Different),
         }
     }
 }
@@ -189,7 +207,7 @@ mod tests {
     }
 
     impl Sources<'_> {
-        async fn shard(&self, shard: u8) -> Result<Vec<SnapshotPart>, String> {
+        async fn shard(&self, shard: u8) -> Result<Vec<SnapshotPart>, ChunkError> {
             let (mut queue, mut parts) =
                 (ChunkQueue::from([(IdRange::of_shard(shard), None)]), Vec::new());
             while !queue.is_empty() {
@@ -219,7 +237,10 @@ mod tests {
             let requests_max = match expected {
                 Ok(requests) => requests,
                 Err(text) => {
-                    assert!(sources.shard(0).await.unwrap_err().contains(text), "{why}");
+                    assert!(
+                        sources.shard(0).await.unwrap_err().to_string().contains(text),
+                        "{why}"
+                    );
                     continue;
                 }
             };
