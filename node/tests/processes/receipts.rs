@@ -63,7 +63,7 @@ fn forged(federation: &Federation) -> String {
     let committed = committed(&candidates, &execution.outcomes);
     let mut link = FederationTip::founded(genesis).after(height, committed).1.unwrap();
     link.extension = MARK;
-    let header = block::seal_with(Some(link), (&tip, tip.order), (&candidates, &execution), 0, 0);
+    let header = block::build_with(Some(link), (&tip, tip.order), (&candidates, &execution), 0, 0);
     let vote = vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
     let sign = |node: &Node| keys::read(&node.directory.join("member.key")).unwrap().sign(&vote);
     let signatures = (0..3).zip(federation.nodes.iter().map(sign)).collect();

@@ -7,7 +7,7 @@
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
 //! purpose, and each must be found. Some seeds run once more with their
-//! stores in a real TiKV, and must give the same result.
+//! stores in TiKV's test servers, and must give the same result.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 

@@ -11,7 +11,7 @@ use cairn_ledger::{
 
 use crate::{federation::member_key, roster::node_of};
 
-/// The seeds of keys: one that stays admitted, one that comes and goes, and one whose admission was held back.
+/// The seeds of keys: one that stays admitted, one that comes and goes, and one whose enrolment was held back.
 const KEPT: u8 = 90;
 const REVOKED: u8 = 91;
 const HELD_BACK: u8 = 92;
@@ -47,7 +47,7 @@ pub(crate) fn changes(record: &Federation, liar: &SigningKey, seed: u64) -> Vec<
     ]
 }
 
-/// Checks that no lie had an effect, and that elections and recoveries have ended no admission.
+/// Checks that no lie had an effect, and that elections and recoveries have ended no enrolment.
 pub(crate) fn check(record: &Federation) {
     let mut members = record.set().validators().iter();
     if members.all(|it| record.last_observer_change(&it.member_key).is_none()) {

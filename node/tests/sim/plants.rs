@@ -104,7 +104,7 @@ impl Planted {
         Self::Chain(Plant::TrustScores),
         Self::Chain(Plant::BatchesNotInJournal),
         Self::Chain(Plant::WaitForLog),
-        Self::Chain(Plant::NoShares),
+        Self::Chain(Plant::NoQuotas),
         Self::Chain(Plant::BatchesOnlyFromOrigin),
     ];
 

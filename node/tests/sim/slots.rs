@@ -1,4 +1,4 @@
-//! The log of a run in a real TiKV. Each validator opens its own view of it when it starts, and
+//! The log of a run in TiKV's test servers. Each validator opens its own view of it when it starts, and
 //! leaves it behind when it crashes, also the one that writes.
 //!
 //! A lease expires in real time, so two runs of a seed may have their batches at different

@@ -18,6 +18,20 @@
 //! * `event_source`: keeps the event streams of browsers alive during an outage.
 //! * `admin`: the admin port.
 //! * `error`: maps failures to responses; [`codes`] lists the stable codes.
+//!
+//! # The HTTP server
+//!
+//! * **Connections** are bounded. When all places are taken, the connection that has been idle for
+//!   longest is closed for a new one. Up to 4,096 connections wait to be accepted.
+//! * **The last response** of a connection is often sent while the client still sends, as when a body is
+//!   too large. Closing the socket then would reset the connection, and the client could lose the
+//!   response. So the rest is read and discarded for up to five seconds.
+//! * **Access** is checked in this order: rate of the
+//!   address, key or token, rate of the key, right.
+//! * **Admission** parses transactions and checks signatures. All requests share one queue: whatever
+//!   arrives while a batch is checked is the next batch, because a signature in a batch of a hundred
+//!   costs a third of one alone. Under load, single transactions also wait shortly (`docs/internals/consensus.md`) for others.
+//! * **Errors** have one table that maps each cause to an answer in both API versions.
 
 use std::{
     collections::HashMap,

@@ -1,15 +1,8 @@
 //! An API for tests: it has a store in memory, and a log whose batches are decided immediately.
 #![allow(clippy::unwrap_used, reason = "a failure ends the test")]
 
-use std::{
-    path::PathBuf,
-    sync::{
-        Arc, OnceLock, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{path::PathBuf, sync::Arc};
 
-use async_trait::async_trait;
 use axum::{
     Router,
     body::{Body, to_bytes},
@@ -22,9 +15,8 @@ use cairn_ledger::{
     transaction,
 };
 use cairn_mempool::{Lookup, Mempool, MempoolLimits};
-use cairn_mesh::Peer;
 use cairn_order::{
-    AppendError, Batch, Lead, Order, Ordered, ReadError,
+    Batch, Order,
     scripted::{Script, ScriptedLog},
 };
 use cairn_query::Query;

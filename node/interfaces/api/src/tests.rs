@@ -1,8 +1,6 @@
 //! Complete requests and responses, with a store in memory and a log whose batches are decided
 //! immediately.
 
-use std::sync::atomic::Ordering;
-
 use axum::{
     body::Body,
     http::{Request, StatusCode},

@@ -11,7 +11,7 @@ use cairn_api::{
 use cairn_api_types::{AttachedFile, Attestation};
 use cairn_base::text::bare;
 use cairn_ledger::terms::Subject;
-use cairn_search::{Label, Mark, Selection};
+use cairn_search::{Label, PageToken, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -52,7 +52,7 @@ async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiErro
 pub(super) fn section(
     reader: &Reader,
     subject: Subject,
-    after: Option<Mark>,
+    after: Option<PageToken>,
 ) -> Result<Markup, ApiError> {
     if !reader.has_terms() {
         return Ok(html! {});
@@ -71,7 +71,7 @@ pub(super) fn section(
             p.muted { "Anybody can make a statement. The ledger proves who made it, not that it is true. The oldest is first." }
             ul.statements { @for row in &page.rows { (item(reader, &catalog::statement_at(reader.query(), row)?)) } }
         }
-        @if let Some(Mark(mark)) = page.next {
+        @if let Some(PageToken(mark)) = page.next {
             p { a href={ "/explorer/statements/" (about) "?after=" (hex::encode(mark)) } { "Later statements" } }
         }
     })

@@ -11,7 +11,7 @@ use cairn_api::{
 use cairn_api_types::{ClassVersion, PolicyInForce};
 use cairn_base::text::bare;
 use cairn_ledger::{class::Class, ids::PublicKey};
-use cairn_search::{Label, Mark, Rows, Selection};
+use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -41,7 +41,7 @@ pub(super) async fn one(
 /// A page of the first declarations of classes, newest first.
 pub(super) fn declarations(
     reader: &Reader,
-    after: Option<Mark>,
+    after: Option<PageToken>,
 ) -> Result<Option<cairn_search::Page>, ApiError> {
     let all = Selection::all(Rows::Classes, reader.height);
     reader.select(Selection {
@@ -81,7 +81,7 @@ async fn classes(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
                         (lines::line(&html! { a href={ "/explorer/classes/" (name) } { (name) } }, &who, first.created.time_ms, &first.id))
                     }
                 }
-                @if let Some(Mark(mark)) = page.next { p.pages { a href={ "?after=" (hex::encode(mark)) } rel="next" { "Older" } } }
+                @if let Some(PageToken(mark)) = page.next { p.pages { a href={ "?after=" (hex::encode(mark)) } rel="next" { "Older" } } }
             } @else { (reader.not_searched("Classes")) }
             (policy(reader)?)
         };

@@ -5,7 +5,7 @@ use std::{fmt::Write, str::FromStr};
 use cairn_api::pages::{ApiError, QueryParameters};
 use cairn_base::text::bare;
 use cairn_ledger::class;
-use cairn_search::Mark;
+use cairn_search::PageToken;
 use jiff::{civil::Date, tz::Offset};
 use maud::{Markup, html};
 
@@ -76,10 +76,10 @@ pub(super) fn class(parameters: &QueryParameters) -> Result<Option<String>, ApiE
 }
 
 /// The row after which a list continues.
-pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<Mark>, ApiError> {
+pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<PageToken>, ApiError> {
     parameters
         .text("after")
-        .map(|text| hex::decode(text).map(Mark).map_err(|_| ApiError::Cursor))
+        .map(|text| hex::decode(text).map(PageToken).map_err(|_| ApiError::Cursor))
         .transpose()
 }
 

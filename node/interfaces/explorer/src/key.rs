@@ -15,7 +15,7 @@ use cairn_ledger::{
     ids::{Height, PublicKey},
     terms::Subject,
 };
-use cairn_search::{Label, Mark, Row, Rows, Selection};
+use cairn_search::{Label, PageToken, Row, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -131,7 +131,7 @@ fn outputs(
     reader: &Reader,
     owner: PublicKey,
     all: bool,
-    after: Option<Mark>,
+    after: Option<PageToken>,
 ) -> Result<Markup, ApiError> {
     let selection = Selection {
         owner: Some(owner),
@@ -153,7 +153,7 @@ fn outputs(
             }
         }
         p.pages {
-            @if let Some(Mark(mark)) = page.next {
+            @if let Some(PageToken(mark)) = page.next {
                 a href={ "?all=" (all) "&after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "More" }
             }
             a href={ "?all=" (!all) } { @if all { "Only unspent ones" } @else { "Also what it has spent" } }

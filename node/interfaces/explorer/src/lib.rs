@@ -7,11 +7,11 @@
 //! | `home`, `lists`, `classes`, `asset`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
-//! | `effect`, `event` | who gave what to whom, in a transaction and in a group |
+//! | `effect`, `event` | the senders, shares and recipients of a transaction and of a group |
 //! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `layout`, `filters`, `prefix` | the frame, the parameters of forms, relative links |
 //!
-//! What clients wrote into the ledger is only ever text here: in pages, links and file names.
+//! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
 
 use std::sync::Arc;
 

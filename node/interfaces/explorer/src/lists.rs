@@ -10,7 +10,7 @@ use cairn_api::{
 };
 use cairn_api_types::AssetKind;
 use cairn_ledger::ids::{PublicKey, TransactionId};
-use cairn_search::{Label, Mark, Rows, Selection};
+use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -93,7 +93,7 @@ pub(super) fn newest(
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
         @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, &row.transaction)?) } } }
         @else { (lines::list(reader, &page.rows.iter().map(|row| row.place).collect::<Vec<_>>())?) }
-        @if let Some(Mark(mark)) = page.next {
+        @if let Some(PageToken(mark)) = page.next {
             p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "Older" } }
         }
     })

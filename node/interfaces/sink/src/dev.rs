@@ -7,7 +7,6 @@ use std::{
     fs, io,
     net::TcpListener,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use cairn_base::exit::{ExitCode, Failure};

@@ -1,7 +1,15 @@
-//! Runs the sinks, as a command or inside a node.
+//! Sinks copy the ledger into other systems. Each reads verified blocks from `cairn_feed`, and stores its position
+//! together with its output, so it continues there after a crash.
 //!
-//! `supervisor` runs one sink. `arguments`, `command` and `port` are `cairn sink`; `sections` and `hosted`
-//! are `[sinks]` of `cairn.toml`; `dev` is `cairn dev --sql`.
+//! | module | does |
+//! |---|---|
+//! | [`sql`] | keeps tables and views in PostgreSQL; their SQL is in `migrations/` |
+//! | [`events`] | sends CloudEvents to a webhook or to NATS |
+//! | [`outbox`] | commits work in PostgreSQL only if its transaction is committed in the ledger |
+//! | `supervisor` | runs one sink, and restarts it after a transient error |
+//! | `arguments`, `command`, `port` | run a sink as `cairn sink` |
+//! | `sections`, `hosted` | run the sinks of `cairn.toml` inside a node |
+//! | `dev` | runs PostgreSQL and a sink for `cairn dev --sql` |
 
 mod arguments;
 mod command;

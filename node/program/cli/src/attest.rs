@@ -1,4 +1,4 @@
-//! `cairn attest`: statements about assets and keys.
+//! `cairn attest`: attestations about assets and keys.
 
 use cairn_base::exit::Failure;
 use cairn_client::{Create, PublicKey, Query, Subject, TransactionId};
@@ -25,7 +25,7 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Make a statement about an asset, such as a laboratory's certificate
+    /// Make an attestation about an asset, such as a laboratory's certificate
     #[command(after_help = "Example:\n  \
         cairn attest asset diamond/A-17 --data '{\"clarity\": \"VS1\"}' --attach report.pdf --key lab.key")]
     Asset {
@@ -35,9 +35,9 @@ pub(super) enum Command {
         #[arg(long, value_name = "JSON", required_unless_present = "attach")]
         data: Option<String>,
         #[command(flatten)]
-        statement: Statement,
+        attestation: Attestation,
     },
-    /// Make a statement about the holder of a key, such as a company's name
+    /// Make an attestation about the holder of a key, such as a company's name
     #[command(
         after_help = "Example:\n  cairn attest key mine-a --name 'Mine A Ltd' --key registry.key"
     )]
@@ -52,12 +52,12 @@ pub(super) enum Command {
         #[arg(long, value_name = "JSON", required_unless_present_any = ["name", "attach"])]
         data: Option<String>,
         #[command(flatten)]
-        statement: Statement,
+        attestation: Attestation,
     },
-    /// Revoke a statement of yours; it stays in the ledger, marked as revoked
+    /// Revoke an attestation of yours; it stays in the ledger, marked as revoked
     #[command(after_help = "Example:\n  cairn attest revoke ID --key lab.key")]
     Revoke {
-        /// The id of the statement
+        /// The id of the attestation
         #[arg(value_parser = pasted::<TransactionId>)]
         id: TransactionId,
         #[command(flatten)]
@@ -65,14 +65,14 @@ pub(super) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
-    /// List statements with their issuers, also revoked ones
+    /// List attestations with their issuers, also revoked ones
     #[command(after_help = "Example:\n  cairn attest list --asset diamond/A-17 --issuer lab")]
     List(List),
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Statement {
-    /// Class of the statement itself, which says who may make it and which shape it has
+pub(super) struct Attestation {
+    /// Class of the attestation itself, which says who may make it and which shape it has
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
     #[command(flatten)]
@@ -85,13 +85,13 @@ pub(super) struct Statement {
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// Only statements about this asset
+    /// Only attestations about this asset
     #[arg(long, conflicts_with = "about_key")]
     asset: Option<AssetName>,
-    /// Only statements about this public key
+    /// Only attestations about this public key
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     about_key: Option<PublicKey>,
-    /// Only statements that this key has signed; anybody can state anything
+    /// Only attestations that this key has signed; anybody can state anything
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     issuer: Option<PublicKey>,
     #[command(flatten)]
@@ -100,14 +100,14 @@ pub(super) struct List {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Asset { asset, data, statement } => statement.make(
+        Command::Asset { asset, data, attestation } => attestation.make(
             |ledgers| ledgers.resolve(asset).map(Subject::Asset),
             data.clone(),
             context,
         ),
-        Command::Key { subject, name, data, statement } => {
+        Command::Key { subject, name, data, attestation } => {
             let named = name.as_ref().map(|name| json!({ "name": name.trim() }).to_string());
-            statement.make(|_| Ok(Subject::Key(*subject)), named.or(data.clone()), context)
+            attestation.make(|_| Ok(Subject::Key(*subject)), named.or(data.clone()), context)
         }
         Command::Revoke { id, signer, connection } => {
             let (client, keys) =
@@ -119,7 +119,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     }
 }
 
-impl Statement {
+impl Attestation {
     fn make(
         &self,
         subject: impl Fn(&Ledgers) -> Result<Subject, Failure>,

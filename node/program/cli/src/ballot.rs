@@ -2,7 +2,7 @@
 //!
 //! Every step may be repeated, so the same command finishes an election after any error.
 
-use cairn_api_types::Tally;
+use cairn_api_types::VoteCount;
 use cairn_base::exit::Failure;
 use cairn_client::{Client, Wait};
 use cairn_keys::member::MemberKey;
@@ -20,7 +20,7 @@ pub(crate) trait Ballot {
 
     fn read_votes(&self) -> Result<Self::Votes, Failure>;
 
-    fn tally(votes: &Self::Votes) -> Tally<'_>;
+    fn count(votes: &Self::Votes) -> VoteCount<'_>;
 
     /// The transaction with a member's vote.
     fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure>;
@@ -42,7 +42,7 @@ pub(crate) fn cast<B: Ballot>(
     client: &Client,
     member: &MemberKey,
 ) -> Result<Standing<B::Votes>, Failure> {
-    if B::tally(&ballot.read_votes()?).has_voted(member.public()) {
+    if B::count(&ballot.read_votes()?).has_voted(member.public()) {
         note!("this member has voted for this {} already", B::SUBJECT);
     } else {
         commit(client, member, |key| ballot.vote(key))?;
@@ -50,7 +50,7 @@ pub(crate) fn cast<B: Ballot>(
     let unfinished =
         |it: Failure| it.advise("the vote is committed, and the same command finishes the rest");
     let votes = ballot.read_votes().map_err(unfinished)?;
-    if !B::tally(&votes).is_elected() {
+    if !B::count(&votes).is_elected() {
         return Ok(Standing::Open(votes));
     }
     commit(client, member, |key| ballot.declaration(key)).map_err(unfinished)?;

@@ -1,4 +1,4 @@
-//! What the commands share: results in both formats, progress bars, Ctrl-C, and values as people type them.
+//! Input and output of all commands: results in both formats, progress bars, Ctrl-C, and values as people type them.
 
 /// Prints a message to stderr and ignores errors. `eprintln!` panics if stderr is closed, and the result of the
 /// command would be lost.

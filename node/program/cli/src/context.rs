@@ -1,4 +1,4 @@
-//! What the commands that reach validators share: the profile, the client with its messages, the choice of a
+//! The context of commands that reach validators: the profile, the client with its messages, the choice of a
 //! shard, and names and dates in flags.
 
 pub(crate) mod bulk;

@@ -8,15 +8,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_api_types::Tally;
+use cairn_api_types::VoteCount;
 use cairn_base::{exit::Failure, text};
 use cairn_client::{
-    SigningKey, TransactionId, Wait,
+    SigningKey, TransactionId,
     api::erasures::{ErasurePlan, PLAN_TRANSACTIONS_MAX, PlanRequest},
     planned_erasures,
 };
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{erasure::Ground, quorum::least_quorum};
+use cairn_ledger::erasure::Ground;
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
@@ -190,7 +190,7 @@ fn vote(
     for (erasure, planned) in
         planned_erasures(plan).map_err(failure)?.iter().zip(&plan.declarations)
     {
-        let has_voted = Tally::of(&planned.voters).has_voted(member.public());
+        let has_voted = VoteCount::of(&planned.voters).has_voted(member.public());
         if !has_voted && cast.insert(erasure.vote_key(&member.public())) {
             ballot::commit(client, member, |key| {
                 erasure.vote(chain, key).map_err(Failure::general)
@@ -203,8 +203,8 @@ fn vote(
 /// The count of the votes, while they are no quorum.
 fn open_election(plan: &ErasurePlan) -> Option<Printed> {
     plan.declarations.iter().find_map(|planned| {
-        let tally = Tally::of(&planned.voters);
-        let (power, needed, names) = (tally.power(), tally.needed(), tally.voted());
+        let count = VoteCount::of(&planned.voters);
+        let (power, needed, names) = (count.power(), count.needed(), count.voted());
         let fields = [
             ("state", "proposed; nothing is erased yet".to_owned()),
             ("votes", format!("{power} of {needed} needed: {}", names.join(", "))),

@@ -43,7 +43,7 @@ pub(super) enum ObserverCommand {
         #[command(flatten)]
         member: SigningMember,
     },
-    /// Take back this member's admission of an observer, and those of removed members
+    /// Take back this member's enrolment of an observer, and those of removed members
     #[command(after_help = "Example:\n  cairn observer revoke auditor --key member.key")]
     Revoke {
         /// Its name or its public key
@@ -86,7 +86,7 @@ pub(super) fn run(command: &ObserverCommand, context: &Context) -> Result<Printe
             let sent = sent.map_err(repeatable_failure)?;
             let state = if sent.is_empty() { "was admitted already" } else { "is admitted" };
             let sentence = format!("{name} {state}: all validators serve it");
-            Ok(changed(&sentence, &sent, &admissions(&client)?))
+            Ok(changed(&sentence, &sent, &enrolments(&client)?))
         }
         ObserverCommand::Revoke { observer, member } => {
             let (client, member) = member.open(context)?;
@@ -108,7 +108,7 @@ pub(super) fn note_outliving(
     if *power > 0 {
         return;
     }
-    let all = admissions(client).unwrap_or_default().into_iter().map(Observer::from);
+    let all = enrolments(client).unwrap_or_default().into_iter().map(Observer::from);
     for Observer { name, key, .. } in all.filter(|it| it.is_of(validator)) {
         note!(
             "the observer {name} of {validator} stays admitted: after the removal any member can run `cairn observer revoke {key}`"
@@ -120,7 +120,7 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
     let library = client.library();
     library.chain_for_terms().and_then(|_| library.current_height()).map_err(failure)?;
     let (own, before) =
-        (library.member_name(member.public()).map_err(failure)?, admissions(client)?);
+        (library.member_name(member.public()).map_err(failure)?, enrolments(client)?);
     let Some(key) = key_of(observer, &own, &before)? else {
         let why = format!("no observer is named {observer}: `cairn observer list` shows them");
         pasted::<PublicKey>(observer).map_err(|_| Failure::general(why))?;
@@ -128,7 +128,7 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
     };
     let sent =
         member.sign_with(|it| library.revoke_observer(key, it))?.map_err(repeatable_failure)?;
-    let after = admissions(client)?;
+    let after = enrolments(client)?;
     let others = after.iter().filter(|it| it.public_key == key).map(|it| it.member.as_str());
     let sentence = match others.collect::<Vec<_>>().join(", ").as_str() {
         "" => format!("{observer} is revoked. It keeps the blocks that it has"),
@@ -144,7 +144,7 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
     Ok(changed(&sentence, &sent, &after))
 }
 
-/// The admitted key that a text names. Admissions that the member `own` may revoke go first.
+/// The admitted key that a text names. Enrolments that the member `own` may revoke go first.
 fn key_of(text: &str, own: &str, all: &[ObserverFields]) -> Result<Option<PublicKey>, Failure> {
     let (key, name) = (pasted::<PublicKey>(text).ok(), text.trim().to_lowercase());
     let mut named = all.iter().filter(|it| Some(it.public_key) == key || it.name == name);
@@ -162,7 +162,7 @@ fn name(text: &str) -> Result<String, String> {
     Observer::check_name(&name).map(|()| name).map_err(|form| format!("a name has {form}"))
 }
 
-fn admissions(client: &Client) -> Result<Vec<ObserverFields>, Failure> {
+fn enrolments(client: &Client) -> Result<Vec<ObserverFields>, Failure> {
     Ok(client.library().observers().map_err(failure)?.observers)
 }
 

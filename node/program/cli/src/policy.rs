@@ -1,11 +1,8 @@
 //! `cairn policy`: shows and elects who may create assets and classes.
 
-use cairn_api_types::Tally;
+use cairn_api_types::VoteCount;
 use cairn_base::exit::Failure;
-use cairn_client::{
-    Wait,
-    api::{PolicyFields, PolicyVotes},
-};
+use cairn_client::api::{PolicyFields, PolicyVotes};
 use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     ids::{ChainId, PublicKey},
@@ -20,7 +17,7 @@ use crate::{
     console::print::Printed,
     context::{
         Context,
-        client::{Client, failure, repeatable_failure},
+        client::{Client, failure},
         ledgers::Ledgers,
         names,
         profile::{Connection, Signer},
@@ -179,8 +176,8 @@ impl Ballot for PolicyBallot<'_> {
         Ok(votes)
     }
 
-    fn tally(votes: &PolicyVotes) -> Tally<'_> {
-        Tally::of(&votes.voters)
+    fn count(votes: &PolicyVotes) -> VoteCount<'_> {
+        VoteCount::of(&votes.voters)
     }
 
     fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
@@ -201,7 +198,7 @@ fn in_force(policy: &Policy) -> Printed {
 fn proposed(votes: &PolicyVotes) -> Printed {
     let PolicyVotes { voters, power, needed_power, .. } = votes;
     let policy = Policy::from(votes.policy.clone());
-    let names = Tally::of(voters).voted();
+    let names = VoteCount::of(voters).voted();
     let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
     let mut fields = fields(&policy, "proposed, and not in force");
     fields.push(("votes", format!("{power} of {needed_power} needed{names}")));

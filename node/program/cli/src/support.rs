@@ -17,7 +17,7 @@ use ureq::Agent;
 use crate::{
     admin_port,
     console::print::Printed,
-    context::{Context, client},
+    context::Context,
     top::{Admin, admins},
 };
 

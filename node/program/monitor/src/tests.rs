@@ -13,7 +13,7 @@ use ratatui::{
 };
 use serde_json::Value;
 
-use cairn_api_types::{Link, NodeStatus, Phase};
+use cairn_api_types::{NodeStatus, PeerConnection, Phase};
 
 use super::{
     history::History,
@@ -191,8 +191,8 @@ fn name(at: usize) -> String {
 }
 
 /// Validators are 10 ms apart in a row, and those with a higher number send more.
-fn link(from: usize, to: usize) -> Link {
-    Link {
+fn link(from: usize, to: usize) -> PeerConnection {
+    PeerConnection {
         round_trip_us: Some(10_000 * from.abs_diff(to) as u64),
         sent_bytes_per_second: 1024 * (from as u64 + 1),
         received_bytes_per_second: 1024 * (to as u64 + 1),

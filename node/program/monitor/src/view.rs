@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use cairn_api_types::{Link, NodeStatus, Phase};
+use cairn_api_types::{NodeStatus, PeerConnection, Phase};
 use cairn_ledger::quorum::is_quorum;
 
 use super::{
@@ -76,8 +76,8 @@ pub(super) struct ValidatorRow {
     /// Whether it sees a quorum.
     pub(super) quorum: Option<bool>,
     pub(super) peers: Option<usize>,
-    /// Its links, by the name of the peer.
-    pub(super) links: BTreeMap<String, Link>,
+    /// Its connections, by the name of the peer.
+    pub(super) links: BTreeMap<String, PeerConnection>,
     /// Whether it leads the log.
     pub(super) leads: Option<bool>,
     pub(super) requests_per_second: Option<f64>,

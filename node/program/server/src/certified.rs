@@ -42,7 +42,7 @@ const BLOCK_WITHIN: Duration = Duration::from_secs(3);
 
 /// The connections to the validators.
 #[async_trait::async_trait]
-pub(crate) trait ValidatorLinks: Send + Sync {
+pub(crate) trait ValidatorConnections: Send + Sync {
     /// Sends a request to [`Certifier::service`] of the validator with this index.
     async fn ask(
         &self,
@@ -53,7 +53,7 @@ pub(crate) trait ValidatorLinks: Send + Sync {
 }
 
 #[async_trait::async_trait]
-impl ValidatorLinks for Mesh {
+impl ValidatorConnections for Mesh {
     async fn ask(
         &self,
         validator: Peer,
@@ -69,15 +69,15 @@ pub(crate) struct Certifier {
     query: Arc<Query>,
     metrics: Arc<Metrics>,
     signer: Arc<ReadSigner>,
-    links: RwLock<Option<Arc<dyn ValidatorLinks>>>,
+    connections: RwLock<Option<Arc<dyn ValidatorConnections>>>,
     collections: Semaphore,
 }
 
 impl Certifier {
     pub(crate) fn new(query: Arc<Query>, metrics: Arc<Metrics>, eraser: Arc<Eraser>) -> Arc<Self> {
         let signer = Arc::new(ReadSigner::new(Arc::clone(&query), Arc::clone(&metrics), eraser));
-        let (links, collections) = (RwLock::default(), Semaphore::new(COLLECTIONS_MAX));
-        Arc::new(Self { query, metrics, signer, links, collections })
+        let (connections, collections) = (RwLock::default(), Semaphore::new(COLLECTIONS_MAX));
+        Arc::new(Self { query, metrics, signer, connections, collections })
     }
 
     /// Serves `?certified=true` of an API, whose routes compute the results.
@@ -88,7 +88,7 @@ impl Certifier {
     /// Releases the API and the connections, which refer to this value.
     pub(crate) fn stop(&self) {
         *self.signer.results.write() = None;
-        *self.links.write() = None;
+        *self.connections.write() = None;
     }
 
     /// Answers the requests of collectors.
@@ -96,8 +96,8 @@ impl Certifier {
         Arc::clone(&self.signer) as _
     }
 
-    pub(crate) fn set_links(&self, links: Arc<dyn ValidatorLinks>) {
-        *self.links.write() = Some(links);
+    pub(crate) fn set_connections(&self, connections: Arc<dyn ValidatorConnections>) {
+        *self.connections.write() = Some(connections);
     }
 
     /// Takes the mesh of a new epoch before it starts, and the consensus key if that votes.
@@ -111,7 +111,7 @@ impl Certifier {
         let key = matches!(epoch.role, Role::Voter(..)).then(read_key).transpose()?;
         *self.signer.voter.write() = key.map(|key| Arc::new(Voter { key, status: shell.status() }));
         epoch.mesh.serve(Channel::Reads, self.service());
-        self.set_links(Arc::clone(&epoch.mesh) as _);
+        self.set_connections(Arc::clone(&epoch.mesh) as _);
         Ok(())
     }
 }

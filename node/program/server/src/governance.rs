@@ -18,7 +18,7 @@ pub use self::elections::{RunningMembers, power_advice};
 pub(crate) use self::{
     desired::{is_left_out, listed_addresses},
     elections::Elections,
-    observers::ObserverAdmissions,
+    observers::ObserverEnrolments,
     registration::Registration,
     upgrade::{ConsentSigner, Upgrader},
 };

@@ -16,6 +16,42 @@
 //! | `examination` | checks and repairs the files of a stopped validator |
 //! | `tikv_keys` | lists and deletes the keys of a chain in TiKV |
 //! | `failures` | gives each error its exit code |
+//!
+//! # Threads
+//!
+//! | thread | does |
+//! |---|---|
+//! | `chain` | owns the state machine, the executor and the journal, and handles one event at a time; commits blocks to the store |
+//! | `block`, one for each core | do the work on a large block (`docs/internals/consensus.md`) that needs no order: look-ups, Merkle tree, state hash, checksums |
+//! | tokio runtime | HTTP, mesh, the log, the mempool, streams |
+//! | blocking tasks | check the signatures of requests and of peers' batches, many at once |
+//! | index writer | writes the query index behind the commits |
+//! | `search` | checks the search index at the start, then reads stored blocks into it |
+//! | `accounts` | reads stored blocks into the index of accounts, while that is in use |
+//! | one blocking task | runs the sinks of `cairn.toml` on a runtime of its own |
+//! | `heap` | returns free memory while the process is quiet |
+//! | `store-change` | copies the blocks into the other store, during a change |
+//! | `links` | reads the notices of new blocks, once the ledger has a link |
+//! | `segment` | allocates the next file of the block log |
+//! | `traces`, `issuer-keys` | send traces; fetch the keys of an OpenID Connect issuer |
+//!
+//! The chain's thread waits only for its journal, its store and the threads `block`; with the store in TiKV, that includes an outage
+//! of TiKV. Batches, log entries, peers and signature checks reach it as events. No lock is held across a vote.
+//!
+//! # Start and end
+//!
+//! 1. Read configuration, genesis and member key. With `create_keys` and no chain, make the missing
+//!    keys and wait for the genesis with only the admin port open.
+//! 2. Open the store: load the snapshot of the state, replay the blocks behind it.
+//! 3. Bind the ports. A port in use must leave the signing state untouched, so this comes before the
+//!    next step.
+//! 4. Open the journal. It determines whether this validator may sign, and from which height on. A
+//!    validator that may not sign follows the chain.
+//! 5. Open the log, start mempool, chain, mesh, search, API.
+//!
+//! The end goes the other way: stop accepting requests, stop the mempool, let answers finish, stop the
+//! chain, the log, the mesh, the indexes and the store. A failed write or sync, or a broken invariant,
+//! ends the process with an exit code (`docs/reference/errors.md`) of its own.
 
 mod certified;
 pub mod config;

@@ -11,7 +11,7 @@ use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::ids::Height;
 use cairn_mesh::{AskError, Peer};
-use cairn_observer::{AddressBook, Follower, Upstream, forward, repair};
+use cairn_observer::{AddressBook, Cursor, Upstream, forward, repair};
 use cairn_store::{Store, retrying::RetryingStore};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
@@ -24,7 +24,7 @@ pub use self::setup::{ObserverSetup, ObserverSetupReport};
 pub(crate) use self::status::{NO_VOTE, mark_metrics};
 use crate::{
     LOG_TARGET,
-    certified::ValidatorLinks,
+    certified::ValidatorConnections,
     config::{Config, ObserverConfig},
     epoch::{Node, join::SnapshotFetch, require_protocol},
     failures::fatal_failure,
@@ -60,7 +60,7 @@ impl RunningObserver {
     ) -> Self {
         node.query.set_history(history);
         let upstream = Upstream::new(node.ledger(), node.credential.clone());
-        node.certifier.set_links(Arc::clone(&upstream) as _);
+        node.certifier.set_connections(Arc::clone(&upstream) as _);
         let freshness =
             Freshness { upstream: Arc::clone(&upstream), settings, status: status.subscribe() };
         let store = Arc::new(RetryingStore::new(Arc::clone(&node.store)));
@@ -169,7 +169,7 @@ impl QuorumHeight for Freshness {
 }
 
 #[async_trait::async_trait]
-impl ValidatorLinks for Upstream {
+impl ValidatorConnections for Upstream {
     async fn ask(
         &self,
         validator: Peer,
@@ -196,12 +196,12 @@ fn address_book(config: &Config) -> AddressBook {
 
 async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Failure {
     upstream.connected().await;
-    let mut follower = Follower::new(upstream, store);
+    let mut cursor = Cursor::new(upstream, store);
     loop {
         if let Err(failure) = require_protocol(&node.query.history(), &*node.store) {
             return failure;
         }
-        if let Err(fatal) = follower.follow_epoch().await {
+        if let Err(fatal) = cursor.follow_epoch().await {
             return fatal_failure(fatal);
         }
     }

@@ -303,7 +303,7 @@ impl Executor {
         let (tip, _) = self.store.tip();
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone();
-        let header = block::seal_on(
+        let header = block::build_on(
             &AllCores,
             (&tip, to, link),
             executed.decided(),
@@ -325,7 +325,7 @@ impl Executor {
         let to = Position(tip.order.0.saturating_add(ordered));
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
-        let header = block::seal_on(
+        let header = block::build_on(
             &AllCores,
             (&tip, to, link),
             executed.decided(),

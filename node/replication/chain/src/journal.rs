@@ -404,6 +404,10 @@ impl Journal {
         };
         self.check(&signature)?;
         self.slot.guard.remember(signature);
+        assert!(
+            self.slot.guard.covers(&signature),
+            "the journal knows every signature that it records"
+        );
         self.record(KIND_SIGNED_INPUT, |writer| {
             signature.encode(writer);
             writer.raw(input);
@@ -463,6 +467,7 @@ impl Journal {
     }
 
     fn begin(&mut self, height: Height) -> Result<(), JournalError> {
+        assert!(height >= self.slot.height, "the height of the journal never decreases");
         self.pending.clear();
         self.synced = 0;
         self.slot.generation += 1;
@@ -475,11 +480,14 @@ impl Journal {
     /// Writes to a slot how far the records are synced. It becomes durable with the next sync or earlier; until
     /// then the records themselves show it.
     fn attest(&mut self) -> Result<(), JournalError> {
+        assert!(self.pending.is_empty() && !self.page_is_dirty, "a slot names only synced records");
         self.slot.attested = self.synced;
         self.write_slot()
     }
 
     fn write_slot(&mut self) -> Result<(), JournalError> {
+        assert!(self.slot.floor >= self.slot.height, "no height before the current one is signed");
+        assert!(self.slot.attested <= self.synced, "a slot names only synced records");
         if !self.page_is_dirty {
             self.page ^= 1;
             self.page_is_dirty = true;

@@ -2,7 +2,8 @@
 //!
 //! Read in this order: [`role`], whether a process votes or follows; [`executor`] builds, checks and
 //! commits blocks; [`journal`], signing state and write-ahead log; [`identity`] prevents two signers
-//! with one key; [`shell`] runs the effects of the machine.
+//! with one key; [`shell`] runs the effects of the machine; [`fetch`] requests decided blocks from
+//! validators; [`repair`] replaces the blocks that the store lacks.
 //!
 //! A vote is on disk before it is sent: the machine returns the record of a signature before the
 //! message that contains it, and [`shell`] syncs the journal before it sends anything.

@@ -161,3 +161,58 @@ pub(crate) fn log(peer: &str, Height(height): Height, outcome: RepairOutcome<'_>
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use cairn_ledger::encoding::Writer;
+    use cairn_mesh::AskError;
+    use cairn_store::{memory::MemoryStore, testing::Federation};
+    use parking_lot::Mutex;
+
+    use super::*;
+    use crate::fetch::Fetch;
+
+    /// A validator that has only these blocks.
+    struct Holder(Vec<Block>);
+
+    #[async_trait::async_trait]
+    impl BlockSource for Holder {
+        fn reachable(&self) -> Vec<Peer> {
+            vec![1]
+        }
+
+        async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
+            let block =
+                self.0.iter().find(|it| request == Fetch::Blocks(it.header.height, MANY_BLOCKS));
+            let mut writer = Writer::default();
+            writer.bytes(&block.ok_or(AskError::Silent(peer))?.encode(4));
+            Ok(writer.finish().into())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_missing_or_forged_block_is_not_stored_and_holds_up_no_other() {
+        let federation = Federation::new(4);
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        let [_missing, mut forged, sound] =
+            [(); 3].map(|()| Arc::unwrap_or_clone(federation.commit(&*store, &[])));
+        forged.certificate.signatures.truncate(2);
+        store.faults.write().damaged = [1, 2, 3].map(Height).into();
+        let written = Arc::new(Mutex::new(Vec::new()));
+        let (heights, history) =
+            (Arc::clone(&written), Arc::new(History::founded(&federation.genesis)));
+        let repair = Repair {
+            source: Arc::new(Holder(vec![forged, sound])),
+            store,
+            write: Arc::new(move |block| {
+                heights.lock().push(block.header.height);
+                Ok(())
+            }),
+            history: Box::new(move || Arc::clone(&history)),
+            log,
+        };
+        repair.replace_damaged(1, &mut false).await;
+        assert_eq!(*written.lock(), [Height(3)]);
+    }
+}

@@ -1,5 +1,5 @@
 //! The direct path of protocol 3: how transactions reach a block without depending on the ordered log,
-//! on its leader, or on any one link.
+//! on its leader, or on any one connection.
 //!
 //! A validator signs a *batch* of the transactions that it has accepted, and sends it to all others. It
 //! is the batch's *origin*. The log gets only the batch's hash. Each validator checks the batch ahead of
@@ -17,17 +17,17 @@
 //! | `batch` | a signed batch, its bytes and its limits |
 //! | `note` | the small messages about batches |
 //! | `pool` | the batches that are in no block yet, and when each is due |
-//! | `shares` | the share of a block that each origin gets |
+//! | `quotas` | the quota of a block that each origin gets |
 //! | `contents` | the batches of proposed blocks, and the wait for missing ones |
 //! | `erased` | the batches of a block that arrives after an erasure |
-//! | `relays` | the way around a link that is cut or slow |
+//! | `relays` | the way around a connection that is cut or slow |
 //! | `path` | all of it for one validator |
 //!
 //! # What one liar gains
 //!
 //! | message | gain |
 //! |---|---|
-//! | its own batches | Its share of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
+//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`Start::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
@@ -42,9 +42,9 @@ mod erased;
 mod note;
 mod path;
 mod pool;
+mod quotas;
 mod recent;
 mod relays;
-mod shares;
 #[cfg(test)]
 mod tests;
 

@@ -26,7 +26,7 @@ pub enum Plant {
     /// The shell proposes only what the log has ordered.
     WaitForLog,
     /// The shell fills a block in the order of arrival, whoever sent the batches.
-    NoShares,
+    NoQuotas,
     /// The shell neither relays batches nor tells its peers which it holds.
     BatchesOnlyFromOrigin,
 }

@@ -1,6 +1,9 @@
 //! The mempool: holds admitted transactions until a block decides them, and returns the outcome to
 //! their submitters. Its size is bounded.
 //!
+//! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::decided`] for each stored block. A
+//! transaction leaves by a decision, an erasure or its expiry, and never because a block or an append has failed.
+//!
 //! `state` holds the pending transactions, the queue and the positions in the log, as plain data
 //! behind one lock that is never held across an await. This file contains the tasks that append
 //! batches to the ordered log and expire old transactions. From protocol 3 on the mempool has no log, and

@@ -50,7 +50,7 @@ pub struct Counters {
     pub bytes_received: u64,
 }
 
-/// The measurements of the link to one peer.
+/// The measurements of the connection to one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerTraffic {
     /// The last round trip, with the wait behind bytes that were already written. `None` before the first

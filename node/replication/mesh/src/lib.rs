@@ -8,8 +8,29 @@
 //!
 //! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
 //! `frame` (wire format), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
-//! as one validator), `guests`, `links` (connections to all peers), `inquiry` (a request without a
+//! as one validator), `guests`, `connections` (dialling and accepting all peers), `inquiry` (a request without a
 //! connection), `observers` (connections that only ask).
+//!
+//! # Connections
+//!
+//! Validators are connected pairwise by TCP with TLS 1.3. Both sides present a raw ed25519 public key
+//! (RFC 7250), which must be the member key that the chain names, or be followed by a
+//! delegation (`docs/guides/signers.md`) of that key. Then both prove their consensus keys.
+//!
+//! Every connection has two bounded queues, so that votes never wait behind batches and blocks. Frames have a
+//! length that is checked before memory is allocated. Each connection measures its round trip every five
+//! seconds with an empty request, and counts its bytes, for the status (`node/program/server/src/status/traffic.rs`).
+//!
+//! Each process has a random incarnation, which it sends when it connects. Of two incarnations of a validator,
+//! the one with the chain's consensus key gets the connection. If both have the same key and the first still
+//! answers, it keeps its connection, and both get a notice. A validator that peers with more than a third of the
+//! voting power notify stops signing until the notices expire (`node/replication/chain/src/identity/`).
+//!
+//! An *inquiry* is one request on a short connection of its own, for a process that gets no other. The asking
+//! side accepts any key and verifies the certificates in the answer. It finds an abandoned branch
+//! (`node/program/server/src/recovery/branch_check.rs`), and fetches the blocks that name today's validators
+//! (`node/program/server/src/epoch/unconnected.rs`). Proofs of keys and inquiries are negotiated with ALPN, so a peer that lacks them
+//! still connects.
 //!
 //! # What one liar gains
 //!
@@ -31,6 +52,7 @@
 //! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
 
 mod connection;
+mod connections;
 mod counters;
 mod credentials;
 mod duplicate;
@@ -39,7 +61,6 @@ mod guests;
 mod hello;
 mod inquiry;
 mod key_proof;
-mod links;
 mod observers;
 mod outbox;
 #[cfg(test)]
@@ -65,10 +86,10 @@ use tokio::sync::{broadcast, watch};
 #[doc(hidden)]
 pub use self::frame::{Frame, FrameError, take as take_frame};
 use self::{
+    connections::{Connections, Tasks},
     counters::count,
     duplicate::{Notices, Other},
     hello::Hello,
-    links::{Links, Tasks},
     tls::Identity,
 };
 pub use self::{
@@ -219,14 +240,14 @@ struct Members {
 
 /// Connections to all peers.
 pub struct Mesh {
-    links: Arc<Links>,
+    connections: Arc<Connections>,
     tasks: Tasks,
 }
 
 impl fmt::Debug for Mesh {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Mesh")
-            .field("me", &self.links.me)
+            .field("me", &self.connections.me)
             .field("connected", &self.connected())
             .finish()
     }
@@ -264,7 +285,7 @@ impl Mesh {
             "the member key is that of validator {me}"
         );
         Arc::new(Self {
-            links: Links::new(members, me, credential, addresses, incarnation),
+            connections: Connections::new(members, me, credential, addresses, incarnation),
             tasks: Tasks::default(),
         })
     }
@@ -274,49 +295,52 @@ impl Mesh {
     /// # Panics
     /// When the channel has a service already.
     pub fn serve(&self, channel: Channel, service: Arc<dyn Service>) {
-        let free = self.links.services.slot(channel).set(service).is_ok();
+        let free = self.connections.services.slot(channel).set(service).is_ok();
         assert!(free, "{channel:?} is served once");
     }
 
     /// Passes the connections of observers to a service: before `start`, once.
     pub fn serve_observers(&self, service: Arc<dyn ObserverService>) {
-        assert!(self.links.services.observers.set(service).is_ok(), "observers are served once");
+        assert!(
+            self.connections.services.observers.set(service).is_ok(),
+            "observers are served once"
+        );
     }
 
     /// Sets the consensus keys: before `start`, once. Without them no process is preferred to another.
     pub fn set_consensus_keys(&self, keys: ConsensusKeys) {
-        assert!(self.links.consensus_keys.set(keys).is_ok(), "the keys are set once");
+        assert!(self.connections.consensus_keys.set(keys).is_ok(), "the keys are set once");
     }
 
     /// Answers the inquiries of these keys too, besides those of peers. The service gets them from
     /// [`FORMER_MEMBER`].
     pub fn allow_inquiries(&self, former_members: Vec<PublicKey>) {
-        *self.links.former_members.lock() = former_members;
+        *self.connections.former_members.lock() = former_members;
     }
 
     /// Listens and connects, until [`Mesh::stop`].
     pub fn start(self: &Arc<Self>, listener: tokio::net::TcpListener) {
-        links::start(&self.links, &self.tasks, listener);
+        connections::start(&self.connections, &self.tasks, listener);
     }
 
     /// Lets these members connect as guests from now on, and no others: their connections end.
     pub fn admit(&self, guests: Vec<Contact>) {
-        self.links.admit(guests);
+        self.connections.admit(guests);
     }
 
     /// The name of a peer's validator.
     pub fn name(&self, peer: Peer) -> String {
-        self.links.name(peer)
+        self.connections.name(peer)
     }
 
     /// Queues a one-way message; false when the peer is not connected or its queue is full.
     pub fn send(&self, to: Peer, channel: Channel, message: Bytes) -> bool {
-        self.links.to(to).is_some_and(|connection| connection.send(channel, message))
+        self.connections.to(to).is_some_and(|connection| connection.send(channel, message))
     }
 
     /// Queues a one-way message to every other validator.
     pub fn broadcast(&self, channel: Channel, message: Bytes) {
-        for connection in self.links.all() {
+        for connection in self.connections.all() {
             connection.send(channel, message.clone());
         }
     }
@@ -329,7 +353,7 @@ impl Mesh {
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, AskError> {
-        let connection = self.links.to(to).ok_or(AskError::Disconnected(to))?;
+        let connection = self.connections.to(to).ok_or(AskError::Disconnected(to))?;
         connection.ask(channel, request, within).await
     }
 
@@ -341,70 +365,75 @@ impl Mesh {
         request: Bytes,
         within: Duration,
     ) -> Option<InquiryAnswer> {
-        let answer = inquiry::ask(&self.links.identity, self.links.hello, address, request);
+        let answer =
+            inquiry::ask(&self.connections.identity, self.connections.hello, address, request);
         tokio::time::timeout(within, answer).await.ok()?.ok()
     }
 
     /// Where a peer listens, if that is known.
     pub fn address(&self, peer: Peer) -> Option<&str> {
-        self.links.addresses.get(&peer).map(String::as_str)
+        self.connections.addresses.get(&peer).map(String::as_str)
     }
 
     /// Whether there is a connection to that peer.
     pub fn is_connected(&self, peer: Peer) -> bool {
-        self.links.to(peer).is_some()
+        self.connections.to(peer).is_some()
     }
 
     /// The connected peers.
     pub fn connected(&self) -> Vec<Peer> {
-        self.links.all().iter().map(|connection| connection.peer).collect()
+        self.connections.all().iter().map(|connection| connection.peer).collect()
     }
 
     /// The connected peers from which bytes came within that time. An idle peer sends a ping every three
     /// seconds; a connection without any bytes is closed after ten.
     pub fn heard(&self, lately: Duration) -> Vec<Peer> {
-        let connections = self.links.all();
+        let connections = self.connections.all();
         let heard = connections.iter().filter(|connection| connection.quiet() < lately);
         heard.map(|connection| connection.peer).collect()
     }
 
     /// Changes of connections from now on.
     pub fn events(&self) -> broadcast::Receiver<PeerEvent> {
-        self.links.events.subscribe()
+        self.connections.events.subscribe()
     }
 
     /// Peers that report that another process runs as this validator, with the same consensus key as far
     /// as they know. A report expires some seconds after one of the two processes has ended.
     pub fn duplicate_reports(&self) -> watch::Receiver<DuplicateReports> {
-        self.links.services.notices.of(Other::Duplicate).subscribe()
+        self.connections.services.notices.of(Other::Duplicate).subscribe()
     }
 
     /// Peers that have lately refused this process, because they are connected to a process of this
     /// validator with another consensus key.
     pub fn refusals(&self) -> DuplicateReports {
-        self.links.services.notices.of(Other::Preferred).borrow().clone()
+        self.connections.services.notices.of(Other::Preferred).borrow().clone()
     }
 
     /// Bytes queued for all peers together.
     pub fn queued_bytes(&self) -> usize {
-        self.links.all().iter().map(|connection| connection.queued_bytes()).sum()
+        self.connections.all().iter().map(|connection| connection.queued_bytes()).sum()
     }
 
-    /// The measurements of the links to the connected peers.
+    /// The measurements of the connections to the peers.
     pub fn traffic(&self) -> BTreeMap<Peer, PeerTraffic> {
-        self.links.all().iter().map(|connection| (connection.peer, connection.traffic())).collect()
+        self.connections
+            .all()
+            .iter()
+            .map(|connection| (connection.peer, connection.traffic()))
+            .collect()
     }
 
     /// Counts since the start.
     pub fn counters(&self) -> Counters {
-        self.links.tally.read()
+        self.connections.tally.read()
     }
 
     /// Closes everything; nothing is sent or received afterwards.
     pub async fn stop(&self) {
         self.tasks.stop().await;
-        for connection in self.links.all() {
-            self.links.disconnected(&connection);
+        for connection in self.connections.all() {
+            self.connections.disconnected(&connection);
         }
     }
 }

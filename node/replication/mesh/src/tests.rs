@@ -249,7 +249,7 @@ async fn junk_and_idle_connections_do_not_keep_members_out() {
     for _ in 0..200 {
         idlers.push(TcpStream::connect(&at[1]).await.unwrap());
     }
-    nodes[0].mesh.links.to(1).unwrap().close();
+    nodes[0].mesh.connections.to(1).unwrap().close();
     eventually("connected again", || nodes[0].mesh.counters().connects == 2).await;
     eventually("connected again", || nodes[0].mesh.connected() == [1]).await;
     assert_eq!(nodes[1].mesh.counters().unauthenticated, 0);
@@ -334,13 +334,13 @@ async fn a_validator_that_is_not_dialled_asks_for_it() {
 #[tokio::test]
 async fn a_new_process_that_asks_to_be_dialled_ends_the_connection_to_the_old_one() {
     let (nodes, _) = connected(2).await;
-    let links = &nodes[0].mesh.links;
-    let known = links.to(1).unwrap().incarnation;
+    let connections = &nodes[0].mesh.connections;
+    let known = connections.to(1).unwrap().incarnation;
     let theirs = |incarnation| Hello { chain: ChainId([1; 32]), index: 1, incarnation };
-    links.redial(theirs(known));
+    connections.redial(theirs(known));
     let answer = nodes[0].mesh.ask(1, Channel::Blocks, Bytes::from_static(b"ab"), DEADLINE).await;
     assert_eq!((answer, nodes[0].mesh.counters().connects), (Ok(Bytes::from_static(b"ba")), 1));
-    links.redial(theirs(known.wrapping_add(1)));
+    connections.redial(theirs(known.wrapping_add(1)));
     eventually("dialled anew", || nodes[0].mesh.counters().connects == 2).await;
 }
 
@@ -397,7 +397,7 @@ async fn a_process_that_returns_after_another_took_its_place_is_a_duplicate() {
     eventually("connected", || peer.mesh.connected() == [0]).await;
     let second = node(members(2, 1), 0, &key(0), listeners.pop().unwrap(), &at);
     eventually("the second takes its place", || {
-        peer.mesh.links.to(0).is_some_and(|connection| connection.incarnation != 7)
+        peer.mesh.connections.to(0).is_some_and(|connection| connection.incarnation != 7)
     })
     .await;
     assert!(reporters(&second).is_empty(), "it may have been a restart");
@@ -414,12 +414,12 @@ async fn a_handshake_from_before_the_other_process_connected_proves_nothing() {
     let (nodes, _) = connected(2).await;
     let hello = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 7 };
     let address = "127.0.0.1".parse().unwrap();
-    let links = &nodes[1].mesh.links;
+    let connections = &nodes[1].mesh.connections;
     for (began, proves) in [(began, false), (Stopwatch::start(), true)] {
         let (here, there) = tokio::io::duplex(1024);
         let remote = connection::Remote { hello, key: None, address, began };
         let ((), notice) =
-            tokio::join!(links.accepted(remote, here), duplicate::Notice::await_from(there));
+            tokio::join!(connections.accepted(remote, here), duplicate::Notice::await_from(there));
         assert_eq!(notice.is_some(), proves);
         assert_eq!(nodes[0].mesh.counters().disconnects, 0, "the living process stays connected");
     }
@@ -524,7 +524,7 @@ async fn the_process_with_the_registered_key_wins_and_is_no_duplicate() {
     let holder = start(((1, 101), elsewhere));
     eventually("both peers refuse the other process", || nodes[1].mesh.refusals().len() == 2).await;
     for peer in [0, 2] {
-        assert_eq!(nodes[peer].mesh.links.to(1).unwrap().key, Some(key(101).public()));
+        assert_eq!(nodes[peer].mesh.connections.to(1).unwrap().key, Some(key(101).public()));
     }
     assert!(reporters(&holder).is_empty() && reporters(&nodes[1]).is_empty());
     assert!(holder.mesh.refusals().is_empty());

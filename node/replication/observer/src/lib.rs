@@ -8,7 +8,7 @@
 //! | `sources` | what each source reports, which are passed over, and when the observer was last current. Pure |
 //! | `turns` | which source is asked for the next blocks. Pure |
 //! | `addresses`, `upstream` | where the validators listen, and the connections to them |
-//! | `follower`, `repair` | fetch, verify, execute and store blocks |
+//! | `cursor`, `repair` | fetch, verify, execute and store blocks |
 //! | `forwarding` | passes transactions on |
 //! | `status` | the state in words and metrics |
 //!
@@ -26,7 +26,7 @@
 
 mod addresses;
 mod budget;
-mod follower;
+mod cursor;
 mod forwarding;
 mod repair;
 mod serving;
@@ -47,7 +47,7 @@ use cairn_telemetry::metrics::Metrics;
 
 pub use self::{
     addresses::AddressBook,
-    follower::Follower,
+    cursor::Cursor,
     forwarding::forward,
     repair::repair,
     serving::{ObserverPort, PortSettings, Writer},

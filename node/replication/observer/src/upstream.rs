@@ -26,7 +26,7 @@ use crate::{
     wire::{Report, Request},
 };
 
-/// The timeout of a request. On a thin link its answer waits behind a block.
+/// The timeout of a request. On a thin connection its answer waits behind a block.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
 /// The timeout of a request for which a client waits.

@@ -301,10 +301,10 @@ fn select(rows: &View, Reads { transactions, outputs }: &Reads) -> View {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::{
-        block::{Body, seal},
+        block::Body,
         execution::{
             candidates, execute, reads_of,
             tests::{create, key, transfer},
@@ -321,7 +321,7 @@ mod tests {
 
     /// A ledger of three blocks: an asset; its transfer and a double spend; bytes that are no
     /// transaction.
-    fn ledger() -> (Arc<Genesis>, Vec<Vec<u8>>) {
+    pub(crate) fn ledger() -> (Arc<Genesis>, Vec<Vec<u8>>) {
         let (alice, bob) = (key(1), key(2));
         let asset = create(&alice, &[5], 1);
         let id = crate::transaction::claimed_id(&asset).unwrap();
@@ -340,7 +340,8 @@ mod tests {
             let candidates = candidates(&body, |_| None);
             let view = select(&audit.rows, &reads_of(&candidates, &audit.electorate));
             let execution = execute(view, &audit.state, &audit.electorate, &candidates);
-            let header = seal(&audit.tip, Position(at), &candidates, &execution, 0, at * 1000);
+            let header =
+                block::build(&audit.tip, Position(at), &candidates, &execution, 0, at * 1000);
             let certificate = certify(&genesis, &keys, &[0, 1, 2], header.height, header.id());
             let block = Block { header, body, outcomes: execution.outcomes, certificate };
             let bytes = block.encode(4);

@@ -10,7 +10,7 @@ pub(crate) use leaf::{DataSpans, PartHashes, data_spans, with_metadata};
 pub use leaf::{Parts, leaf, leaf_in, leaf_of_parts};
 pub use lineage::{BlockReference, Lineage};
 use sha2::{Digest, Sha256};
-pub use summary::{matches_on, seal_on};
+pub use summary::{build_on, matches_on};
 
 use crate::{
     chain::{ChainFault, check_parent},
@@ -229,6 +229,9 @@ fn read_outcome(reader: &mut Reader<'_>) -> Result<Outcome, DecodeError> {
         _ => Err(malformed),
     }
 }
+
+// The released names of the functions that build a header.
+pub use self::{build as seal, build_on as seal_on, build_with as seal_with};
 
 /// The transactions of a block, in the order of the log.
 pub type Body = Vec<Arc<[u8]>>;
@@ -465,7 +468,7 @@ impl Tip {
 /// # Panics
 /// When the slice ends before it begins, is larger than a block may be, or is not what was
 /// executed.
-pub fn seal(
+pub fn build(
     tip: &Tip,
     order_to: Position,
     candidates: &[Candidate],
@@ -473,14 +476,14 @@ pub fn seal(
     proposer: u16,
     time_ms: u64,
 ) -> Header {
-    seal_with(None, (tip, order_to), (candidates, execution), proposer, time_ms)
+    build_with(None, (tip, order_to), (candidates, execution), proposer, time_ms)
 }
 
 /// The same for a chain of protocol 2, whose headers say who votes.
 ///
 /// # Panics
-/// As [`seal`].
-pub fn seal_with(
+/// As [`build`].
+pub fn build_with(
     federation: Option<FederationLink>,
     (tip, order_to): (&Tip, Position),
     (candidates, execution): (&[Candidate], &Execution),
@@ -488,7 +491,7 @@ pub fn seal_with(
     time_ms: u64,
 ) -> Header {
     let decided = (candidates, execution.outcomes.as_slice());
-    seal_on(&OneCore, (tip, order_to, federation), decided, (proposer, time_ms))
+    build_on(&OneCore, (tip, order_to, federation), decided, (proposer, time_ms))
 }
 
 /// Why a header cannot be voted for.

@@ -70,3 +70,32 @@ pub fn parse_committed(block: &Block) -> Vec<Result<Parsed, Refusal>> {
         block.body.iter().zip(&block.outcomes).filter(|(_, it)| **it == Outcome::Committed);
     parse_all_stored(&Vec::from_iter(committed.map(|(bytes, _)| Arc::clone(bytes))))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{audit::tests::ledger, ids::Height};
+
+    #[test]
+    fn a_block_continues_a_chain_only_after_its_parent_and_with_its_own_certificate() {
+        let (genesis, blocks) = ledger();
+        let [first, second, third] = [0, 1, 2].map(|at| Block::decode(&blocks[at], 4).unwrap());
+        let parent = first.header.reference();
+        let check = |parent, block: &Block| check_next(parent, block, genesis.set());
+        assert_eq!(check(parent, &second), Ok(()));
+        assert_eq!(check(parent, &third), Err(ChainFault::OtherHeight));
+        let last = BlockReference { height: Height(u64::MAX), ..parent };
+        assert_eq!(check(last, &second), Err(ChainFault::OtherHeight));
+        let other = BlockReference { block_id: third.header.id(), ..parent };
+        assert_eq!(check(other, &second), Err(ChainFault::OtherParent));
+
+        let borrowed = Block { certificate: first.certificate, ..second.clone() };
+        assert_eq!(check(parent, &borrowed), Err(ChainFault::OtherCertificate));
+        let mut weak = second;
+        weak.certificate.signatures.pop();
+        assert_eq!(
+            check(parent, &weak),
+            Err(CertificateError::Quorum { have: 2, total: 4 }.into())
+        );
+    }
+}

@@ -169,7 +169,9 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
     block.decisions.outcomes.reserve(transactions.len());
     while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
         if let Some(members) = group::leading(rest.iter().map_while(Candidate::admitted)) {
-            for (member, result) in members.iter().zip(checker.check_group(&block.view, &members)) {
+            let results = checker.check_group(&block.view, &members);
+            assert_eq!(results.len(), members.len(), "all members of a group are decided together");
+            for (member, result) in members.iter().zip(results) {
                 block.decide(member, result, protocol);
             }
             continue;

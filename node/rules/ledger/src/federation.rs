@@ -29,7 +29,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
-use self::observers::Admissions;
+use self::observers::Enrolments;
 use crate::{
     encoding::Writer,
     genesis::{Genesis, Validator},
@@ -91,7 +91,7 @@ pub struct Federation {
     /// all of its [`PROPOSALS_AT_ONCE`] again. Empty before protocol 3.
     proposals_restored: BTreeMap<PublicKey, Height>,
     /// The observers. Empty before protocol 3.
-    admissions: Admissions,
+    enrolments: Enrolments,
     /// The last block that changed more than these three, under the rules of protocol 3 or later; or 0.
     since: Height,
     /// The validator that the last change removed.
@@ -112,7 +112,7 @@ impl Federation {
             details,
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
-            admissions: Admissions::default(),
+            enrolments: Enrolments::default(),
             since: Height(0),
             left: None,
             retired: Vec::new(),
@@ -215,10 +215,10 @@ impl Federation {
         }
         if self.since > Height(0)
             || !self.proposals_restored.is_empty()
-            || !self.admissions.is_empty()
+            || !self.enrolments.is_empty()
         {
             self.write_tallies(writer.u64(self.since.0));
-            self.admissions.write(&mut writer);
+            self.enrolments.write(&mut writer);
         }
         writer.finish()
     }
@@ -250,7 +250,7 @@ impl Federation {
         match transaction.operation() {
             Operation::ValidatorElection => self.admits_election(height, transaction),
             Operation::Create => {
-                self.check_admission_rate(height, transaction)?;
+                self.check_enrolment_rate(height, transaction)?;
                 self.admits_registration(transaction)
             }
             Operation::Vote | Operation::Transfer | Operation::ChainMigrationElection => Ok(()),

@@ -8,8 +8,8 @@
 //! |---|---|
 //! | an idempotency key, the hash of a body, a unique value, a vote for a policy or an erasure | the transaction that used it |
 //! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
-//! | an asset | the key of its class's version, or that it is a statement or a declaration |
-//! | an asset of a class | the shares that its CREATE has made, unless it is one; for a statement the key of its version |
+//! | an asset | the key of its class's version, or that it is an attestation or a declaration |
+//! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
 
@@ -139,7 +139,7 @@ pub enum Kind {
     Plain,
     /// An asset of this version of a class.
     OfClass(Rc<Class>),
-    /// A statement.
+    /// An attestation.
     Statement,
     /// A declaration.
     Declaration,
@@ -296,7 +296,7 @@ impl Registry<'_> {
         }
     }
 
-    /// The version of the class with which an asset or a statement was created.
+    /// The version of the class with which an asset or an attestation was created.
     pub fn class_of(&mut self, view: &View, asset: TransactionId) -> Option<Rc<Class>> {
         match self.kind(view, asset) {
             Kind::OfClass(class) => Some(class),

@@ -45,7 +45,7 @@ pub struct Terms {
     /// The outputs in escrow.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub escrow: Vec<Escrow>,
-    /// Makes a CREATE a statement of its signers about this. They revoke it by retiring its output.
+    /// Makes a CREATE an attestation of its signers about this. They revoke it by retiring its output.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub about: Option<Subject>,
     /// What the `asset.data` of a CREATE declares.
@@ -117,7 +117,7 @@ pub struct Escrow {
     pub until: u64,
 }
 
-/// What a statement is about.
+/// What an attestation is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Subject {
@@ -182,7 +182,7 @@ impl Terms {
         self.issue.or_else(|| Some(self.payout()?.record.asset_on(self.chain?)))
     }
 
-    /// Whether the output is something to own. That of a statement or a declaration is not.
+    /// Whether the output is something to own. That of an attestation or a declaration is not.
     pub fn has_shares(&self) -> bool {
         self.about.is_none() && self.declares.is_none()
     }

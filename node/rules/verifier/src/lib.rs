@@ -1,7 +1,8 @@
 //! Verifies receipts: offline proofs that a federation decided a transaction.
 //!
-//! The `cairn` command, the API and the WebAssembly module all call [`Trust::verify`]; there is no
-//! other verifier. The crate depends on no other crate of Cairn, so that an auditor can read all that it
+//! The `cairn` command, the API and the WebAssembly module all call [`Trust::verify`]. Only the Python
+//! library has a second verifier, and both pass the vectors in `docs/receipt-vectors`.
+//! This crate depends on no other crate of Cairn, so that an auditor can read all that it
 //! relies on. `docs/reference/receipt.md` describes the same checks in words.
 //!
 //! Read in this order:

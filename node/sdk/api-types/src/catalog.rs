@@ -331,9 +331,9 @@ pub struct PolicyVoter {
 
 /// Counts the votes of all members in the election of a policy, a link or an erasure.
 #[derive(Clone, Copy, Debug)]
-pub struct Tally<'a>(&'a [PolicyVoter]);
+pub struct VoteCount<'a>(&'a [PolicyVoter]);
 
-impl<'a> Tally<'a> {
+impl<'a> VoteCount<'a> {
     /// `members` includes those that have not voted.
     pub fn of(members: &'a [PolicyVoter]) -> Self {
         Self(members)

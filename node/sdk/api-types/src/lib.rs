@@ -46,8 +46,8 @@ pub use blocks::{
 };
 pub use catalog::{
     Action, AssetClass, AssetHome, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion,
-    Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation, Tally,
-    UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues,
+    Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
+    UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues, VoteCount,
 };
 pub use codes::ErrorCode;
 pub use events::{
@@ -63,5 +63,7 @@ pub use pruning::{HistoryHolders, PruningStatus};
 pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};
 pub use search::SearchOff;
 pub use sinks::{SinkState, SinkStatus};
-pub use status::{Link, MemberEntry, NodeStatus, OpenElection, Phase, Status, Versions};
+pub use status::{
+    Link, MemberEntry, NodeStatus, OpenElection, PeerConnection, Phase, Status, Versions,
+};
 pub use transactions::{Reason, Report, TransactionStatus};

@@ -88,9 +88,9 @@ impl OpenElection {
     }
 }
 
-/// The link to a connected validator, as this validator measures it.
+/// The connection to a validator, as this validator measures it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Link {
+pub struct PeerConnection {
     /// The last round trip in microseconds; `None` while the peer has not answered.
     pub round_trip_us: Option<u64>,
     /// Bytes per second sent to the peer, over the last ten seconds.
@@ -99,7 +99,10 @@ pub struct Link {
     pub received_bytes_per_second: u64,
 }
 
-impl Link {
+/// The released name of [`PeerConnection`].
+pub use PeerConnection as Link;
+
+impl PeerConnection {
     /// The last round trip.
     pub fn round_trip(&self) -> Option<Duration> {
         self.round_trip_us.map(Duration::from_micros)
@@ -133,9 +136,9 @@ pub struct NodeStatus {
     pub reads_only_because: Option<String>,
     /// Names of the connected validators.
     pub peers: Vec<String>,
-    /// The links to the connected validators, by name.
+    /// The connections to the other validators, by name.
     #[serde(default)]
-    pub links: BTreeMap<String, Link>,
+    pub links: BTreeMap<String, PeerConnection>,
     /// The height that the chain is known to have: by a certificate, or by connected peers with more than a
     /// third of the voting power.
     pub best_peer: u64,

@@ -28,20 +28,20 @@ impl Client {
         key: PublicKey,
         member: &dyn Sign,
     ) -> Result<Vec<Sent>> {
-        self.change_observer(key, member, |admissions, own| {
-            let is_admitted = admissions.iter().any(|it| it.is_of(own) && it.name == name);
+        self.change_observer(key, member, |enrolments, own| {
+            let is_admitted = enrolments.iter().any(|it| it.is_of(own) && it.name == name);
             (!is_admitted).then(|| ObserverAction::Admit(name.to_owned()))
         })
     }
 
-    /// Revokes this member's admission of a key, and those of removed members. Returns the transactions that it
+    /// Revokes this member's enrolment of a key, and those of removed members. Returns the transactions that it
     /// took. The validators serve the key as long as another member admits it: see [`Client::observers`].
     pub fn revoke_observer(&self, key: PublicKey, member: &dyn Sign) -> Result<Vec<Sent>> {
-        self.change_observer(key, member, |admissions, own| {
-            if admissions.iter().any(|it| it.member_left) {
+        self.change_observer(key, member, |enrolments, own| {
+            if enrolments.iter().any(|it| it.member_left) {
                 return Some(ObserverAction::RevokeOrphaned);
             }
-            admissions.iter().any(|it| it.is_of(own)).then_some(ObserverAction::Revoke)
+            enrolments.iter().any(|it| it.is_of(own)).then_some(ObserverAction::Revoke)
         })
     }
 
@@ -54,7 +54,7 @@ impl Client {
         Ok(found.ok_or(TermsError::NoMember(key))?.name)
     }
 
-    /// Sends changes until `next` has none. It gets the admissions of the key and the member's name.
+    /// Sends changes until `next` has none. It gets the enrolments of the key and the member's name.
     fn change_observer(
         &self,
         key: PublicKey,
@@ -67,8 +67,8 @@ impl Client {
             self.current_height()?;
             let own = self.member_name(member.public())?;
             let Observers { height, observers, last_changes } = self.observers()?;
-            let admissions = observers.into_iter().map(Observer::from).filter(|it| it.key == key);
-            let Some(action) = next(&admissions.collect::<Vec<_>>(), &own) else { return Ok(sent) };
+            let enrolments = observers.into_iter().map(Observer::from).filter(|it| it.key == key);
+            let Some(action) = next(&enrolments.collect::<Vec<_>>(), &own) else { return Ok(sent) };
             let change = ObserverChange { action, key, previous: last_changes.get(&own).copied() };
             let bytes = change.signed(chain, height, member);
             check_signed(&bytes).map_err(Error::refused)?;

@@ -14,7 +14,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Block, Ledger, Position, Reporter, SinkError, follower::Follower};
+use crate::{Block, Ledger, Position, Reporter, SinkError, cursor::Cursor};
 
 /// The surroundings of a sink.
 #[derive(Clone, Debug)]
@@ -75,11 +75,11 @@ impl Context {
     }
 
     async fn read(&self, after: Position, batches: &mpsc::Sender<Next>) -> Result<(), SinkError> {
-        let mut follower = Follower::start(self, after).await?;
+        let mut cursor = Cursor::start(self, after).await?;
         // The place is reserved first, so that one batch is read ahead and not two.
         while let Ok(place) = batches.reserve().await {
-            let next = follower.next().await;
-            self.was_on_chain.fetch_or(follower.was_on_chain, Relaxed);
+            let next = cursor.next().await;
+            self.was_on_chain.fetch_or(cursor.was_on_chain, Relaxed);
             match next {
                 Ok(None) => break,
                 Ok(batch) => place.send(Ok(batch)),

@@ -3,17 +3,17 @@
 //! A sink stores a [`Position`] together with its output, and reads on with [`Context::follow`]. No source
 //! is trusted. Read in this order:
 //!
-//! * `verify`: what is checked of a block.
-//! * `erasures`: what is checked of erased transactions.
-//! * `position`: what a sink stores, and how two branches of a chain are told apart.
+//! * `verify`: checks a block's certificate and validators against the trust file.
+//! * `erasures`: checks that each erased transaction has a committed erasure.
+//! * `position`: a sink's place in the chain, which also identifies its branch.
 //! * `transport`, `source`, `ledger`: requests, verified reads from one node, and from several.
-//! * `follower`: chooses the source, and notices a restored chain.
+//! * `cursor`: chooses the source, and notices a restored chain.
 //! * `context`, `reporter`: the interface of a sink.
 
 mod context;
+mod cursor;
 mod erasures;
 mod error;
-mod follower;
 mod ledger;
 mod position;
 mod reporter;

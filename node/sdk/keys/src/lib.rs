@@ -1,5 +1,7 @@
 //! Key files: comment lines and a 32-byte seed in base58. They are readable by their owner only,
 //! written atomically and never overwritten.
+//!
+//! With the feature `member`, the module of that name also signs with a member key in a KMS or HSM.
 
 #[cfg(feature = "member")]
 pub mod member;

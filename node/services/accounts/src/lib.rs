@@ -8,8 +8,8 @@
 //!
 //! * `table`: sorted rows, the newest in memory; `rows`: their keys and values.
 //! * `series`: a value at any height. `roster`: a list at any height.
-//! * `posting`: what a transaction means for each key. `writer` turns that into rows, and `reader` reads them.
-//! * `follower`: the thread that opens the table and adds blocks.
+//! * `posting`: a transaction's effect on each key. `writer` turns it into rows, and `reader` reads them.
+//! * `cursor`: the thread that opens the table and adds blocks.
 
 use std::{
     path::{Path, PathBuf},
@@ -25,7 +25,7 @@ use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 
 pub mod csv;
-mod follower;
+mod cursor;
 mod posting;
 mod reader;
 mod roster;
@@ -36,8 +36,8 @@ mod table;
 mod tests;
 mod writer;
 
-pub use follower::remove_if_unusable;
-use follower::{Demand, Follower, Progress, Shared};
+pub use cursor::remove_if_unusable;
+use cursor::{Cursor, Demand, Progress, Shared};
 pub use reader::{AccountsAt, Listed, MovementRange};
 
 /// The name of the index in a validator's data directory.
@@ -66,7 +66,7 @@ pub enum NotIndexed {
 /// The index of accounts.
 pub struct Accounts {
     shared: Arc<Shared>,
-    follower: Mutex<Option<JoinHandle<()>>>,
+    cursor: Mutex<Option<JoinHandle<()>>>,
     is_pruned: bool,
 }
 
@@ -81,15 +81,15 @@ impl Accounts {
         metrics: Arc<Metrics>,
     ) -> Result<Self, StoreError> {
         let shared = Arc::new(Shared::default());
-        let follower = Follower { shared: Arc::clone(&shared), settings, store, metrics };
+        let cursor = Cursor { shared: Arc::clone(&shared), settings, store, metrics };
         let started =
-            thread::Builder::new().name("accounts".to_owned()).spawn(move || follower.run());
+            thread::Builder::new().name("accounts".to_owned()).spawn(move || cursor.run());
         let failed = |source| StoreError::Io {
             doing: "starting a thread",
             path: DIRECTORY.to_owned(),
             source,
         };
-        Ok(Self { shared, follower: Mutex::new(Some(started.map_err(failed)?)), is_pruned: false })
+        Ok(Self { shared, cursor: Mutex::new(Some(started.map_err(failed)?)), is_pruned: false })
     }
 
     /// Removes the index of a node that prunes: it would grow with the history, and could not be rebuilt.
@@ -97,8 +97,8 @@ impl Accounts {
     /// # Errors
     /// When the directory cannot be removed.
     pub fn pruned(directory: &Path) -> Result<Self, StoreError> {
-        follower::remove(directory)?;
-        Ok(Self { shared: Arc::default(), follower: Mutex::default(), is_pruned: true })
+        cursor::remove(directory)?;
+        Ok(Self { shared: Arc::default(), cursor: Mutex::default(), is_pruned: true })
     }
 
     /// The accounts after a stored block.
@@ -114,8 +114,8 @@ impl Accounts {
             let height = demand.as_ref().map_or(height, |it| it.height.max(height));
             *demand = Some(Demand { height, since: Stopwatch::start() });
         }
-        if let Some(follower) = &*self.follower.lock() {
-            follower.thread().unpark();
+        if let Some(cursor) = &*self.cursor.lock() {
+            cursor.thread().unpark();
         }
         let mut progress = self.shared.progress.subscribe();
         let has_height = |progress: &Progress| progress.at(height).is_ok();
@@ -126,10 +126,10 @@ impl Accounts {
     /// Writes the newest rows to disk, and ends the thread.
     pub fn stop(&self) {
         self.shared.is_stopping.store(true, Ordering::Relaxed);
-        let Some(follower) = self.follower.lock().take() else { return };
-        follower.thread().unpark();
+        let Some(cursor) = self.cursor.lock().take() else { return };
+        cursor.thread().unpark();
         // Ignore a panic: the next start checks the files.
-        let _ = follower.join();
+        let _ = cursor.join();
     }
 }
 

@@ -7,10 +7,10 @@
 //! | `marks` | checks the marks that came from peers, and erases a repaired block before it is stored |
 //! | `work` | has the store and then the other holders purge the copies |
 //! | `retention` | declares the erasures that the periods of classes call for |
-//! | `plan`, `contents` | what an erasure would remove, and on which ground |
+//! | `plan`, `contents` | list the data that an erasure would remove, and its ground |
 //! | `reports` | lists, progress, and whether an erasure can be confirmed |
 //! | `notes` | the files that spare a start from reading all blocks again |
-//! | `tasks` | runs and paces all of it |
+//! | `tasks` | runs the scan and the work, with their pauses |
 //!
 //! No file says that work is done. Each start carries out all erasures again, which only reads where the data
 //! is gone. So neither a kill nor an older file that was put back makes a confirmation false.

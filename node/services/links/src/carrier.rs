@@ -42,7 +42,7 @@ use crate::{
 /// How long a long poll waits.
 const POLL_MS: u64 = 10_000;
 
-/// Maximum number of undecided rounds of a follower. Further notices gather in the next page.
+/// Maximum number of undecided rounds of a carrier that follows the other ledger. Further notices gather in the next page.
 const ROUNDS_MAX: usize = 3;
 
 /// The least time for a request that brings nothing.

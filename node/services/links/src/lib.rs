@@ -9,11 +9,11 @@
 //! | `evidence` | the Merkle paths of a block's notices, computed once |
 //! | `serve`, `restate` | answer the other ledger; announce a fact again if no block proves it any more |
 //! | `sources` | requests to the other ledger |
-//! | `carrier` | who asks, and when |
+//! | `carrier` | decides which validator requests notices, and when |
 //! | `verify`, `deliver` | check a page of notices, and get its transactions committed |
 //! | `file`, `votes` | the file of links, and the elections that lead to it |
 //! | `reports` | links and moves for the API, the status and metrics |
-//! | `tasks` | runs all of it |
+//! | `tasks` | starts and stops these modules |
 //!
 //! No position in the other ledger is stored. A carrier begins by asking for the moves that are open on either
 //! side, and repeats that at other nodes, so neither a restart nor a node that omits a notice loses a move.

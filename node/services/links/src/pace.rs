@@ -1,5 +1,6 @@
-//! How slow commits have been lately. The mempool forgets its latency within a second, so under full load a
-//! working carrier would look as if it had failed.
+//! Remembers the highest recent commit latency, and lets it fade slowly. Validators wait a multiple of it before they
+//! take over from a carrier. The mempool's own figure resets within a second, so under load they would replace a
+//! healthy carrier.
 
 use std::time::Duration;
 

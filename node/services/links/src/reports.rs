@@ -3,7 +3,7 @@
 use std::{ops::Bound, sync::Arc};
 
 use cairn_api_types::{
-    Tally,
+    VoteCount,
     links::{LedgerLink, LedgerLinks, LinkStatus, LinkVotes, MoveReport, MoveStage, NoticePage},
 };
 use cairn_base::clock::{Stopwatch, unix_ms};
@@ -116,8 +116,8 @@ impl Linker {
     pub fn votes(&self, link: &Link) -> Result<LinkVotes, StoreError> {
         let as_of = self.node.query.height();
         let voters = self.node.query.voters(|member| link.vote_key(member), as_of)?;
-        let tally = Tally::of(&voters);
-        Ok(LinkVotes { power: tally.power(), needed: tally.needed(), voters, as_of })
+        let count = VoteCount::of(&voters);
+        Ok(LinkVotes { power: count.power(), needed: count.needed(), voters, as_of })
     }
 
     /// The move with this id, or that of the lock, the arrival or the refund with it.

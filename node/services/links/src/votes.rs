@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use cairn_api_types::{
-    Tally,
+    VoteCount,
     links::{LinkVotes, NoticePage, NoticeRequest},
 };
 use cairn_keys::member::{Draft, MemberKey, SignerError};
@@ -235,7 +235,7 @@ impl Linker {
         }
         let LinkVotes { voters, power, needed, .. } = self.votes(link)?;
         if power < needed {
-            let missing = Tally::of(&voters).missing().join(", ");
+            let missing = VoteCount::of(&voters).missing().join(", ");
             return Err(VoteError::NoQuorum { power, needed, missing });
         }
         let election =

@@ -1,8 +1,8 @@
 //! Decides which old blocks a node drops.
 //!
-//! [`Retention`] says which blocks the node wants to drop. It may drop those that a verified backup has, or
-//! validators that do not prune and have more than a third of the voting power. It asks them before every
-//! step, and they learn that it prunes before it asks. So two validators never rely on each other.
+//! [`Retention`] says which blocks the node wants to drop. It may drop a block only if copies remain: in a verified
+//! backup, or on validators that do not prune and have more than a third of the voting power. The node asks these
+//! validators before every step, and first announces that it prunes. So two validators never rely on each other.
 //!
 //! The node keeps asking afterwards, and reports when the copies of its pruned blocks have become too few.
 

@@ -3,7 +3,7 @@
 //!
 //! * [`schema`]: the document for a transaction; [`columns`]: which paths have a column; [`paths`]:
 //!   the terms of its fields; [`writer`]: writes it.
-//! * [`feed`]: the thread that indexes blocks; [`checkpoint`]: the position and the checksums of the
+//! * [`feed`]: the thread that indexes blocks; [`watermark`]: the position and the checksums of the
 //!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
 //! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
 //!   order; [`places`]: finds the documents that an erasure replaces.
@@ -12,7 +12,6 @@
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
 //! files of the index are checked and it contains all blocks that were stored at the start.
 
-mod checkpoint;
 mod columns;
 mod conditions;
 mod feed;
@@ -24,6 +23,7 @@ mod schema;
 mod scrub;
 #[cfg(test)]
 mod tests;
+mod watermark;
 mod writer;
 
 use std::{
@@ -48,8 +48,8 @@ use tantivy::{
 };
 use tokio::sync::watch;
 
-pub use self::checkpoint::remove_index;
 pub(super) use self::feed::Options;
+pub use self::watermark::remove_index;
 use self::{
     columns::Known,
     conditions::{Clauses, Lookup, Within, all_of},

@@ -94,7 +94,7 @@ pub struct Selection {
     /// Reverses the order. Rows with the same value in a field stay in the order of the chain.
     pub descending: bool,
     /// Starts after this row.
-    pub after: Option<Mark>,
+    pub after: Option<PageToken>,
     /// The state at this height. The index must have reached it.
     pub as_of: Height,
     /// Maximum number of rows.
@@ -128,7 +128,10 @@ impl Selection {
 
 /// The end of a page, as opaque bytes. They have the same meaning on every validator of the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mark(pub Vec<u8>);
+pub struct PageToken(pub Vec<u8>);
+
+/// The released name of [`PageToken`].
+pub use PageToken as Mark;
 
 /// One row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,7 +155,7 @@ pub struct Page {
     /// The rows.
     pub rows: Vec<Row>,
     /// The start of the next page, if there may be one.
-    pub next: Option<Mark>,
+    pub next: Option<PageToken>,
     /// How the page was found.
     pub explained: Explained,
 }
@@ -193,9 +196,9 @@ pub enum SearchError {
     /// The store or the index failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The mark does not belong to this selection.
+    /// The page token does not belong to this selection.
     #[error("the cursor belongs to another query or is damaged")]
-    Mark,
+    PageToken,
     /// The selection would take too much work. The text describes a cheaper one.
     #[error("{0}")]
     TooMuch(String),

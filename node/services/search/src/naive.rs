@@ -67,7 +67,11 @@ pub(super) fn select(
     selection: &Selection,
 ) -> Result<Page, SearchError> {
     let order = Order { sort: &selection.sort, descending: selection.descending };
-    let after = selection.after.as_ref().map(|mark| Position::read(mark, &order)).transpose()?;
+    let after = selection
+        .after
+        .as_ref()
+        .map(|page_token| Position::read(page_token, &order))
+        .transpose()?;
     let mut scan = Scan::new(selection, order);
     each(store, to.min(selection.as_of), |place, bytes| scan.take(place, bytes))?;
     let Scan { mut rows, spent, examined, .. } = scan;
@@ -83,7 +87,7 @@ pub(super) fn select(
     }
     let more = rows.len() > selection.most;
     rows.truncate(selection.most);
-    let next = rows.last().filter(|_| more).map(|(position, _)| position.mark());
+    let next = rows.last().filter(|_| more).map(|(position, _)| position.page_token());
     let steps = vec!["every transaction of the chain is read".to_owned()];
     let explained = Explained { index: "chain", steps, examined };
     Ok(Page { rows: rows.into_iter().map(|(_, row)| row).collect(), next, explained })

@@ -1,4 +1,4 @@
-//! The order of rows, and the marks for the ends of pages.
+//! The order of rows, and the page tokens for the ends of pages.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    Mark, SearchError, SortBy,
+    PageToken, SearchError, SortBy,
     document::Document,
     filter::{self, Path},
 };
@@ -105,8 +105,8 @@ const NUMBER: u8 = 1;
 const TEXT: u8 = 2;
 
 impl Position {
-    /// The mark of a page that ends with this row: sort key, place and output.
-    pub(super) fn mark(&self) -> Mark {
+    /// The token of a page that ends with this row: sort key, place and output.
+    pub(super) fn page_token(&self) -> PageToken {
         let mut writer = Writer::default();
         writer.u64(self.place.height.0).u32(self.place.index).u32(self.output);
         match &self.key {
@@ -114,14 +114,14 @@ impl Position {
             Key::Number(number) => writer.u8(NUMBER).u64(number.to_bits()),
             Key::Text(text) => writer.u8(TEXT).bytes(text.as_bytes()),
         };
-        Mark(writer.finish())
+        PageToken(writer.finish())
     }
 
-    /// Parses a mark, and checks that it belongs to this order.
-    pub(super) fn read(mark: &Mark, order: &Order<'_>) -> Result<Self, SearchError> {
-        let read = Self::decode(&mark.0).map_err(|_| SearchError::Mark)?;
+    /// Parses a page token, and checks that it belongs to this order.
+    pub(super) fn read(page_token: &PageToken, order: &Order<'_>) -> Result<Self, SearchError> {
+        let read = Self::decode(&page_token.0).map_err(|_| SearchError::PageToken)?;
         match (order.sort, &read.key) {
-            (SortBy::Chain, Key::Number(_) | Key::Text(_)) => Err(SearchError::Mark),
+            (SortBy::Chain, Key::Number(_) | Key::Text(_)) => Err(SearchError::PageToken),
             (SortBy::Chain, Key::None) | (SortBy::Field(_), _) => Ok(read),
         }
     }
@@ -188,23 +188,23 @@ mod tests {
     }
 
     #[test]
-    fn marks_come_back_and_others_are_refused() {
+    fn page_tokens_come_back_and_others_are_refused() {
         let sort = SortBy::Field(Path::parse("asset.a").unwrap());
         let order = Order { sort: &sort, descending: false };
         for row in rows() {
-            let mark = row.mark();
-            assert_eq!(Position::read(&mark, &order).unwrap(), row);
+            let page_token = row.page_token();
+            assert_eq!(Position::read(&page_token, &order).unwrap(), row);
             let chain = Order { sort: &SortBy::Chain, descending: false };
-            assert_eq!(Position::read(&mark, &chain).is_ok(), row.key == Key::None);
-            for cut in 0..mark.0.len() {
-                let cut = Mark(mark.0[..cut].to_vec());
-                assert!(matches!(Position::read(&cut, &order), Err(SearchError::Mark)));
+            assert_eq!(Position::read(&page_token, &chain).is_ok(), row.key == Key::None);
+            for cut in 0..page_token.0.len() {
+                let cut = PageToken(page_token.0[..cut].to_vec());
+                assert!(matches!(Position::read(&cut, &order), Err(SearchError::PageToken)));
             }
-            let longer = Mark([&mark.0[..], &[0]].concat());
-            assert!(matches!(Position::read(&longer, &order), Err(SearchError::Mark)));
+            let longer = PageToken([&page_token.0[..], &[0]].concat());
+            assert!(matches!(Position::read(&longer, &order), Err(SearchError::PageToken)));
         }
         let nan = Position { key: Key::Number(f64::NAN), ..rows().remove(0) };
-        assert!(Position::read(&nan.mark(), &order).is_err());
+        assert!(Position::read(&nan.page_token(), &order).is_err());
     }
 
     #[test]

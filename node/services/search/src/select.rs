@@ -38,7 +38,11 @@ pub(super) fn page(
     selection: &Selection,
 ) -> Result<At<Page>, SearchError> {
     let order = Order { sort: &selection.sort, descending: selection.descending };
-    let after = selection.after.as_ref().map(|mark| Position::read(mark, &order)).transpose()?;
+    let after = selection
+        .after
+        .as_ref()
+        .map(|page_token| Position::read(page_token, &order))
+        .transpose()?;
     let snapshot = index.map(Index::snapshot).transpose()?;
     let height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
     let mut reading = Reading { after, ..Reading::new(store, selection, height) };
@@ -58,7 +62,7 @@ pub(super) fn page(
     rows.truncate(selection.most);
     let next =
         if more { rows.last().map(|(position, _)| position) } else { reading.ended_at.as_ref() };
-    let next = next.map(Position::mark);
+    let next = next.map(Position::page_token);
     let mut page = Page {
         rows: rows.into_iter().map(|(_, row)| row).collect(),
         next,
@@ -221,7 +225,7 @@ impl<'s> Reading<'s> {
         Ok(rows)
     }
 
-    /// The rows of one transaction that match and come after the mark. `spent_by` is not set yet.
+    /// The rows of one transaction that match and come after the page token. `spent_by` is not set yet.
     pub(super) fn rows_of(
         &mut self,
         place: Place,

@@ -114,7 +114,7 @@ impl Reading<'_> {
     fn along_asset(&mut self, asset: TransactionId) -> Result<Vec<Placed>, SearchError> {
         self.explained.index = "assets";
         let newest_first = self.order.descending;
-        // The transaction at the mark may have further outputs.
+        // The transaction at the page token may have further outputs.
         let mut after = self.after.as_ref().map(|after| beside(after.place, newest_first));
         let (mut rows, mut seen) = (Vec::new(), 0);
         loop {
@@ -136,12 +136,12 @@ impl Reading<'_> {
     /// Reads transactions until there are more rows than the page needs.
     fn take(&mut self, part: Part, rows: &mut Vec<Placed>) -> Result<(), StoreError> {
         let most = self.selection.most;
-        let before_mark = |place: Place| {
+        let before_page_token = |place: Place| {
             let edge = |output| Position { key: Key::None, place, output };
             let last = edge(if self.order.descending { 0 } else { u32::MAX });
             self.after.as_ref().is_some_and(|after| self.order.compare(&last, after).is_lt())
         };
-        let part: Part = part.into_iter().filter(|(place, _)| !before_mark(*place)).collect();
+        let part: Part = part.into_iter().filter(|(place, _)| !before_page_token(*place)).collect();
         for some in part.chunks(most.saturating_add(1)) {
             let mut read = Vec::new();
             for (place, outputs) in some {

@@ -1,5 +1,7 @@
-//! Who votes at each height: the validators of the genesis, and those after each block that changed
-//! them.
+//! Records which validators vote at each height: those of the genesis, and those after each block that changed them.
+//!
+//! The heights between two such changes are an *epoch*. A node needs the [`History`] to verify the certificate of any
+//! earlier block. It keeps copies of the changing blocks outside the store, which may be pruned or begin with a snapshot.
 
 mod copies;
 mod pruning;

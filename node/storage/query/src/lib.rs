@@ -2,6 +2,8 @@
 //!
 //! Answers are returned as [`At`]. All calls may read from disk: call them where blocking is
 //! allowed. [`mod@as_of`] has the reads at a height that the caller chooses.
+//!
+//! [`streams`] turns stored blocks into events for the clients of the API.
 
 use std::{
     collections::VecDeque,

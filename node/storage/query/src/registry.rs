@@ -1,6 +1,6 @@
 //! Reads of the registry. They need the state alone, so a validator that has just joined answers them.
 
-use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes, Tally};
+use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes, VoteCount};
 use cairn_ledger::{
     class::unique_form,
     ids::{Height, OutputReference, PublicKey, TransactionId},
@@ -121,8 +121,8 @@ impl Query {
         let voters = self.voters(|member| vote_key(&text, member), as_of)?;
         Ok(PolicyVotes {
             policy: policy.clone().into(),
-            power: Tally::of(&voters).power(),
-            needed_power: Tally::of(&voters).needed(),
+            power: VoteCount::of(&voters).power(),
+            needed_power: VoteCount::of(&voters).needed(),
             voters,
             total_power: members.total_power(),
             as_of,

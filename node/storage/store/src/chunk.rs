@@ -13,7 +13,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use crate::{StoreError, embedded::outputs::SHARDS, pending::TransactionStatus};
+use crate::{StoreError, embedded::outputs::PARTITIONS, pending::TransactionStatus};
 
 /// The size of a committed transaction in a chunk.
 pub(super) const COMMITTED_BYTES: usize = 32 + TransactionStatus::BYTES;
@@ -28,7 +28,7 @@ pub(super) fn encode<'a>(
     (committed, spent): &RuleRows,
     steps: impl Iterator<Item = &'a [u8]>,
 ) -> Vec<u8> {
-    let count = |rows: usize| u32::try_from(rows).expect("a shard has fewer than 2^32 rows");
+    let count = |rows: usize| u32::try_from(rows).expect("a partition has fewer than 2^32 rows");
     let mut writer = Writer::default();
     writer.u32(count(committed.len()));
     for (id, status) in committed {
@@ -47,8 +47,8 @@ pub(super) fn encode<'a>(
 /// Decodes the chunks of a snapshot, and checks their order.
 #[derive(Default)]
 pub(super) struct ChunkReader {
-    /// The number of shards that have ended.
-    shard: usize,
+    /// The number of partitions that have ended.
+    partition: usize,
     /// The greatest id so far.
     last: Option<TransactionId>,
 }
@@ -74,7 +74,7 @@ impl ChunkReader {
         let is_sorted =
             committed.is_sorted_by(|a, b| a.0 < b.0) && spent.is_sorted_by(|a, b| a.0 < b.0);
         if !is_sorted
-            || ids.clone().any(|id| usize::from(id.0[0]) != self.shard || Some(id) <= self.last)
+            || ids.clone().any(|id| usize::from(id.0[0]) != self.partition || Some(id) <= self.last)
         {
             return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
         }
@@ -82,15 +82,17 @@ impl ChunkReader {
         Ok(((committed, spent), reader.rest()))
     }
 
-    /// Returns the number of the shard that ends.
-    pub(super) fn end_shard(&mut self) -> Result<usize, StoreError> {
-        self.shard += 1;
-        (self.shard <= SHARDS).then_some(self.shard - 1).ok_or_else(|| refused("it is too long"))
+    /// Returns the number of the partition that ends.
+    pub(super) fn end_partition(&mut self) -> Result<usize, StoreError> {
+        self.partition += 1;
+        (self.partition <= PARTITIONS)
+            .then_some(self.partition - 1)
+            .ok_or_else(|| refused("it is too long"))
     }
 
     /// Checks that the snapshot is complete, and that its unspent outputs are the certified ones.
     pub(super) fn finish(&self, outputs: &StateHash, state_root: Hash) -> Result<(), StoreError> {
-        if self.shard < SHARDS || outputs.root() != state_root {
+        if self.partition < PARTITIONS || outputs.root() != state_root {
             return Err(refused(
                 "its outputs do not have the hash that the validators have certified",
             ));

@@ -3,7 +3,8 @@
 //! [`embedded`] stores blocks in files on the validator's volume and unspent outputs in memory;
 //! [`tikv`] stores blocks in TiKV, for ledgers that outgrow one machine; [`memory`] is
 //! for tests and simulation. [`retrying`] wraps a store and waits while its backend does not answer.
-//! Each is a [`Store`]; code that only reads takes a [`StoreReader`].
+//! Each is a [`Store`]; code that only reads takes a [`StoreReader`]. [`change`] moves a running node from one
+//! store to the other.
 
 use std::sync::Arc;
 
@@ -76,10 +77,13 @@ fn whole_blocks(
     Ok(found)
 }
 
-/// Panics unless the block follows the last one.
+/// Panics unless the block follows the last one, and can be decoded again. Callers verify a block from outside first.
 fn assert_next(tip: &Tip, block: &Block) {
     let header = &block.header;
     assert_eq!(header.height, tip.height.next(), "blocks are committed in height order");
     assert_eq!(header.parent, tip.block, "a block names the one before it");
     assert_eq!(header.chain, tip.chain, "a block belongs to the chain of the store");
+    assert!(block.certificate.is_for(header), "a block is stored with its own certificate");
+    assert_eq!(block.body.len(), header.transactions as usize, "the header counts the body");
+    assert_eq!(block.body.len(), block.outcomes.len(), "each transaction has one outcome");
 }

@@ -29,6 +29,17 @@ use super::{
 pub struct MemoryStore {
     tables: RwLock<Tables>,
     tips: watch::Sender<Height>,
+    /// A test may change them at any time.
+    pub faults: RwLock<StoreFaults>,
+}
+
+/// The faults that a [`MemoryStore`] reports.
+#[derive(Debug, Default)]
+pub struct StoreFaults {
+    /// Reads of the state fail.
+    pub is_unreachable: bool,
+    /// The blocks that it lists as damaged.
+    pub damaged: Vec<Height>,
 }
 
 #[derive(Debug)]
@@ -52,6 +63,7 @@ impl MemoryStore {
         let state = StateHash::default();
         let tip = Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) };
         Self {
+            faults: RwLock::default(),
             tables: RwLock::new(Tables {
                 tip,
                 state,
@@ -113,6 +125,9 @@ impl StoreReader for MemoryStore {
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
+        if self.faults.read().is_unreachable {
+            return Err(StoreError::Unreachable("a test has stopped it".to_owned()));
+        }
         let tables = self.tables.read();
         let transactions = reads.transactions.iter();
         let outputs = reads.outputs.iter();
@@ -211,6 +226,10 @@ impl StoreWriter for MemoryStore {
 }
 
 impl Maintenance for MemoryStore {
+    fn damaged(&self) -> Vec<Height> {
+        self.faults.read().damaged.clone()
+    }
+
     fn erase(
         &self,
         heights: &[Height],

@@ -16,7 +16,7 @@ pub enum SnapshotPart {
     /// The result of [`Snapshots::chunk`].
     Chunk(Bytes),
     /// The end of the ids with one first byte. A snapshot is complete after 256 of them.
-    EndOfShard,
+    EndOfPartition,
 }
 
 /// Transaction ids with the same first byte, given by their first eight bytes as a big-endian number.
@@ -28,8 +28,8 @@ pub struct IdRange {
 
 impl IdRange {
     /// All ids with this first byte.
-    pub fn of_shard(shard: u8) -> Self {
-        let first = u64::from(shard) << 56;
+    pub fn of_partition(partition: u8) -> Self {
+        let first = u64::from(partition) << 56;
         Self { first, last: first | (u64::MAX >> 8) }
     }
 
@@ -52,14 +52,15 @@ impl IdRange {
     }
 
     /// The first byte of its ids.
-    pub fn shard(self) -> u8 {
+    pub fn partition(self) -> u8 {
         self.first.to_be_bytes()[0]
     }
 
-    /// The parts for its chunk: that, and the end of the shard after its last range.
+    /// The parts for its chunk: that, and the end of the partition after its last range.
     pub fn parts(self, chunk: Bytes) -> impl Iterator<Item = SnapshotPart> {
-        let is_last = self.last == Self::of_shard(self.shard()).last;
-        iter::once(SnapshotPart::Chunk(chunk)).chain(is_last.then_some(SnapshotPart::EndOfShard))
+        let is_last = self.last == Self::of_partition(self.partition()).last;
+        iter::once(SnapshotPart::Chunk(chunk))
+            .chain(is_last.then_some(SnapshotPart::EndOfPartition))
     }
 
     /// Its first and its last id.
@@ -78,7 +79,7 @@ pub fn snapshot_parts(
     store: &dyn Snapshots,
     height: Height,
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
-    let mut ranges: Vec<_> = (0..=u8::MAX).rev().map(IdRange::of_shard).collect();
+    let mut ranges: Vec<_> = (0..=u8::MAX).rev().map(IdRange::of_partition).collect();
     let next = move || {
         let range = ranges.pop()?;
         Some(match (store.chunk(height, range), range.halves()) {

@@ -126,7 +126,7 @@ impl Federation {
             execution::execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
         let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
         let header =
-            block::seal_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);
+            block::build_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);
         let certificate = self.certify(&header);
         let outcomes = execution.outcomes;
         let block = Block { header, body: transactions.to_vec(), outcomes, certificate };

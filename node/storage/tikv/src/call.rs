@@ -1,6 +1,6 @@
 //! A running call: its time limit, its permits, its attempts, and the pauses between them.
 
-use std::{any::Any, future::Future, hash::Hasher, ops::Range, sync::Arc, time::Duration};
+use std::{any::Any, future::Future, ops::Range, sync::Arc, time::Duration};
 
 use cairn_base::backoff::{Backoff, jitter};
 use tikv_client::{Timestamp, TransactionClient};

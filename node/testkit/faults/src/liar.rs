@@ -1,7 +1,7 @@
 //! A member that leads the log, sends its heartbeats, and drops or delays the batches that are forwarded
 //! to it. It casts no vote on blocks.
 //!
-//! It replaces the process of the leader, with that validator's member key and Raft log. While the links
+//! It replaces the process of the leader, with that validator's member key and Raft log. While the connections
 //! are a [`crate::network::Network::star`] around it, it is the only member that can lead.
 
 use std::{

@@ -54,27 +54,28 @@ pub struct Network {
 impl Network {
     /// Four members at the four [`SITES`].
     pub fn sites() -> Self {
-        let link = |(one, other, ms, mbit)| ((one, other), Line::of_round_trip(ms, Some(mbit)));
-        Self::of_links(BETWEEN_SITES.map(link))
+        let connection =
+            |(one, other, ms, mbit)| ((one, other), Line::of_round_trip(ms, Some(mbit)));
+        Self::of_connections(BETWEEN_SITES.map(connection))
     }
 
     /// The same round trip between all members.
     pub fn round_trip(members: u16, ms: f64) -> Self {
-        Self::of_links(pairs(members).map(|pair| (pair, Line::of_round_trip(ms, None))))
+        Self::of_connections(pairs(members).map(|pair| (pair, Line::of_round_trip(ms, None))))
     }
 
-    /// All links of one member share a bandwidth.
+    /// All connections of one member share a bandwidth.
     pub fn slow(member: u16, mbit: f64) -> Self {
         Self { member_mbit: [(member, mbit)].into(), ..Self::default() }
     }
 
-    /// The links between these pairs are cut.
+    /// The connections between these pairs are cut.
     pub fn cut(pairs: impl IntoIterator<Item = (u16, u16)>, cut: Cut) -> Self {
         let line = Line { cut: Some(cut), ..Line::default() };
-        Self::of_links(pairs.into_iter().map(|pair| (pair, line)))
+        Self::of_connections(pairs.into_iter().map(|pair| (pair, line)))
     }
 
-    /// Only the links of one member deliver, so that no other member can win an election.
+    /// Only the connections of one member deliver, so that no other member can win an election.
     pub fn star(members: u16, centre: u16) -> Self {
         let others = pairs(members).filter(|(one, other)| ![*one, *other].contains(&centre));
         Self::cut(others, Cut::Silent)
@@ -85,9 +86,9 @@ impl Network {
         self.lines.get(&(from, to)).copied().unwrap_or_default()
     }
 
-    fn of_links(links: impl IntoIterator<Item = ((u16, u16), Line)>) -> Self {
+    fn of_connections(connections: impl IntoIterator<Item = ((u16, u16), Line)>) -> Self {
         let both = |((one, other), line)| [((one, other), line), ((other, one), line)];
-        Self { lines: links.into_iter().flat_map(both).collect(), ..Self::default() }
+        Self { lines: connections.into_iter().flat_map(both).collect(), ..Self::default() }
     }
 }
 

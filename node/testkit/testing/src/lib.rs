@@ -1,5 +1,5 @@
-//! What the tests of several crates need: a trace [`collector`], an HTTP [`stub`], a
-//! [`closed_address`], and [`openssl`].
+//! Servers for the tests of several crates: [`tikv`], a trace [`collector`] and an HTTP [`stub`]. It also has a
+//! [`closed_address`], and runs [`openssl`].
 
 use std::{net::SocketAddr, sync::LazyLock};
 

@@ -10,7 +10,7 @@ use axum::{
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
 use cairn_query::{Query, StoreError};
-use cairn_search::{Explained, Mark, Row, SearchError, Selection};
+use cairn_search::{Explained, PageToken, Row, SearchError, Selection};
 use serde::Serialize;
 
 use super::{
@@ -65,7 +65,7 @@ impl List {
         let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
         let cursor = Cursor::of(&parameters, &scope, wanted)?;
         let explain = parameters.boolean("explain")?.unwrap_or(false);
-        let (as_of, after) = cursor.map(|it| (it.as_of, Mark(it.mark))).unzip();
+        let (as_of, after) = cursor.map(|it| (it.as_of, PageToken(it.mark))).unzip();
         let read = move |api: &Api, selection: Selection| {
             PageReader { api, scope, explain, show }.page(Selection { after, ..selection })
         };
@@ -144,7 +144,7 @@ impl From<SearchError> for ApiError {
     fn from(error: SearchError) -> Self {
         match error {
             SearchError::Store(error) => error.into(),
-            SearchError::Mark => Self::Cursor,
+            SearchError::PageToken => Self::Cursor,
             SearchError::TooMuch(advice) => Self::TooMuch(advice),
         }
     }
@@ -180,7 +180,7 @@ impl<T: Serialize> PageReader<'_, T> {
             page = self.api.search.select(&selection)?.found;
         }
         let as_of = selection.as_of;
-        let next = page.next.map(|Mark(mark)| Cursor { as_of, mark }.text(&self.scope));
+        let next = page.next.map(|PageToken(mark)| Cursor { as_of, mark }.text(&self.scope));
         let Explained { index, steps, examined } = page.explained;
         let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
         Ok(json(&Page { as_of, items, next_cursor: next, explain }))

@@ -13,10 +13,7 @@ mod signature;
 
 use std::time::Duration;
 
-use cairn_base::{
-    backoff::{Backoff, jitter},
-    clock,
-};
+use cairn_base::backoff::{Backoff, jitter};
 use cairn_feed::{Context, SinkError};
 use cairn_query::streams::Filter;
 pub use command::{DeadLetterCommand, DeadLetterReport};

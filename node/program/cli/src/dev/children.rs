@@ -13,10 +13,8 @@ use cairn_base::{clock::Stopwatch, exit::Failure, http};
 use cairn_ledger::quorum::is_quorum;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     signal::unix::{SignalKind, signal},
-    time::{sleep, timeout},
+    time::sleep,
 };
 
 use super::{layout::ValidatorHome, shards};

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use cairn_api_types::Tally;
+use cairn_api_types::VoteCount;
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Height, Wait, api::links::LinkVotes};
+use cairn_client::{Height, api::links::LinkVotes};
 use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     block::Lineage,
@@ -21,7 +21,7 @@ use crate::{
     console::{number, print::Printed},
     context::{
         Context,
-        client::{failure, repeatable_failure},
+        client::failure,
         profile::{Connection, Signer},
     },
     link::{
@@ -334,8 +334,8 @@ impl Ballot for LinkBallot<'_> {
         self.own.client.link_votes(self.link).map_err(failure)
     }
 
-    fn tally(votes: &LinkVotes) -> Tally<'_> {
-        Tally::of(&votes.voters)
+    fn count(votes: &LinkVotes) -> VoteCount<'_> {
+        VoteCount::of(&votes.voters)
     }
 
     fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
@@ -355,7 +355,7 @@ fn printed(link: &Link, votes: Option<&LinkVotes>) -> Printed {
         |LinkVotes { voters, power, needed, .. }| {
             format!(
                 "not in force: {power} of {needed} needed votes; not voted for these values: {}",
-                Tally::of(voters).missing().join(", ")
+                VoteCount::of(voters).missing().join(", ")
             )
         },
     );

@@ -162,7 +162,7 @@ impl Attempt<'_> {
         let history = self.certifier.query.history();
         let tip = history.tip();
         let block = self.certifier.signer.stored(move |query| query.whole_block(latest)).await?;
-        let named = block.header.federation.as_ref().map(|link| link.next);
+        let named = block.header.federation.as_ref().map(|connection| connection.next);
         if named != Some(tip.record().hash()) || *tip.set() != self.set {
             return Err(Uncertified::Unavailable("the federation is changing".to_owned()));
         }
@@ -217,8 +217,8 @@ impl Attempt<'_> {
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, String> {
-        let links = self.certifier.links.read().clone().ok_or("it is not connected")?;
-        links.ask(validator, request, within).await.map_err(|error| match error {
+        let connections = self.certifier.connections.read().clone().ok_or("it is not connected")?;
+        connections.ask(validator, request, within).await.map_err(|error| match error {
             AskError::Disconnected(_) => "it is not connected".to_owned(),
             AskError::Silent(_) => "it did not answer in time".to_owned(),
             AskError::Declined { reason, .. } => {

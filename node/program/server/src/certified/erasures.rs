@@ -41,8 +41,10 @@ impl Certifier {
         let answer = if is_me {
             self.signer.confirm_erasure(request).await?
         } else {
-            let links = self.links.read().clone().ok_or("this node has no connections")?;
-            let asked = links.ask(peer, ReadRequest::Erasure(request).encode(), ANSWER_WITHIN);
+            let connections =
+                self.connections.read().clone().ok_or("this node has no connections")?;
+            let asked =
+                connections.ask(peer, ReadRequest::Erasure(request).encode(), ANSWER_WITHIN);
             asked.await.map_err(|error| match error {
                 AskError::Declined { reason, .. } => format!("{reason:.300}"),
                 AskError::Disconnected(_) => "it is not connected".to_owned(),

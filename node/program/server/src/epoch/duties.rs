@@ -9,7 +9,7 @@ use tokio::task::AbortHandle;
 
 use super::{Node, OpenedEpoch, unconnected::UnconnectedCatchUp};
 use crate::{
-    governance::{self, Elections, ObserverAdmissions, Registration, Upgrader},
+    governance::{self, Elections, ObserverEnrolments, Registration, Upgrader},
     recovery::{BranchCheck, ChainRecovery, recover_when_due},
     status::StatusPublisher,
 };
@@ -124,7 +124,7 @@ impl Duties<'_> {
             reports: self.shell.reports(),
             status: self.status.subscribe(),
         });
-        let observers = ObserverAdmissions {
+        let observers = ObserverEnrolments {
             data: config.data.clone(),
             desired: config.desired_observers.clone(),
             desired_members: config.desired_members.clone(),

@@ -229,11 +229,15 @@ impl SnapshotFetch<'_> {
             )
         });
         let sources = Sources::new(&*known.source, &known.history.epoch().set, height);
-        let mut queue: ChunkQueue = (0..=u8::MAX).map(|it| (IdRange::of_shard(it), None)).collect();
+        let mut queue: ChunkQueue =
+            (0..=u8::MAX).map(|it| (IdRange::of_partition(it), None)).collect();
         let mut fetched = Ok(());
         while let Some((next, _)) = queue.front().filter(|_| fetched.is_ok() && !sender.is_closed())
         {
-            (self.report)(&format!("has fetched {} % of it", u32::from(next.shard()) * 100 / 256));
+            (self.report)(&format!(
+                "has fetched {} % of it",
+                u32::from(next.partition()) * 100 / 256
+            ));
             match sources.advance(&mut queue).await {
                 Ok(parts) => _ = sender.send(parts).await,
                 Err(error) => fetched = Err(NotJoined::Because(error.to_string())),
@@ -332,7 +336,9 @@ async fn are_far_ahead(
     is_worthwhile: impl Fn(&Offer) -> bool,
     may_fetch: &watch::Sender<bool>,
 ) -> bool {
-    let ask = |peer| async move { (peer, mesh.request(peer, SnapshotRequest::Offer).await) };
+    let ask = |peer| async move {
+        (peer, mesh.fetch(peer, Fetch::Snapshot(SnapshotRequest::Offer)).await)
+    };
     let mut events = mesh.events();
     let mut answers: FuturesUnordered<_> = mesh.connected().into_iter().map(ask).collect();
     let (mut offers, mut ends_at) = (BTreeMap::new(), None);

@@ -14,14 +14,14 @@ use cairn_api::NodeStatus;
 use cairn_chain::{
     fetch,
     identity::is_more_than_a_third,
-    shell::{BlockInbox, CertifiedHeader, PeerReports, Request, decode_blocks},
+    shell::{BlockInbox, CertifiedHeader, PeerReports, Request},
 };
 use cairn_history::History;
 use cairn_ledger::ids::{Height, PublicKey};
 use cairn_mesh::{Mesh, Peer};
 use cairn_query::Query;
 use futures_util::future::join_all;
-use tokio::{sync::watch, task::spawn_blocking, time::sleep};
+use tokio::{sync::watch, time::sleep};
 
 use crate::{LOG_TARGET, governance::listed_addresses};
 

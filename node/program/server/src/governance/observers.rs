@@ -62,7 +62,7 @@ impl DesiredObservers {
 }
 
 /// Admits the keys in the file of this validator's member, and revokes those that leave it.
-pub(crate) struct ObserverAdmissions {
+pub(crate) struct ObserverEnrolments {
     pub(crate) data: PathBuf,
     pub(crate) desired: Option<PathBuf>,
     pub(crate) desired_members: Option<PathBuf>,
@@ -84,7 +84,7 @@ struct LastComparison {
     admitted: BTreeSet<PublicKey>,
 }
 
-impl ObserverAdmissions {
+impl ObserverEnrolments {
     /// Runs as long as an epoch lasts.
     pub(crate) async fn run(self) {
         let beside = self.desired_members.as_ref().map(|it| it.with_file_name(OBSERVERS_FILE));

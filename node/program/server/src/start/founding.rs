@@ -324,7 +324,7 @@ pub(crate) fn has_chain(data: &Path) -> bool {
     TRACES.iter().any(|name| data.join(name).exists())
 }
 
-/// Whether the genesis names the consensus key that was made here. A follower's it does not name.
+/// Whether the genesis names the consensus key that was made here. It does not name the key of a non-voter.
 pub(super) fn check_named(
     config: &Config,
     genesis: &Genesis,

@@ -10,8 +10,8 @@ fn power_of(set: &ValidatorSet, some: &[Peer]) -> u64 {
     some.map(|(_, validator)| validator.power).sum()
 }
 
-/// Whether others can decide blocks without anybody of these. If nobody else is within reach, how far
-/// the chain is is not known here.
+/// Whether the unreachable validators form a quorum. If they do, the chain may have advanced without this
+/// validator's knowledge.
 pub(super) fn others_may_decide(set: &ValidatorSet, reachable: &[Peer]) -> bool {
     let total = set.total_power();
     is_quorum(total - power_of(set, reachable), total)

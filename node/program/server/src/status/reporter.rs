@@ -312,7 +312,7 @@ impl StatusReporter {
             reads_only_because: (self.mempool.admission_mode() != AdmissionMode::Open)
                 .then(|| volume::NO_ROOM.to_owned()),
             peers: self.names(&self.mesh.connected()),
-            links: self.traffic.links(now, &self.mesh.traffic()),
+            links: self.traffic.connections(now, &self.mesh.traffic()),
             voting_power: self.voting_power(),
             members: MemberEntry::all(self.history.tip().record()),
             consensus_key_retired: self.consensus_key_retired,

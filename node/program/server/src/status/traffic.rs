@@ -1,15 +1,15 @@
-//! Measures the links to the other validators, and the path that batches take.
+//! Measures the connections to the other validators, and the path that batches take.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use cairn_api::Link;
+use cairn_api_types::status::PeerConnection;
 use cairn_ledger::validator_set::ValidatorSet;
 use cairn_mesh::{Peer, PeerTraffic};
 use cairn_telemetry::metrics::{Metrics, advance_to};
 
 use super::recent::Recent;
 
-/// The period of the rates of a link.
+/// The period of the rates of a connection.
 const RATES_OVER: Duration = Duration::from_secs(10);
 
 /// The period of the share of batches that came directly.
@@ -30,14 +30,14 @@ impl Traffic {
         Self { set, metrics, bytes: BTreeMap::new(), batches: Recent::over(BATCHES_OVER) }
     }
 
-    /// The links to the connected validators by name. It updates their metrics too. Guests are left
+    /// The connections to the connected validators by name. It updates their metrics too. Guests are left
     /// out, which bounds the labels.
-    pub(super) fn links(
+    pub(super) fn connections(
         &mut self,
         now: Duration,
         connected: &BTreeMap<Peer, PeerTraffic>,
-    ) -> BTreeMap<String, Link> {
-        let (metrics, mut links) = (&self.metrics, BTreeMap::new());
+    ) -> BTreeMap<String, PeerConnection> {
+        let (metrics, mut connections) = (&self.metrics, BTreeMap::new());
         for (peer, validator) in (0..).zip(self.set.validators()) {
             let (label, traffic) = (&[&validator.name], connected.get(&peer));
             match traffic.and_then(|it| it.round_trip) {
@@ -54,10 +54,11 @@ impl Traffic {
             bytes.record(now, [bytes_sent, bytes_received]);
             let [sent_bytes_per_second, received_bytes_per_second] = bytes.rates();
             let round_trip_us = round_trip.and_then(|it| it.as_micros().try_into().ok());
-            let link = Link { round_trip_us, sent_bytes_per_second, received_bytes_per_second };
-            links.insert(validator.name.clone(), link);
+            let connection =
+                PeerConnection { round_trip_us, sent_bytes_per_second, received_bytes_per_second };
+            connections.insert(validator.name.clone(), connection);
         }
-        links
+        connections
     }
 
     /// The share of the recent batches in blocks that the log had not ordered; `None` without batches.
@@ -76,7 +77,7 @@ mod tests {
     use crate::status::quorum::tests::set;
 
     #[test]
-    fn connected_validators_have_a_link_and_a_round_trip() {
+    fn connected_validators_have_a_connection_and_a_round_trip() {
         let metrics = Arc::new(Metrics::new());
         let mut traffic = Traffic::new(set(&[1; 3]), Arc::clone(&metrics));
         let round_trip = Some(Duration::from_millis(30));
@@ -85,22 +86,23 @@ mod tests {
             let page = metrics.page(Format::Text);
             page.lines().filter(|it| it.starts_with("cairn_peer_")).map(str::to_owned).collect()
         };
-        traffic.links(Duration::ZERO, &[(1, of(100))].into());
+        traffic.connections(Duration::ZERO, &[(1, of(100))].into());
         // The index 3 is a guest's.
-        let links = traffic.links(Duration::from_secs(2), &[(1, of(500)), (3, of(9))].into());
-        let link = Link {
+        let connections =
+            traffic.connections(Duration::from_secs(2), &[(1, of(500)), (3, of(9))].into());
+        let connection = PeerConnection {
             round_trip_us: Some(30_000),
             sent_bytes_per_second: 200,
             received_bytes_per_second: 0,
         };
-        assert_eq!(links, [("b".to_owned(), link)].into());
+        assert_eq!(connections, [("b".to_owned(), connection)].into());
         let received = r#"cairn_peer_received_bytes_total{validator="b"} 7"#;
         let sent = r#"cairn_peer_sent_bytes_total{validator="b"} 500"#;
         assert_eq!(
             series(),
             [received, r#"cairn_peer_round_trip_seconds{validator="b"} 0.03"#, sent]
         );
-        assert!(traffic.links(Duration::from_secs(3), &BTreeMap::new()).is_empty());
+        assert!(traffic.connections(Duration::from_secs(3), &BTreeMap::new()).is_empty());
         assert_eq!(series(), [received, sent], "a disconnected peer has no round trip");
     }
 

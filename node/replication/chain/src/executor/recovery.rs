@@ -65,7 +65,7 @@ impl Executor {
         }
         let (tip, _) = self.store.tip();
         let decided = (&*candidates, &*decisions.outcomes);
-        let header = block::seal_on(&OneCore, (&tip, tip.order, link), decided, (0, 0));
+        let header = block::build_on(&OneCore, (&tip, tip.order, link), decided, (0, 0));
         let certificate = Certificate {
             height: header.height,
             round: 0,

@@ -174,7 +174,7 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         let outcomes = executor.run(&candidates, 0).unwrap().outcomes;
         let decided = (&*candidates, &*outcomes);
         let header = match protocol {
-            1 => block::seal_on(&AllCores, (&tip, Position(1), None), decided, (0, 1000)),
+            1 => block::build_on(&AllCores, (&tip, Position(1), None), decided, (0, 1000)),
             _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),
         };
         let stored = executor.commit(&header, federation.certify(&header)).unwrap();
@@ -236,4 +236,17 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
     }
     drop(store);
     std::fs::remove_dir_all(path).unwrap();
+}
+
+#[test]
+fn a_store_that_fails_during_a_recovery_is_no_diverged_state() {
+    let federation = Federation::newest(4);
+    let store = Arc::new(MemoryStore::new(&federation.genesis));
+    let mut block = Arc::unwrap_or_clone(federation.decide(&*store, &[asset("one").bytes]).0);
+    block.header.federation.as_mut().unwrap().extension = cairn_ledger::recovery::MARK;
+    (block.header.time_ms, block.header.order_to) = (1, block.header.order_from);
+    store.faults.write().is_unreachable = true;
+    let mut executor = Executor::new(store, FederationTip::founded(&federation.genesis));
+    let error = executor.commit_synced(&block).err();
+    assert!(matches!(error, Some(CommitError::Store(_))), "{error:?}");
 }

@@ -399,8 +399,8 @@ mod tests {
             Request::Snapshot(SnapshotRequest::Stored(Height(7))),
             Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
             Request::Snapshot(SnapshotRequest::StepAfter(Height(7))),
-            Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_shard(9))),
-            Request::Snapshot(SnapshotRequest::ChunkHash(Height(7), IdRange::of_shard(255))),
+            Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_partition(9))),
+            Request::Snapshot(SnapshotRequest::ChunkHash(Height(7), IdRange::of_partition(255))),
         ] {
             let bytes = request.encode();
             assert_eq!(Request::decode(&bytes), Ok(request));

@@ -23,7 +23,7 @@ enum Identity {
     Duplicate(String),
 }
 
-/// Whether this validator signs, and what it has signed. The default is that of a follower.
+/// Whether this validator signs, and what it has signed. The default is that of a non-voter.
 #[derive(Default)]
 pub(super) struct SigningState {
     /// Whether the machine has the key.

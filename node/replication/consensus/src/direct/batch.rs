@@ -63,10 +63,10 @@ impl Limits {
 
     /// The limits among these validators.
     pub fn of(set: &ValidatorSet) -> Self {
-        let share = BLOCK_BYTES_MAX / set.validators().len();
+        let quota = BLOCK_BYTES_MAX / set.validators().len();
         Self {
-            batch: share.clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX),
-            window: (16 * share).clamp(BATCH_BYTES_MAX, 2 * BLOCK_BYTES_MAX),
+            batch: quota.clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX),
+            window: (16 * quota).clamp(BATCH_BYTES_MAX, 2 * BLOCK_BYTES_MAX),
         }
     }
 

@@ -17,8 +17,8 @@ use cairn_ledger::{
 use crate::direct::{
     Start,
     batch::{BLOCK_BATCHES_MAX, BatchId, Limits, Origin, SignedBatch, fingerprint},
+    quotas,
     recent::{RecentBatches, RecentBlocks},
-    shares,
 };
 
 /// How long a proposer waits for the log to order a batch. It does not wait for the next batches of that
@@ -343,15 +343,15 @@ impl Pool {
         self.all().filter(|held| held.ordered.is_some()).count()
     }
 
-    /// The batches for the next block: each origin's share, first in the order of the log and then in
+    /// The batches for the next block: each origin's quota, first in the order of the log and then in
     /// that of arrival. The batches of one origin keep their order.
     pub(crate) fn select(&self, now: Duration) -> Selection {
         let due: Vec<_> = self.queues.iter().map(|queue| self.due(queue, now)).collect();
         let loads = due.iter().map(|due| due.iter().map(|held| held.batch.load()).collect());
         let first = usize::try_from(self.tip.0 % due.len() as u64).unwrap_or(0);
-        let counts = shares::divide(&loads.collect::<Vec<_>>(), first);
+        let counts = quotas::divide(&loads.collect::<Vec<_>>(), first);
         #[cfg(feature = "planted-bugs")]
-        let counts = self.plant_no_shares(&due, counts);
+        let counts = self.plant_no_quotas(&due, counts);
         let mut chosen = Vec::new();
         for (due, count) in due.iter().zip(counts) {
             let mut place = (u64::MAX, Duration::MAX);
@@ -371,8 +371,8 @@ impl Pool {
     }
 
     #[cfg(feature = "planted-bugs")]
-    fn plant_no_shares(&self, due: &[Vec<&Held>], fair: Vec<usize>) -> Vec<usize> {
-        if self.plant != Some(crate::machine::Plant::NoShares) {
+    fn plant_no_quotas(&self, due: &[Vec<&Held>], fair: Vec<usize>) -> Vec<usize> {
+        if self.plant != Some(crate::machine::Plant::NoQuotas) {
             return fair;
         }
         let mut all: Vec<_> = due.iter().flatten().collect();

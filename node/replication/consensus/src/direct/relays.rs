@@ -1,4 +1,4 @@
-//! The way around a link that is cut or slow: a validator asks peers that it hears well to pass on what
+//! The way around a connection that is cut or slow: a validator asks well-connected peers to pass on what
 //! comes from those that it does not. All of that is signed, so a relay can only withhold it.
 
 use std::{
@@ -13,7 +13,7 @@ use crate::{direct::Note, record::SignedKind, reports::RoundTrips};
 /// A peer from which nothing came for so many ticks is not heard. Active validators send at each tick.
 const SILENT_TICKS: u32 = 3;
 
-/// A link is slow if its round trip is so much more than twice that to a quorum.
+/// A connection is slow if its round trip is so much more than twice that to a quorum.
 const SLOW: Duration = Duration::from_millis(200);
 
 /// Other peers become the relays after so many ticks, because one may lie or not reach the origin.

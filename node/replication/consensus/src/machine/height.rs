@@ -392,6 +392,7 @@ impl Machine {
     }
 
     fn decide(&mut self, certificate: Certificate, effects: &mut Vec<Effect>) {
+        assert_eq!(certificate.height, self.tip.height.next(), "only the next height is decided");
         let header = self.proposed_blocks.header(&certificate.block).cloned();
         let header = header.expect("the voting rules decide only what was proposed to them");
         self.stop_deciding(&header, effects);
@@ -410,6 +411,7 @@ impl Machine {
     pub(super) fn committed(&mut self, tip: Tip, effects: &mut Vec<Effect>) {
         assert_eq!(self.phase, Phase::Storing, "only what was decided is stored");
         assert_eq!(tip.height, self.tip.height.next(), "one block after the other");
+        assert_eq!(tip.chain, self.tip.chain, "the machine stays on its chain");
         self.tip = tip;
         self.phase = Phase::Idle;
         self.has_work = false;

@@ -12,11 +12,11 @@ use crate::{
 // The root over the roots of the shares is the root over all leaves.
 const _: () = assert!(SHARE.is_power_of_two());
 
-/// [`seal_with`](super::seal_with) on several cores. It needs only the outcomes.
+/// [`build_with`](super::build_with) on several cores. It needs only the outcomes.
 ///
 /// # Panics
-/// As [`seal`](super::seal).
-pub fn seal_on(
+/// As [`build`](super::build).
+pub fn build_on(
     cores: &impl Cores,
     (tip, order_to, federation): (&Tip, Position, Option<FederationLink>),
     decided: (&[Candidate], &[Outcome]),

@@ -259,12 +259,12 @@ fn turned_away(count: u8) -> (Vec<Candidate>, Execution) {
 }
 
 #[test]
-fn a_sealed_header_is_valid() {
+fn a_built_header_is_valid() {
     let (genesis, _) = founders(4);
     let tip = Tip::genesis(genesis.chain());
     assert_eq!((tip.height, tip.block.0, tip.order.0), (Height(0), tip.chain.0, 0));
     let (candidates, execution) = turned_away(3);
-    let first = seal(&tip, Position(1), &candidates, &execution, 1, 1000);
+    let first = build(&tip, Position(1), &candidates, &execution, 1, 1000);
     assert_eq!((first.height.0, first.parent.0, first.time_ms), (1, tip.chain.0, 1000));
     assert_eq!((first.transactions, first.committed), (3, 0));
     assert_eq!(follows(&tip, &first, 1000), Ok(()));
@@ -272,7 +272,7 @@ fn a_sealed_header_is_valid() {
 
     // A proposer whose clock is behind its parent's still makes a block that follows.
     let tip = Tip::after(&first, Hash([1; 32]));
-    let second = seal(&tip, Position(2), &[], &turned_away(0).1, 1, 900);
+    let second = build(&tip, Position(2), &[], &turned_away(0).1, 1, 900);
     assert_eq!((second.time_ms, second.parent), (1001, first.id()));
     assert_eq!(second.state_root, Hash([1; 32]));
     assert_eq!(follows(&tip, &second, 900), Ok(()));
@@ -283,7 +283,7 @@ fn a_header_over_other_transactions_does_not_match() {
     let (genesis, _) = founders(4);
     let tip = Tip::genesis(genesis.chain());
     let (candidates, execution) = turned_away(3);
-    let good = seal(&tip, Position(1), &candidates, &execution, 1, 1000);
+    let good = build(&tip, Position(1), &candidates, &execution, 1, 1000);
     let of = |header: &Header| matches(header, &candidates, &execution);
     let fault = |what| Err(HeaderFault::Outcome(what));
     assert_eq!(of(&Header { transactions: 2, ..good.clone() }), fault("transactions"));

@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Admissions, Federation, Member, change::ADDRESS_BYTES_MAX, count, write_member};
+use super::{Enrolments, Federation, Member, change::ADDRESS_BYTES_MAX, count, write_member};
 use crate::{
     condition::Condition,
     encoding::{DecodeError, Reader, Writer},
@@ -61,7 +61,7 @@ impl Federation {
         let without = |record: &Self| Self {
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
-            admissions: Admissions::default(),
+            enrolments: Enrolments::default(),
             ..record.clone()
         };
         without(self) == without(other)
@@ -73,7 +73,7 @@ impl Federation {
         let mut writer = Writer::default();
         self.write_elections(&mut writer);
         self.write_tallies(&mut writer);
-        self.admissions.write(&mut writer);
+        self.enrolments.write(&mut writer);
         writer.finish()
     }
 
@@ -97,8 +97,8 @@ impl Federation {
         if proposals_restored.is_empty() && elections.iter().any(has_tally) {
             return Err(reader.malformed());
         }
-        let admissions = Admissions::read(&mut reader)?;
-        Ok(Self { elections, proposals_restored, admissions, ..self.clone() })
+        let enrolments = Enrolments::read(&mut reader)?;
+        Ok(Self { elections, proposals_restored, enrolments, ..self.clone() })
     }
 
     pub(super) fn write_elections(&self, writer: &mut Writer) {

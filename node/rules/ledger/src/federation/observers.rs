@@ -3,9 +3,9 @@
 //! * One member admits an observer, by an [`ObserverChange`] that its member key signs.
 //! * Each change names the member's previous one. So a signature that somebody has held back is void
 //!   after the next change, and a member has at most one change in a block.
-//! * Names, places and the rate of admissions are each member's own. Several members may admit one key.
-//! * An admission outlives every election. Its member revokes it; after that member's removal, any does.
-//! * An admission that comes too early for the rate leaves the record as it is. A revocation never waits.
+//! * Names, places and the rate of enrolments are each member's own. Several members may admit one key.
+//! * An enrolment outlives every election. Its member revokes it; after that member's removal, any does.
+//! * An enrolment that comes too early for the rate leaves the record as it is. A revocation never waits.
 
 mod change;
 
@@ -22,22 +22,22 @@ use crate::{
     transaction::Parsed,
 };
 
-/// Maximum number of admissions of one member.
+/// Maximum number of enrolments of one member.
 pub const OBSERVERS_PER_MEMBER_MAX: usize = 16;
 
-/// While removed members have left more admissions than this, nobody adds one.
+/// While removed members have left more enrolments than this, nobody adds one.
 const ORPHANED_MAX: usize = VALIDATORS_MAX * OBSERVERS_PER_MEMBER_MAX;
 
-/// Maximum number of all admissions.
+/// Maximum number of all enrolments.
 pub const OBSERVERS_MAX: usize = VALIDATORS_MAX * OBSERVERS_PER_MEMBER_MAX + ORPHANED_MAX;
 
-/// The number of admissions that a member can make without waiting.
+/// The number of enrolments that a member can make without waiting.
 pub const ADMISSIONS_AT_ONCE: u64 = 128;
 
-/// A member gets one admission back after so many blocks. Every change costs each validator two synced files.
+/// A member gets one enrolment back after so many blocks. Every change costs each validator two synced files.
 pub const ADMISSION_BLOCKS: u64 = 16;
 
-/// The admission of an observer by one member.
+/// The enrolment of an observer by one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observer {
     /// A DNS label. Another member may use it for another key.
@@ -46,14 +46,14 @@ pub struct Observer {
     pub key: PublicKey,
     /// The name of the validator whose member admitted it.
     pub member: String,
-    /// The block of the admission.
+    /// The block of the enrolment.
     pub since: Height,
     /// Whether an election has removed that validator. A later one of its name inherits nothing.
     pub member_left: bool,
 }
 
 impl Observer {
-    /// Whether it is an admission of the current validator with this name.
+    /// Whether it is an enrolment of the current validator with this name.
     pub fn is_of(&self, member: &str) -> bool {
         !self.member_left && self.member == member
     }
@@ -61,7 +61,7 @@ impl Observer {
 
 /// The part of the record that concerns observers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Admissions {
+pub(super) struct Enrolments {
     /// Oldest first.
     list: Vec<Observer>,
     /// By member key. A removed member's entry stays, because the member may return.
@@ -76,19 +76,19 @@ struct LastChange {
 }
 
 impl Federation {
-    /// All admissions, oldest first. A key occurs once for each member that has admitted it.
+    /// All enrolments, oldest first. A key occurs once for each member that has admitted it.
     pub fn observers(&self) -> &[Observer] {
-        &self.admissions.list
+        &self.enrolments.list
     }
 
-    /// The oldest admission of a key.
+    /// The oldest enrolment of a key.
     pub fn observer(&self, key: &PublicKey) -> Option<&Observer> {
         self.observers().iter().find(|it| it.key == *key)
     }
 
     /// The transaction that the next [`ObserverChange`] by this member key has to name.
     pub fn last_observer_change(&self, member: &PublicKey) -> Option<TransactionId> {
-        self.admissions.last.get(member).map(|it| it.id)
+        self.enrolments.last.get(member).map(|it| it.id)
     }
 
     /// Checks a transaction that declares an [`ObserverChange`], apart from its rate. Others pass.
@@ -107,7 +107,7 @@ impl Federation {
             return Err(ObserverChange::stale());
         }
         if let ObserverAction::Admit(name) = &change.action {
-            return self.check_admission(&signer.name, name, &change.key);
+            return self.check_enrolment(&signer.name, name, &change.key);
         }
         if self.observers().iter().any(|it| change.revokes(it, &signer.name)) {
             return Ok(());
@@ -118,7 +118,7 @@ impl Federation {
         Err(Rule::ObserverUnknown.at("asset.data.public_key", why))
     }
 
-    fn check_admission(&self, member: &str, name: &str, key: &PublicKey) -> Result<(), Refusal> {
+    fn check_enrolment(&self, member: &str, name: &str, key: &PublicKey) -> Result<(), Refusal> {
         let mut validators = self.set.validators().iter();
         if let Some(it) = validators.find(|it| [it.member_key, it.consensus_key].contains(key)) {
             let why = format_args!("belongs to the validator {}: an observer has its own", it.name);
@@ -142,8 +142,8 @@ impl Federation {
         Err(Rule::ObserverLimit.at("asset.data", why))
     }
 
-    /// Refuses an admission that is too early for the block at `height`.
-    pub(super) fn check_admission_rate(
+    /// Refuses an enrolment that is too early for the block at `height`.
+    pub(super) fn check_enrolment_rate(
         &self,
         height: Height,
         transaction: &Parsed,
@@ -152,7 +152,7 @@ impl Federation {
         let (Some(ObserverAction::Admit(_)), Some(at)) = (action, self.issuer(transaction)) else {
             return Ok(());
         };
-        let last = self.admissions.last.get(&self.set.validators()[at].member_key);
+        let last = self.enrolments.last.get(&self.set.validators()[at].member_key);
         let restored = last.map_or(0, |it| it.restored.0);
         let from = restored.saturating_sub((ADMISSIONS_AT_ONCE - 1) * ADMISSION_BLOCKS);
         if height.0 < from {
@@ -166,11 +166,11 @@ impl Federation {
     pub(super) fn change_observers(&mut self, height: Height, transaction: &Parsed, before: &Self) {
         let Some(change) = ObserverChange::of(transaction) else { return };
         let Some(at) = before.issuer(transaction) else { return };
-        if before.check_admission_rate(height, transaction).is_err() {
+        if before.check_enrolment_rate(height, transaction).is_err() {
             return;
         }
-        let (signer, Admissions { list, last }) =
-            (&before.set.validators()[at], &mut self.admissions);
+        let (signer, Enrolments { list, last }) =
+            (&before.set.validators()[at], &mut self.enrolments);
         let last = last.entry(signer.member_key).or_default();
         last.id = transaction.id();
         list.retain(|it| !change.revokes(it, &signer.name));
@@ -187,17 +187,17 @@ impl Federation {
         }
     }
 
-    /// Marks the admissions of a removed member. It runs after all transactions of the block, so that each
+    /// Marks the enrolments of a removed member. It runs after all transactions of the block, so that each
     /// change has the effect for which it was checked.
     pub(super) fn mark_orphaned_observers(&mut self) {
-        for observer in &mut self.admissions.list {
+        for observer in &mut self.enrolments.list {
             observer.member_left |=
                 self.set.validators().iter().all(|it| it.name != observer.member);
         }
     }
 }
 
-impl Admissions {
+impl Enrolments {
     pub(super) fn is_empty(&self) -> bool {
         self.list.is_empty() && self.last.is_empty()
     }

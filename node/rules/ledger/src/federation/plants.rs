@@ -40,7 +40,7 @@ pub enum Plant {
     RetiredStays,
     /// A policy is in force without votes.
     PolicyWithoutQuorum,
-    /// An admission of an observer counts although its member has made a later change.
+    /// An enrolment of an observer counts although its member has made a later change.
     StaleAdmission,
     /// A member revokes the observers of others.
     AnybodyRevokes,

@@ -73,7 +73,7 @@ impl Checker<'_, '_> {
         }
     }
 
-    /// Checks an asset, a further issue or a statement.
+    /// Checks an asset, a further issue or an attestation.
     fn check_new_shares(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
             && !view.is_committed(&asset)

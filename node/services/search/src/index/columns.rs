@@ -28,7 +28,7 @@ pub(super) struct Columns {
 pub(super) struct Known(HashMap<Name, usize>);
 
 impl Columns {
-    /// Restores the columns from the checkpoint.
+    /// Restores the columns from the watermark.
     pub(super) fn read(names: &[String]) -> Option<Self> {
         let mut numbers = HashMap::new();
         for (number, text) in names.iter().enumerate().take(COLUMNS_MAX) {
@@ -39,7 +39,7 @@ impl Columns {
         (numbers.len() == names.len()).then_some(Self { numbers, waiting: HashMap::new() })
     }
 
-    /// The columns for the checkpoint.
+    /// The columns for the watermark.
     pub(super) fn write(&self) -> Vec<String> {
         let mut names: Vec<_> = self.numbers.iter().collect();
         names.sort_by_key(|(_, number)| **number);

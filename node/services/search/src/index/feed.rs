@@ -30,9 +30,9 @@ use self::purge::PURGE_POLL;
 pub(super) use self::purge::PurgeRequests;
 use super::{
     Asked, IndexState, Snapshot,
-    checkpoint::{Opened, Unopened},
     columns::Columns,
     paths::Paths,
+    watermark::{Opened, Unopened},
     writer::{FieldValues, Writer},
 };
 use crate::{IndexProblem, document::Transaction};
@@ -245,8 +245,8 @@ impl Feed {
             checks
         });
         let Some(mut opened) = self.open()? else { return Ok(()) };
-        (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
-        self.tell_height(opened.checkpoint.height);
+        (self.committed, self.documents, self.bytes) = (opened.watermark.height, 0, 0);
+        self.tell_height(opened.watermark.height);
         self.show(&opened);
         opened.remove_unlisted(&self.state.path)?;
         let mut writer = Writer::new(&opened.index, Arc::clone(&self.state))?;
@@ -325,14 +325,14 @@ impl Feed {
         let (mut waiting, mut paths) = (self.state.waiting.subscribe(), Paths::new());
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
-            self.hide_until_backfilled(opened.checkpoint.height);
+            self.hide_until_backfilled(opened.watermark.height);
             self.purge(opened, writer)?;
-            while opened.checkpoint.height < tip && self.is_asked_to(Asked::Follow) {
+            while opened.watermark.height < tip && self.is_asked_to(Asked::Follow) {
                 self.purge(opened, writer)?;
                 let documents = match self.take_next(opened, &mut paths) {
                     // The earlier blocks become searchable meanwhile.
                     Err(error) if error.is_transient() => {
-                        if opened.checkpoint.height > self.committed {
+                        if opened.watermark.height > self.committed {
                             self.commit(opened, writer)?;
                         }
                         if matches!(error, FeedError::NoRoom) {
@@ -348,7 +348,7 @@ impl Feed {
                     self.commit(opened, writer)?;
                 }
             }
-            let new = opened.checkpoint.height > self.committed;
+            let new = opened.watermark.height > self.committed;
             let is_awaited = *waiting.borrow_and_update() > 0;
             let pause = match self.state.is_shown() {
                 false => Duration::ZERO,
@@ -379,7 +379,7 @@ impl Feed {
                 }
             });
         }
-        if opened.checkpoint.height > self.committed {
+        if opened.watermark.height > self.committed {
             self.commit(opened, writer)?;
         }
         Ok(())
@@ -398,7 +398,7 @@ impl Feed {
         if self.documents == 0 && !self.state.is_shown() && !has_room(&self.state.path) {
             return Err(FeedError::NoRoom);
         }
-        let height = opened.checkpoint.height.next();
+        let height = opened.watermark.height.next();
         let block = self.store.block_to_follow(height)?;
         let Block { header, body, outcomes, certificate: _ } = &*block;
         let mut documents = Vec::with_capacity(body.len());
@@ -411,8 +411,8 @@ impl Feed {
             self.bytes += bytes.len();
         }
         self.documents += documents.len();
-        opened.checkpoint =
-            opened.checkpoint.after(height, header.id(), &opened.columns, documents.len());
+        opened.watermark =
+            opened.watermark.after(height, header.id(), &opened.columns, documents.len());
         self.tell_height(height);
         Ok(documents)
     }
@@ -449,12 +449,12 @@ impl Feed {
         Ok(Some(kept))
     }
 
-    /// Commits the added documents together with the checkpoint, and makes them searchable.
+    /// Commits the added documents together with the watermark, and makes them searchable.
     fn commit(&mut self, opened: &Opened, writer: &mut Writer) -> Result<(), FeedError> {
         let committing = Stopwatch::start();
-        writer.commit(&opened.checkpoint.encode())?;
+        writer.commit(&opened.watermark.encode())?;
         opened.reader.reload()?;
-        (self.committed, self.documents, self.bytes) = (opened.checkpoint.height, 0, 0);
+        (self.committed, self.documents, self.bytes) = (opened.watermark.height, 0, 0);
         self.failures = 0;
         self.show(opened);
         if self.state.is_shown() && !self.logged.is_empty() {
@@ -471,7 +471,7 @@ impl Feed {
 
     /// Publishes a snapshot, unless blocks are missing that were stored at the start.
     fn show(&mut self, opened: &Opened) {
-        let height = opened.checkpoint.height;
+        let height = opened.watermark.height;
         if height < self.goal {
             return;
         }

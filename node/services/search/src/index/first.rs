@@ -1,4 +1,4 @@
-//! Collects the first documents in an order, between a mark and a height.
+//! Collects the first documents in an order, between a page token and a height.
 
 use std::{
     collections::BinaryHeap,
@@ -40,7 +40,7 @@ pub(super) struct First {
 pub(super) struct Firsts {
     /// The first documents, in order.
     pub(super) found: Vec<Position>,
-    /// The number of all matching documents after the mark.
+    /// The number of all matching documents after the page token.
     pub(super) matched: u64,
 }
 

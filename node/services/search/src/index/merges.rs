@@ -10,7 +10,7 @@ use tantivy::{
 
 use super::{
     IndexState,
-    checkpoint::{Unopened, check, files_of},
+    watermark::{Unopened, check, files_of},
 };
 
 /// tantivy's usual policy, for segments that are not damaged. A segment with deleted documents is rewritten at once,

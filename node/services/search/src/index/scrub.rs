@@ -11,7 +11,7 @@ use cairn_base::{
 
 use super::{
     Asked, IndexState,
-    checkpoint::{CHECKED_BYTES, Listed, Unopened, check},
+    watermark::{CHECKED_BYTES, Listed, Unopened, check},
 };
 use cairn_store::StoreReader;
 

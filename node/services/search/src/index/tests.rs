@@ -18,7 +18,7 @@ use cairn_ledger::{
 use proptest::{collection::vec, prelude::*};
 
 use super::*;
-use crate::{Filter, Mark, Path, Search, SearchError};
+use crate::{Filter, PageToken, Path, Search, SearchError};
 use cairn_store::testing::{Federation, key};
 use cairn_store::{
     DamagedBlocks, Maintenance, Store,
@@ -173,8 +173,8 @@ fn wait_for(search: &Search, height: Height, timeout: Duration) {
     eventually("searches are answered", || search.height().is_ok());
 }
 
-/// All pages of a selection, with their marks.
-fn pages(search: &Search, selection: &Selection) -> Vec<(Vec<crate::Row>, Option<Mark>)> {
+/// All pages of a selection, with their page tokens.
+fn pages(search: &Search, selection: &Selection) -> Vec<(Vec<crate::Row>, Option<PageToken>)> {
     let mut found = Vec::new();
     let mut selection = selection.clone();
     loop {
@@ -505,10 +505,10 @@ fn a_cursor_of_another_order_is_refused() {
     wait(&search, ledger.tip());
     let sort = SortBy::Field(Path::parse("asset.n").unwrap());
     let by_field = Selection { sort, most: 1, ..everything() };
-    let mark = search.select(&by_field).unwrap().found.next;
-    for after in [mark, Some(Mark(Vec::new())), Some(Mark(vec![9; 17]))] {
+    let page_token = search.select(&by_field).unwrap().found.next;
+    for after in [page_token, Some(PageToken(Vec::new())), Some(PageToken(vec![9; 17]))] {
         let selection = Selection { after, ..everything() };
-        assert!(matches!(search.select(&selection), Err(SearchError::Mark)));
+        assert!(matches!(search.select(&selection), Err(SearchError::PageToken)));
     }
 }
 
@@ -739,7 +739,9 @@ fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
     eventually("the empty ledger is searchable", || search.height().is_ok());
 
     let block = |height| source.block(Height(height)).unwrap().unwrap();
-    let chunk = |shard| Vec::from_iter(source.chunk(Height(3), IdRange::of_shard(shard)).unwrap());
+    let chunk = |partition| {
+        Vec::from_iter(source.chunk(Height(3), IdRange::of_partition(partition)).unwrap())
+    };
     joined.install(&block(3), source.tip().0.state_root, (0..=u8::MAX).map(chunk)).unwrap();
     eventually("searches fail", || search.height().is_err());
     (1..3).for_each(|height| joined.repair(&block(height)).unwrap());

@@ -1,4 +1,4 @@
-//! A follower returns every selected event once and in order, from every position.
+//! A stream returns every selected event once and in order, from every position.
 
 use cairn_ledger::ids::TransactionId;
 use proptest::prelude::*;
@@ -15,7 +15,7 @@ struct Chain {
 }
 
 impl Chain {
-    /// A follower that returns at once when there is no event left.
+    /// A stream that returns at once when there is no event left.
     fn new() -> Self {
         Self::with(StreamLimits { quiet: Duration::ZERO, ..StreamLimits::default() })
     }

@@ -32,11 +32,11 @@ use crate::{
 /// The name of the directory in which the index is built.
 pub(super) const DIRECTORY: &str = "index-partial";
 
-/// The number of shards that are decoded and hashed in parallel. It divides the number of all.
-const SHARDS_AT_ONCE: usize = 8;
+/// The number of partitions that are decoded and hashed in parallel. It divides the number of all.
+const PARTITIONS_AT_ONCE: usize = 8;
 
 impl Embedded {
-    /// [`crate::Snapshots::install`], for the chunks of each shard in a list.
+    /// [`crate::Snapshots::install`], for the chunks of each partition in a list.
     ///
     /// # Errors
     /// Those of that method.
@@ -44,11 +44,11 @@ impl Embedded {
         &self,
         last: &Block,
         state_root: Hash,
-        shards: impl Iterator<Item = Vec<C>>,
+        partitions: impl Iterator<Item = Vec<C>>,
     ) -> Result<(), StoreError> {
         let part = |chunk: C| SnapshotPart::Chunk(Bytes::copy_from_slice(chunk.as_ref()));
-        let mut parts =
-            shards.flat_map(|it| it.into_iter().map(part).chain([SnapshotPart::EndOfShard]));
+        let mut parts = partitions
+            .flat_map(|it| it.into_iter().map(part).chain([SnapshotPart::EndOfPartition]));
         self.install_parts(last, state_root, &mut parts)
     }
 
@@ -88,17 +88,17 @@ impl Embedded {
                 steps.extend_from_slice(more);
                 return Ok(rows);
             }
-            ended.push((reader.end_shard()?, mem::take(&mut steps)));
-            if ended.len() == SHARDS_AT_ONCE {
+            ended.push((reader.end_partition()?, mem::take(&mut steps)));
+            if ended.len() == PARTITIONS_AT_ONCE {
                 let decoded = on_all_cores(&mem::take(&mut ended), |(number, steps)| {
-                    let shard =
-                        outputs.decode_shard(*number, steps, &[], steps.len() / COMES_BYTES);
-                    shard.map(|shard| (*number, shard.hash(), shard))
+                    let partition =
+                        outputs.decode_partition(*number, steps, &[], steps.len() / COMES_BYTES);
+                    partition.map(|partition| (*number, partition.hash(), partition))
                 });
-                for shard in decoded {
-                    let (number, of_shard, shard) = shard.map_err(refused)?;
-                    hash.merge(&of_shard);
-                    outputs.set_shard(number, shard);
+                for partition in decoded {
+                    let (number, of_partition, partition) = partition.map_err(refused)?;
+                    hash.merge(&of_partition);
+                    outputs.set_partition(number, partition);
                 }
             }
             Ok(RuleRows::default())

@@ -1,8 +1,8 @@
 //! The unspent outputs, in memory. Executing a block reads them.
 //!
-//! Rows are stored in vectors, one for each of 256 shards, and a table of row numbers finds them.
-//! Nearly all rows have one owner; such a row takes 112 bytes and no allocation of its own. Shards
-//! grow one at a time, so that growing never blocks all of them, and a snapshot copies one shard at
+//! Rows are stored in vectors, one for each of 256 partitions, and a table of row numbers finds them.
+//! Nearly all rows have one owner; such a row takes 112 bytes and no allocation of its own. Partitions
+//! grow one at a time, so that growing never blocks all of them, and a snapshot copies one partition at
 //! a time. Between snapshots, changes are recorded as steps.
 //!
 //! ```text
@@ -25,10 +25,10 @@ use hashbrown::{HashTable, hash_table::Entry};
 
 use crate::pool;
 
-/// The number of shards: one for each first byte of a transaction id.
-pub(crate) const SHARDS: usize = 256;
-/// The shards that one thread changes in one pass over the changes of a block.
-const SHARDS_TOGETHER: usize = 32;
+/// The number of partitions: one for each first byte of a transaction id.
+pub(crate) const PARTITIONS: usize = 256;
+/// The partitions that one thread changes in one pass over the changes of a block.
+const PARTITIONS_TOGETHER: usize = 32;
 
 /// Passes each step and its output to a function.
 pub(super) fn split<'a>(
@@ -62,8 +62,8 @@ pub(crate) fn take_created(steps: &[u8]) -> Result<Vec<(OutputReference, OutputR
     Ok(outputs)
 }
 
-/// The shard of an output.
-pub(super) fn shard_of(at: &OutputReference) -> usize {
+/// The partition of an output.
+pub(super) fn partition_of(at: &OutputReference) -> usize {
     usize::from(at.transaction.0[0])
 }
 
@@ -71,7 +71,7 @@ pub(super) fn shard_of(at: &OutputReference) -> usize {
 #[derive(Debug)]
 pub(super) struct Outputs {
     seed: Seed,
-    shards: Vec<Shard>,
+    partitions: Vec<Partition>,
     /// Changes since the last [`Outputs::take_steps`].
     steps: Writer,
 }
@@ -97,7 +97,7 @@ impl Seed {
 
 /// The outputs of all transactions whose ids have the same first byte.
 #[derive(Debug, Default)]
-pub(super) struct Shard {
+pub(super) struct Partition {
     rows: Vec<Row>,
     /// Row numbers by the hash of their output.
     table: HashTable<u32>,
@@ -191,7 +191,7 @@ impl OutputChange {
     }
 }
 
-impl Shard {
+impl Partition {
     /// The hash over its outputs.
     pub(super) fn hash(&self) -> StateHash {
         let mut hash = StateHash::default();
@@ -218,7 +218,7 @@ impl Shard {
         let same = |number: &u32| rows[*number as usize].at() == at;
         let hash = |number: &u32| seed.hash(&rows[*number as usize].at());
         let Entry::Vacant(free) = table.entry(seed.hash(&at), same, hash) else { return false };
-        free.insert(u32::try_from(rows.len()).expect("a shard has fewer than 2^32 rows"));
+        free.insert(u32::try_from(rows.len()).expect("a partition has fewer than 2^32 rows"));
         if rows.len() == rows.capacity() {
             // Doubling the capacity would waste a quarter of the memory on average.
             rows.reserve_exact(rows.len() / 8 + 4);
@@ -244,7 +244,7 @@ impl Shard {
         true
     }
 
-    /// Does [`Shard::insert`], and records the step.
+    /// Does [`Partition::insert`], and records the step.
     fn create(
         &mut self,
         seed: Seed,
@@ -283,57 +283,58 @@ impl Shard {
 impl Outputs {
     /// An empty set. `seed` is random, and constant while the process runs.
     pub(super) fn new(seed: [u64; 2]) -> Self {
-        let shards = (0..SHARDS).map(|_| Shard::default()).collect();
-        Self { seed: Seed(seed), shards, steps: Writer::default() }
+        let partitions = (0..PARTITIONS).map(|_| Partition::default()).collect();
+        Self { seed: Seed(seed), partitions, steps: Writer::default() }
     }
 
     /// The number of outputs.
     pub(super) fn len(&self) -> u64 {
-        self.shards.iter().map(|shard| shard.rows.len() as u64).sum()
+        self.partitions.iter().map(|partition| partition.rows.len() as u64).sum()
     }
 
     pub(super) fn get(&self, at: &OutputReference) -> Option<OutputRow> {
-        let shard = &self.shards[shard_of(at)];
-        let number = shard.find(self.seed, at)?;
-        Some(shard.output(&shard.rows[number as usize]))
+        let partition = &self.partitions[partition_of(at)];
+        let number = partition.find(self.seed, at)?;
+        Some(partition.output(&partition.rows[number as usize]))
     }
 
     pub(super) fn contains(&self, at: &OutputReference) -> bool {
-        self.shards[shard_of(at)].find(self.seed, at).is_some()
+        self.partitions[partition_of(at)].find(self.seed, at).is_some()
     }
 
     /// Inserts an output. Returns false, without a change, if it exists already.
     #[must_use]
     pub(super) fn insert(&mut self, at: OutputReference, output: OutputRow) -> bool {
-        self.shards[shard_of(&at)].create(self.seed, &(at, output), &mut self.steps)
+        self.partitions[partition_of(&at)].create(self.seed, &(at, output), &mut self.steps)
     }
 
     /// Removes an output, if it exists.
     pub(super) fn remove(&mut self, at: &OutputReference) -> Option<OutputRow> {
         let output = self.get(at)?;
-        self.shards[shard_of(at)].spend(self.seed, at, &mut self.steps);
+        self.partitions[partition_of(at)].spend(self.seed, at, &mut self.steps);
         Some(output)
     }
 
-    /// Applies the changes of a block. The steps of each shard keep their order.
+    /// Applies the changes of a block. The steps of each partition keep their order.
     ///
     /// # Panics
     /// When the changes contradict the outputs.
     pub(super) fn apply(&mut self, Changes { created, spent, .. }: &Changes) {
-        let (seed, groups) = (self.seed, self.shards.chunks_mut(SHARDS_TOGETHER));
-        let steps = pool::map_parts(created.len().max(spent.len()), groups, |(group, shards)| {
-            let is_here = |at| shard_of(at) / SHARDS_TOGETHER == group;
-            let mut steps = Writer::default();
-            for output @ (at, _) in created.iter().filter(|(at, _)| is_here(at)) {
-                let is_new =
-                    shards[shard_of(at) % SHARDS_TOGETHER].create(seed, output, &mut steps);
-                assert!(is_new, "{at:?} is made once");
-            }
-            for (at, _) in spent.iter().filter(|(at, _)| is_here(at)) {
-                shards[shard_of(at) % SHARDS_TOGETHER].spend(seed, at, &mut steps);
-            }
-            steps.finish()
-        });
+        let (seed, groups) = (self.seed, self.partitions.chunks_mut(PARTITIONS_TOGETHER));
+        let steps =
+            pool::map_parts(created.len().max(spent.len()), groups, |(group, partitions)| {
+                let is_here = |at| partition_of(at) / PARTITIONS_TOGETHER == group;
+                let mut steps = Writer::default();
+                for output @ (at, _) in created.iter().filter(|(at, _)| is_here(at)) {
+                    let is_new = partitions[partition_of(at) % PARTITIONS_TOGETHER]
+                        .create(seed, output, &mut steps);
+                    assert!(is_new, "{at:?} is made once");
+                }
+                for (at, _) in spent.iter().filter(|(at, _)| is_here(at)) {
+                    partitions[partition_of(at) % PARTITIONS_TOGETHER].spend(seed, at, &mut steps);
+                }
+                steps.finish()
+            });
         for steps in steps {
             self.steps.raw(&steps);
         }
@@ -345,8 +346,8 @@ impl Outputs {
         std::mem::take(&mut self.steps).finish()
     }
 
-    /// The rows of a shard for a snapshot, as steps that create them.
-    pub(super) fn encode_shard(&self, number: usize) -> Vec<u8> {
+    /// The rows of a partition for a snapshot, as steps that create them.
+    pub(super) fn encode_partition(&self, number: usize) -> Vec<u8> {
         self.encode_some(number, |_| true)
     }
 
@@ -356,10 +357,10 @@ impl Outputs {
         number: usize,
         is_wanted: impl Fn(&TransactionId) -> bool,
     ) -> Vec<u8> {
-        let shard = &self.shards[number];
-        let mut writer = Writer::with_capacity(shard.rows.len() * COMES_BYTES);
-        for row in shard.rows.iter().filter(|row| is_wanted(&row.transaction)) {
-            shard.encode(row, &mut writer);
+        let partition = &self.partitions[number];
+        let mut writer = Writer::with_capacity(partition.rows.len() * COMES_BYTES);
+        for row in partition.rows.iter().filter(|row| is_wanted(&row.transaction)) {
+            partition.encode(row, &mut writer);
         }
         writer.finish()
     }
@@ -371,41 +372,41 @@ impl Outputs {
     ) -> Vec<u8> {
         let mut writer = Writer::default();
         for at in wanted {
-            let shard = &self.shards[shard_of(at)];
-            if let Some(number) = shard.find(self.seed, at) {
-                shard.encode(&shard.rows[number as usize], &mut writer);
+            let partition = &self.partitions[partition_of(at)];
+            if let Some(number) = partition.find(self.seed, at) {
+                partition.encode(&partition.rows[number as usize], &mut writer);
             }
         }
         writer.finish()
     }
 
-    /// Rebuilds a shard from its rows in a snapshot and the steps since. It reserves memory for the
+    /// Rebuilds a partition from its rows in a snapshot and the steps since. It reserves memory for the
     /// expected number of outputs, so that rows are not moved.
-    pub(super) fn decode_shard(
+    pub(super) fn decode_partition(
         &self,
         number: usize,
         rows: &[u8],
         since: &[u8],
         likely: usize,
-    ) -> Result<Shard, DecodeError> {
-        let mut shard = Shard::default();
-        shard.rows.reserve_exact(likely);
-        shard.table.reserve(likely, |_| unreachable!("there is none yet"));
+    ) -> Result<Partition, DecodeError> {
+        let mut partition = Partition::default();
+        partition.rows.reserve_exact(likely);
+        partition.table.reserve(likely, |_| unreachable!("there is none yet"));
         for steps in [rows, since] {
-            let mut reader = Reader::new("shard of unspent outputs", steps);
+            let mut reader = Reader::new("partition of unspent outputs", steps);
             while !reader.is_done() {
                 let step = OutputChange::decode(&mut reader)?;
-                if shard_of(&step.at()) != number || !shard.take(self.seed, step) {
+                if partition_of(&step.at()) != number || !partition.take(self.seed, step) {
                     return Err(reader.malformed());
                 }
             }
         }
-        Ok(shard)
+        Ok(partition)
     }
 
-    /// Replaces a shard.
-    pub(super) fn set_shard(&mut self, number: usize, shard: Shard) {
-        self.shards[number] = shard;
+    /// Replaces a partition.
+    pub(super) fn set_partition(&mut self, number: usize, partition: Partition) {
+        self.partitions[number] = partition;
     }
 }
 
@@ -436,7 +437,7 @@ mod tests {
     use super::*;
 
     fn output(id: u8, index: u32, owners: u8) -> (OutputReference, OutputRow) {
-        // Ids of few shards, so that rows are moved within shards.
+        // Ids of few partitions, so that rows are moved within partitions.
         let transaction = TransactionId([id % 4, id, 3].repeat(11)[..32].try_into().unwrap());
         let owners: Box<[_]> = (0..owners).map(|owner| PublicKey([owner; 32])).collect();
         let condition = match *owners {
@@ -450,7 +451,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn outputs_are_rebuilt_from_shards_and_steps(
+        fn outputs_are_rebuilt_from_partitions_and_steps(
             moves in prop::collection::vec((any::<u8>(), 0..3_u32, 0..3_u8, any::<bool>()), 0..300)
         ) {
             let mut outputs = Outputs::new([1, 2]);
@@ -467,27 +468,27 @@ mod tests {
                     model.entry(at).or_insert(row);
                 }
                 prop_assert_eq!(outputs.len(), model.len() as u64);
-                // Some shards are copied in between, the others at the end.
-                if copies.len() < SHARDS && outputs.len().is_multiple_of(3) {
+                // Some partitions are copied in between, the others at the end.
+                if copies.len() < PARTITIONS && outputs.len().is_multiple_of(3) {
                     let next = copies.len();
-                    copies.push((steps.len() + 1, outputs.encode_shard(next)));
+                    copies.push((steps.len() + 1, outputs.encode_partition(next)));
                 }
                 steps.push(outputs.take_steps());
             }
             let mut again = Outputs::new([3, 4]);
-            copies.resize(SHARDS, (0, Vec::new()));
-            let mut since = vec![Vec::new(); SHARDS];
+            copies.resize(PARTITIONS, (0, Vec::new()));
+            let mut since = vec![Vec::new(); PARTITIONS];
             for (age, steps) in steps.iter().enumerate() {
                 let hand = |at: OutputReference, step: &[u8]| {
-                    let shard = shard_of(&at);
-                    if copies[shard].0 <= age {
-                        since[shard].extend(step);
+                    let partition = partition_of(&at);
+                    if copies[partition].0 <= age {
+                        since[partition].extend(step);
                     }
                 };
                 split(steps, hand).unwrap();
             }
             for (number, ((_, copy), since)) in copies.iter().zip(&since).enumerate() {
-                again.set_shard(number, again.decode_shard(number, copy, since, 2).unwrap());
+                again.set_partition(number, again.decode_partition(number, copy, since, 2).unwrap());
             }
             prop_assert_eq!(again.len(), model.len() as u64);
             for (at, row) in model {
@@ -497,22 +498,22 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_shard_is_an_error() {
+    fn a_truncated_partition_is_an_error() {
         let mut outputs = Outputs::new([1, 2]);
         for (id, owners) in [(0, 1), (4, 2), (8, 1)] {
             let (at, row) = output(id, 0, owners);
             assert!(outputs.insert(at, row));
         }
-        let bytes = outputs.encode_shard(0);
-        let whole = outputs.decode_shard(0, &bytes, &[], 3).unwrap();
+        let bytes = outputs.encode_partition(0);
+        let whole = outputs.decode_partition(0, &bytes, &[], 3).unwrap();
         assert_eq!(whole.rows.len(), 3);
         // Truncation after a complete row cannot be detected here; a checksum covers all rows.
         let ends = [0, COMES_BYTES, bytes.len() - COMES_BYTES];
         for cut in (0..bytes.len()).filter(|cut| !ends.contains(cut)) {
-            assert!(outputs.decode_shard(0, &bytes[..cut], &[], 3).is_err(), "cut {cut}");
+            assert!(outputs.decode_partition(0, &bytes[..cut], &[], 3).is_err(), "cut {cut}");
         }
-        assert!(outputs.decode_shard(1, &bytes, &[], 3).is_err(), "another shard's rows");
-        assert!(outputs.decode_shard(0, &bytes, &bytes, 3).is_err(), "the same rows twice");
+        assert!(outputs.decode_partition(1, &bytes, &[], 3).is_err(), "another partition's rows");
+        assert!(outputs.decode_partition(0, &bytes, &bytes, 3).is_err(), "the same rows twice");
     }
 
     #[test]
@@ -526,9 +527,11 @@ mod tests {
             assert!(outputs.insert(at, row));
         }
         let bytes: usize = outputs
-            .shards
+            .partitions
             .iter()
-            .map(|shard| shard.rows.capacity() * size_of::<Row>() + shard.table.allocation_size())
+            .map(|partition| {
+                partition.rows.capacity() * size_of::<Row>() + partition.table.allocation_size()
+            })
             .sum();
         assert!(bytes as u64 <= 130 * outputs.len(), "{} a row", bytes as u64 / outputs.len());
     }

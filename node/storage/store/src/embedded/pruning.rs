@@ -12,7 +12,7 @@ use cairn_ledger::ids::{Height, OutputReference};
 use super::{
     Embedded,
     index::{History, Index, OwnerRows},
-    outputs::{self, SHARDS},
+    outputs::{self, PARTITIONS},
     record::SECTOR,
     state::State,
 };
@@ -114,9 +114,10 @@ impl Embedded {
             self.write_index(|index| index.add_earlier(&header.chain, block))?;
         }
         let mut rows = OwnerRows::default();
-        for shard in 0..SHARDS {
+        for partition in 0..PARTITIONS {
             self.check_running()?;
-            let (steps, mut unspent) = (self.state.read().outputs.encode_shard(shard), Vec::new());
+            let (steps, mut unspent) =
+                (self.state.read().outputs.encode_partition(partition), Vec::new());
             outputs::split(&steps, |at, _| unspent.push(at)).expect("they were just written");
             for slice in unspent.chunks(SLICE_ROWS) {
                 self.index.read(|state, index| {
@@ -131,7 +132,7 @@ impl Embedded {
                     Ok(())
                 })?;
             }
-            if rows.len() >= BATCH_ROWS || shard + 1 == SHARDS {
+            if rows.len() >= BATCH_ROWS || partition + 1 == PARTITIONS {
                 self.write_index(|index| index.add_owners(std::mem::take(&mut rows)))?;
             }
         }

@@ -1,15 +1,15 @@
 //! The state on disk, so that opening a store does not replay the whole chain.
 //!
 //! A snapshot has all unspent outputs; deltas have the changes of later blocks. A snapshot is
-//! copied shard by shard while blocks are being committed, so each shard is as of its own height.
-//! The deltas since the first shard was copied bring all shards to the same height. Missing or
+//! copied partition by partition while blocks are being committed, so each partition is as of its own height.
+//! The deltas since the first partition was copied bring all partitions to the same height. Missing or
 //! damaged parts are computed from the blocks again.
 //!
 //! ```text
-//! outputs.snapshot = head ‖ 256 shards ‖ a delta of places alone    each a section
+//! outputs.snapshot = head ‖ 256 partitions ‖ a delta of places alone    each a section
 //! HEIGHT.delta     = head ‖ deltas, of the blocks after that height
 //! tip              = the headers of the last block and of the one before it
-//! shard   = height (u64) ‖ steps
+//! partition   = height (u64) ‖ steps
 //! delta   = height ‖ block ‖ state's hash ‖ blocks (u32) ‖ place of each ‖ steps
 //! section = length (u32) ‖ CRC-32 over chain, section's number and bytes (u32) ‖ bytes
 //! ```
@@ -31,7 +31,7 @@ use cairn_ledger::{
 
 use super::{
     cores::on_all_cores,
-    outputs::{self, COMES_BYTES, Outputs, SHARDS},
+    outputs::{self, COMES_BYTES, Outputs, PARTITIONS},
     segments::{Log, Span},
 };
 use crate::{
@@ -204,43 +204,43 @@ fn read_all(directory: &Path, chain: &ChainId, seed: [u64; 2]) -> io::Result<Sav
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
-    let mut heights = vec![Height(0); SHARDS];
-    if let Some(Snapshot { shards, end, spans, .. }) = &snapshot {
-        heights = shards.iter().map(|(height, _)| *height).collect();
+    let mut heights = vec![Height(0); PARTITIONS];
+    if let Some(Snapshot { partitions, end, spans, .. }) = &snapshot {
+        heights = partitions.iter().map(|(height, _)| *height).collect();
         (saved.end, saved.spans) = (end.clone(), spans.clone());
         let path = snapshot_path(directory);
         let bytes = path.metadata()?.len();
         saved.parts.push(Part { path, bytes });
     }
     let since = read_deltas(directory, chain, &heights, &mut saved)?;
-    // Ids are hashes, so all shards have nearly the same size.
-    let each =
-        usize::try_from(saved.end.state.rows()).map_err(|_| io::ErrorKind::FileTooLarge)? / SHARDS;
+    // Ids are hashes, so all partitions have nearly the same size.
+    let each = usize::try_from(saved.end.state.rows()).map_err(|_| io::ErrorKind::FileTooLarge)?
+        / PARTITIONS;
     let likely = each + each / 32;
     let numbered: Vec<_> = since.iter().enumerate().collect();
-    let shards = on_all_cores(&numbered, |(number, since)| {
+    let partitions = on_all_cores(&numbered, |(number, since)| {
         let section = match &snapshot {
-            Some(snapshot) => snapshot.shard(*number, chain)?,
+            Some(snapshot) => snapshot.partition(*number, chain)?,
             None => vec![0; size_of::<Height>()],
         };
         let rows = section.get(size_of::<Height>()..).ok_or(io::ErrorKind::UnexpectedEof)?;
-        saved.outputs.decode_shard(*number, rows, since, likely).map_err(malformed)
+        saved.outputs.decode_partition(*number, rows, since, likely).map_err(malformed)
     });
-    for (number, shard) in shards.into_iter().enumerate() {
-        saved.outputs.set_shard(number, shard?);
+    for (number, partition) in partitions.into_iter().enumerate() {
+        saved.outputs.set_partition(number, partition?);
     }
     Ok(saved)
 }
 
-/// Applies the deltas to shards of different heights. Returns the height that they reach.
+/// Applies the deltas to partitions of different heights. Returns the height that they reach.
 fn read_deltas(
     directory: &Path,
     chain: &ChainId,
-    shards: &[Height],
+    partitions: &[Height],
     saved: &mut SavedState,
 ) -> io::Result<Vec<Vec<u8>>> {
-    let mut since = vec![Vec::new(); SHARDS];
-    let mut reached = shards[0];
+    let mut since = vec![Vec::new(); PARTITIONS];
+    let mut reached = partitions[0];
     for path in delta_paths(directory)? {
         let file = File::open(&path)?;
         let mut sections = Sections { chain, file: &file, number: 0, at: 0 };
@@ -259,9 +259,9 @@ fn read_deltas(
                 break;
             }
             let hand = |at: OutputReference, step: &[u8]| {
-                let shard = outputs::shard_of(&at);
-                if shards[shard] < height {
-                    since[shard].extend(step);
+                let partition = outputs::partition_of(&at);
+                if partitions[partition] < height {
+                    since[partition].extend(step);
                 }
             };
             outputs::split(delta.steps, hand).map_err(malformed)?;
@@ -284,8 +284,8 @@ fn read_deltas(
 /// An open snapshot whose rows have not been read.
 struct Snapshot {
     file: File,
-    /// The height and place of each shard.
-    shards: Vec<(Height, Place)>,
+    /// The height and place of each partition.
+    partitions: Vec<(Height, Place)>,
     end: End,
     spans: Vec<Span>,
 }
@@ -296,26 +296,26 @@ impl Snapshot {
         if sections.next()?.is_none_or(|bytes| bytes != HEAD) {
             return Err(invalid("another layout"));
         }
-        let mut shards = Vec::with_capacity(SHARDS);
-        for _ in 0..SHARDS {
+        let mut partitions = Vec::with_capacity(PARTITIONS);
+        for _ in 0..PARTITIONS {
             let place = sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?;
             let mut height = [0; 8];
             // Its checksum is verified together with the rows.
             file.read_exact_at(&mut height, place.at)?;
-            shards.push((Height(u64::from_be_bytes(height)), place));
+            partitions.push((Height(u64::from_be_bytes(height)), place));
         }
         let end = sections.next()?.ok_or(io::ErrorKind::UnexpectedEof)?;
         let Delta { end, spans, .. } = Delta::decode(&end).map_err(malformed)?;
-        let last = shards.last().map(|(height, _)| *height);
-        if !shards.is_sorted_by_key(|(height, _)| *height) || last != Some(end.height) {
+        let last = partitions.last().map(|(height, _)| *height);
+        if !partitions.is_sorted_by_key(|(height, _)| *height) || last != Some(end.height) {
             return Err(invalid("heights out of order"));
         }
-        Ok(Self { file, shards, end, spans })
+        Ok(Self { file, partitions, end, spans })
     }
 
-    /// The section of a shard. It begins with the height.
-    fn shard(&self, number: usize, chain: &ChainId) -> io::Result<Vec<u8>> {
-        let bytes = self.shards[number].1.read(&self.file, chain)?;
+    /// The section of a partition. It begins with the height.
+    fn partition(&self, number: usize, chain: &ChainId) -> io::Result<Vec<u8>> {
+        let bytes = self.partitions[number].1.read(&self.file, chain)?;
         bytes.ok_or_else(|| invalid("a checksum does not match"))
     }
 }
@@ -328,7 +328,7 @@ fn malformed(error: DecodeError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-/// A copy of a shard at some height, and the changes of all shards since the last copy.
+/// A copy of a partition at some height, and the changes of all partitions since the last copy.
 #[derive(Debug)]
 pub(super) struct Copy {
     pub(super) end: End,
@@ -486,7 +486,7 @@ impl SnapshotWriter {
         }
     }
 
-    /// Replaces the snapshot. `copy` copies one shard after the other.
+    /// Replaces the snapshot. `copy` copies one partition after the other.
     pub(super) fn write_snapshot(
         &mut self,
         log: &Log,
@@ -502,13 +502,13 @@ impl SnapshotWriter {
             let mut written = Written { number: 0, bytes: 0, file: BufWriter::new(file) };
             written.write(&self.chain, &[HEAD])?;
             let mut last = None;
-            for number in 0..SHARDS {
+            for number in 0..PARTITIONS {
                 let Copy { end, steps, rows } = copy(number);
                 self.follow(log, &end, &steps);
                 written.write(&self.chain, &[&end.height.0.to_be_bytes(), &rows])?;
                 last = Some(end);
             }
-            let end = last.expect("there are shards");
+            let end = last.expect("there are partitions");
             let front = Delta::front(&end, &log.spans(Height(0), end.height));
             written.write(&self.chain, &[&front])?;
             snapshot.bytes = written.bytes;

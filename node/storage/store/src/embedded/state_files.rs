@@ -82,7 +82,7 @@ impl StateFiles {
         let watch = Stopwatch::start();
         let written = writer.write_snapshot(self.blocks.log(), |number| {
             let (state, steps) = self.changes();
-            Copy { end: state.end(), steps, rows: state.outputs.encode_shard(number) }
+            Copy { end: state.end(), steps, rows: state.outputs.encode_partition(number) }
         });
         match &written {
             Ok(()) => {

@@ -173,13 +173,13 @@ impl TikvStore {
             return Ok(());
         }
         let malformed = |error| self.index.malformed(error);
-        for shard in 0..=u8::MAX {
+        for partition in 0..=u8::MAX {
             if self.signals.work.lock().closing {
                 return Err(StoreError::Unreachable("this process is ending".to_owned()));
             }
             self.index.visit(
                 transactions::LETTER,
-                &IdRange::of_shard(shard).ids(),
+                &IdRange::of_partition(partition).ids(),
                 |key, value| {
                     let row = TransactionRow::decode(key, value).map_err(malformed)?;
                     if skipped.contains(&row.place.height) {

@@ -25,8 +25,8 @@ use crate::rows::Rows;
 
 /// The last block. Blocks above it are ignored.
 pub(super) const TIP: &[u8] = b"0tip";
-/// The checkpoint: the rows of all blocks up to there are written.
-pub(super) const CHECKPOINT: &[u8] = b"0mark";
+/// The watermark: the rows of all blocks up to there are written.
+pub(super) const WATERMARK: &[u8] = b"0mark";
 
 /// The families in TiKV.
 pub(super) const LETTERS: [u8; 2] = [blocks::LETTER, ends::LETTER];
@@ -74,12 +74,12 @@ pub(super) fn rows_of(rows: &Rows) -> Vec<Pair> {
 
 /// The block up to which all rows are written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Checkpoint {
+pub(super) struct Watermark {
     pub(super) height: Height,
     pub(super) block: BlockId,
 }
 
-impl Checkpoint {
+impl Watermark {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         writer.u64(self.height.0).raw(&self.block.0);
@@ -88,8 +88,8 @@ impl Checkpoint {
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("mark of the rows", bytes);
-        let checkpoint = Self { height: Height(reader.u64()?), block: BlockId(reader.array()?) };
+        let watermark = Self { height: Height(reader.u64()?), block: BlockId(reader.array()?) };
         reader.finish()?;
-        Ok(checkpoint)
+        Ok(watermark)
     }
 }

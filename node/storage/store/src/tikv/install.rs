@@ -20,7 +20,7 @@ use super::{
     State, TikvStore,
     backfill::{FetchedBlocks, SnapshotBase},
     families::{
-        Checkpoint, LETTERS, keys_at, rows_of, spenders,
+        LETTERS, Watermark, keys_at, rows_of, spenders,
         transactions::{self, TransactionRow},
     },
     index::{DRAFT, Index, ROWS_TOGETHER},
@@ -72,7 +72,7 @@ impl TikvStore {
         let (mut pairs, mut weight) = (Vec::new(), 0);
         for part in parts {
             let SnapshotPart::Chunk(chunk) = part else {
-                reader.end_shard()?;
+                reader.end_partition()?;
                 continue;
             };
             let (rows, steps) = reader.read(&chunk).map_err(refused)?;
@@ -111,7 +111,7 @@ impl TikvStore {
                 self.tikv.remove_range(keys_at(letter, before.next()..height.next()))?;
             }
             self.blocks.write_copy(last, &rows)?;
-            self.writer.move_checkpoint(Checkpoint { height, block: stored.tip.block })
+            self.writer.move_watermark(Watermark { height, block: stored.tip.block })
         })?;
         self.signals.retry(|| self.committer.move_tip(&mut commits, &stored, Vec::new()))?;
         {

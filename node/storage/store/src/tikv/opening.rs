@@ -19,7 +19,7 @@ use super::{
     authenticated::{AuthenticatedKeys, Secret},
     block_keys::BlockKeys,
     commit::{Commits, Committer},
-    families::{CHECKPOINT, Checkpoint, TIP, blocks, rows_of},
+    families::{TIP, WATERMARK, Watermark, blocks, rows_of},
     index::{self, Index, ROWS_TOGETHER},
     keyring::{ENCRYPTED, Keyring, START_ANEW},
     overlay::Overlay,
@@ -101,20 +101,20 @@ impl Opened {
                 == Some(ENCRYPTED))
         })?;
         let pruned = tikv.keyring.pruned_to();
-        let mut checkpoint =
-            read_authentic(&tikv, CHECKPOINT, |value| Checkpoint::decode(value).ok())?
+        let mut watermark =
+            read_authentic(&tikv, WATERMARK, |value| Watermark::decode(value).ok())?
                 .unwrap_or_default();
-        checkpoint.height = checkpoint.height.max(pruned);
-        let stored = TipSelection { tikv: &tikv, genesis: &genesis, checkpoint, findings }
+        watermark.height = watermark.height.max(pruned);
+        let stored = TipSelection { tikv: &tikv, genesis: &genesis, watermark, findings }
             .claim(pinned.stored())?;
         if !pinned.stored().is_some_and(|pinned| pinned.is_at(&stored)) {
             pinned.pin(&stored)?;
         }
-        let settled = checkpoint.height.min(stored.tip.height);
-        if settled < checkpoint.height {
+        let settled = watermark.height.min(stored.tip.height);
+        if settled < watermark.height {
             // The rows above the tip are written again before they are used.
-            let lower = Checkpoint { height: settled, block: stored.tip.block };
-            tikv.update(CHECKPOINT, move |_| Ok(Some(lower.encode())))?;
+            let lower = Watermark { height: settled, block: stored.tip.block };
+            tikv.update(WATERMARK, move |_| Ok(Some(lower.encode())))?;
         }
         let (path, binding) = (directory.join(index::DIRECTORY), tikv.binding());
         Index::resolve_draft(&path, &binding, stored.tip.height)?;
@@ -215,7 +215,7 @@ impl TikvStore {
         }
     }
 
-    /// Writes the rows that the index lacks for blocks up to the checkpoint. Normally there are
+    /// Writes the rows that the index lacks for blocks up to the watermark. Normally there are
     /// none.
     fn fill_index(&self, findings: &Findings) -> Result<(), StoreError> {
         let (from, to) = (self.index.height().0 + 1, self.state.read().overlay.settled().0);
@@ -243,7 +243,7 @@ impl TikvStore {
         Ok(())
     }
 
-    /// Replays the blocks after the checkpoint, whose rows may be missing.
+    /// Replays the blocks after the watermark, whose rows may be missing.
     fn replay(&self) -> Result<(), StoreError> {
         let (from, to) = {
             let state = self.state.read();
@@ -291,7 +291,7 @@ fn read_authentic<T>(
 struct TipSelection<'a> {
     tikv: &'a Arc<AuthenticatedKeys>,
     genesis: &'a Genesis,
-    checkpoint: Checkpoint,
+    watermark: Watermark,
     findings: &'a Findings,
 }
 
@@ -388,7 +388,7 @@ impl TipSelection<'_> {
     /// Whether the block of a tip exists, and all blocks whose rows must be computed.
     fn holds(&self, stored: &StoredTip) -> Result<bool, StoreError> {
         let tip = stored.tip.height;
-        let first = (self.checkpoint.height.0 + 1).min(tip.0).max(1);
+        let first = (self.watermark.height.0 + 1).min(tip.0).max(1);
         for height in (first..=tip.0).map(Height) {
             match self.tikv.block(height, self.genesis) {
                 Ok(block) if height < tip || block.header.id() == stored.tip.block => {}

@@ -1,4 +1,4 @@
-//! The thread that writes the index behind the commits, in chain order. It also advances the checkpoint
+//! The thread that writes the index behind the commits, in chain order. It also advances the watermark
 //! from time to time: the next start replays the blocks after it.
 
 use std::{io, sync::Arc, time::Duration};
@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use super::{
     Options, State,
     authenticated::AuthenticatedKeys,
-    families::{CHECKPOINT, Checkpoint, rows_of},
+    families::{WATERMARK, Watermark, rows_of},
     index::Index,
     signals::Signals,
 };
@@ -23,7 +23,7 @@ const ROOM_WITHIN: Duration = Duration::from_secs(10);
 type Batch = Vec<(BlockId, Arc<Rows>)>;
 
 /// Moves rows from the overlay to the index. A row leaves the overlay only when it is durable in the
-/// index, and the checkpoint moves after that.
+/// index, and the watermark moves after that.
 pub(super) struct RowWriter {
     pub(super) options: Options,
     pub(super) state: Arc<RwLock<State>>,
@@ -36,9 +36,9 @@ pub(super) struct RowWriter {
 impl RowWriter {
     /// The main function of the thread.
     pub(super) fn run(&self) {
-        while let Some((checkpoint, batch)) = self.next_batch() {
+        while let Some((watermark, batch)) = self.next_batch() {
             let rows: Vec<_> = batch.iter().flat_map(|(_, rows)| rows_of(rows)).collect();
-            if !self.retry_until_done("writing rows", || self.index.write(&rows, checkpoint.height))
+            if !self.retry_until_done("writing rows", || self.index.write(&rows, watermark.height))
             {
                 return;
             }
@@ -46,7 +46,7 @@ impl RowWriter {
                 self.state.write().overlay.forget_first();
             }
             self.signals.work.notify();
-            if !self.retry_until_done("moving the mark", || self.move_checkpoint(checkpoint)) {
+            if !self.retry_until_done("moving the mark", || self.move_watermark(watermark)) {
                 return;
             }
         }
@@ -54,7 +54,7 @@ impl RowWriter {
 
     /// Waits for the next blocks: until there are enough of them, or a thread waits for their rows.
     /// Also returns their last block. `None` if the store stops.
-    fn next_batch(&self) -> Option<(Checkpoint, Batch)> {
+    fn next_batch(&self) -> Option<(Watermark, Batch)> {
         let mut work = self.signals.work.lock();
         loop {
             if work.abandoned {
@@ -67,8 +67,8 @@ impl RowWriter {
                 if is_due { overlay.blocks().cloned().collect() } else { Vec::new() }
             };
             if let Some((block, rows)) = batch.last() {
-                let checkpoint = Checkpoint { height: rows.height, block: *block };
-                return Some((checkpoint, batch));
+                let watermark = Watermark { height: rows.height, block: *block };
+                return Some((watermark, batch));
             }
             if work.stopping {
                 return None;
@@ -121,13 +121,13 @@ impl RowWriter {
         }
     }
 
-    /// Records that all rows up to this block are written. The checkpoint never moves backwards
+    /// Records that all rows up to this block are written. The watermark never moves backwards
     /// here.
-    pub(super) fn move_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), StoreError> {
-        self.tikv.update(CHECKPOINT, move |value| {
-            let there = value.and_then(|value| Checkpoint::decode(value).ok());
-            let ahead = there.is_some_and(|there| there.height >= checkpoint.height);
-            Ok((!ahead).then(|| checkpoint.encode()))
+    pub(super) fn move_watermark(&self, watermark: Watermark) -> Result<(), StoreError> {
+        self.tikv.update(WATERMARK, move |value| {
+            let there = value.and_then(|value| Watermark::decode(value).ok());
+            let ahead = there.is_some_and(|there| there.height >= watermark.height);
+            Ok((!ahead).then(|| watermark.encode()))
         })
     }
 

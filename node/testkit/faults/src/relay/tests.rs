@@ -54,7 +54,7 @@ async fn a_transfer_takes_the_delay_once_and_its_bytes_at_the_bandwidth() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_links_of_a_member_share_its_bandwidth_in_each_direction() {
+async fn the_connections_of_a_member_share_its_bandwidth_in_each_direction() {
     let relay = Relay::default();
     relay.set(Network::slow(0, 2.0));
     let send = |from, to| transfer(ends(&relay, from, to), 250_000);

@@ -13,10 +13,10 @@ use std::{
 use bytes::Bytes;
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
-    shell::{Request, SnapshotRequest},
+    shell::SnapshotRequest,
 };
 use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
-use cairn_mesh::{AskError, Channel, Mesh, Peer};
+use cairn_mesh::{AskError, Peer};
 use cairn_store::{IdRange, SnapshotPart};
 use futures_util::future::{join_all, try_join_all};
 use sha2::{Digest, Sha256};
@@ -75,7 +75,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Fetches some ranges from the front of a queue, and removes the parts that are next in order. Memory does not
-    /// depend on the size of a shard.
+    /// depend on the size of a partition.
     pub(super) async fn advance(
         &self,
         queue: &mut ChunkQueue,
@@ -83,7 +83,7 @@ impl<'a> Sources<'a> {
         let front = queue.drain(..CHUNKS_AT_ONCE.min(queue.len())).map(async |(range, chunk)| {
             let chunk = match chunk {
                 Some(chunk) => chunk,
-                None => self.chunk(range, range.shard().into()).await?,
+                None => self.chunk(range, range.partition().into()).await?,
             };
             Ok::<_, ChunkError>(match chunk.is_empty() {
                 true => range.halves().ok_or(ChunkError::TooLarge)?.map(|it| (it, None)).into(),
@@ -193,7 +193,7 @@ mod tests {
             let chunk = |range: IdRange| match self.0.as_bytes()[usize::from(to)] {
                 b's' => Err(AskError::Silent(to)),
                 b'l' => Ok(Bytes::from("forged")),
-                _ if range == IdRange::of_shard(0) => Ok(Bytes::new()),
+                _ if range == IdRange::of_partition(0) => Ok(Bytes::new()),
                 _ => Ok(format!("{range:?}").into()),
             };
             match request {
@@ -207,9 +207,9 @@ mod tests {
     }
 
     impl Sources<'_> {
-        async fn shard(&self, shard: u8) -> Result<Vec<SnapshotPart>, ChunkError> {
+        async fn partition(&self, partition: u8) -> Result<Vec<SnapshotPart>, ChunkError> {
             let (mut queue, mut parts) =
-                (ChunkQueue::from([(IdRange::of_shard(shard), None)]), Vec::new());
+                (ChunkQueue::from([(IdRange::of_partition(partition), None)]), Vec::new());
             while !queue.is_empty() {
                 parts.extend(self.advance(&mut queue).await?);
             }
@@ -238,19 +238,19 @@ mod tests {
                 Ok(requests) => requests,
                 Err(text) => {
                     assert!(
-                        sources.shard(0).await.unwrap_err().to_string().contains(text),
+                        sources.partition(0).await.unwrap_err().to_string().contains(text),
                         "{why}"
                     );
                     continue;
                 }
             };
-            for shard in 0..32 {
-                let whole = IdRange::of_shard(shard);
+            for partition in 0..32 {
+                let whole = IdRange::of_partition(partition);
                 let ranges =
-                    if shard == 0 { whole.halves().unwrap().to_vec() } else { vec![whole] };
+                    if partition == 0 { whole.halves().unwrap().to_vec() } else { vec![whole] };
                 let chunks = ranges.iter().map(|it| SnapshotPart::Chunk(format!("{it:?}").into()));
-                let chunks: Vec<_> = chunks.chain([SnapshotPart::EndOfShard]).collect();
-                assert_eq!(sources.shard(shard).await.unwrap(), chunks, "{why}");
+                let chunks: Vec<_> = chunks.chain([SnapshotPart::EndOfPartition]).collect();
+                assert_eq!(sources.partition(partition).await.unwrap(), chunks, "{why}");
             }
             let requests = peers.1.into_inner();
             assert!(requests <= requests_max, "{why}: {requests} requests");

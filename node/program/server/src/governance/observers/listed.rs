@@ -15,7 +15,7 @@ const FILE: &str = "listed-observers.json";
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct ListedKeys {
-    /// Each with the member's last change when it was noted. Its admission may be pending until the next one.
+    /// Each with the member's last change when it was noted. Its enrolment may be pending until the next one.
     keys: BTreeMap<PublicKey, Option<TransactionId>>,
     /// The listed keys that a command has revoked.
     pub(super) revoked: BTreeSet<PublicKey>,

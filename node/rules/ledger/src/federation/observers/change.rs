@@ -29,9 +29,9 @@ pub struct ObserverChange {
 pub enum ObserverAction {
     /// It admits the key under this name.
     Admit(String),
-    /// It revokes its own admission.
+    /// It revokes its own enrolment.
     Revoke,
-    /// It revokes the admissions by members that were removed.
+    /// It revokes the enrolments by members that were removed.
     RevokeOrphaned,
 }
 
@@ -42,7 +42,7 @@ impl ObserverChange {
         Some(change)
     }
 
-    /// Builds and signs its declaration. Each attempt needs another `height`: an admission that came too early
+    /// Builds and signs its declaration. Each attempt needs another `height`: an enrolment that came too early
     /// may be committed without an effect, and its id is used then.
     pub fn signed(&self, chain: ChainId, height: Height, member: &dyn Sign) -> Vec<u8> {
         let mut data = match &self.action {
@@ -61,13 +61,13 @@ impl ObserverChange {
         built.expect("both texts were written as JSON")
     }
 
-    /// Whether it ends an admission, if the member of the validator `signer` signs it.
-    pub fn revokes(&self, admission: &Observer, signer: &str) -> bool {
-        admission.key == self.key
+    /// Whether it ends an enrolment, if the member of the validator `signer` signs it.
+    pub fn revokes(&self, enrolment: &Observer, signer: &str) -> bool {
+        enrolment.key == self.key
             && match self.action {
                 ObserverAction::Admit(_) => false,
-                ObserverAction::Revoke => admission.is_of(signer) || planted!(AnybodyRevokes),
-                ObserverAction::RevokeOrphaned => admission.member_left,
+                ObserverAction::Revoke => enrolment.is_of(signer) || planted!(AnybodyRevokes),
+                ObserverAction::RevokeOrphaned => enrolment.member_left,
             }
     }
 

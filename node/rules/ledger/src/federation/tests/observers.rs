@@ -30,7 +30,7 @@ impl Chain {
         self.codes(&[self.signed_change(by, action, key)])
     }
 
-    /// Each admission as `member/name`, with `!` if the member has left.
+    /// Each enrolment as `member/name`, with `!` if the member has left.
     fn admitted(&self) -> String {
         let shown = self.federation.record().observers().iter().map(|it| {
             format!("{}/{}{}", it.member, it.name, if it.member_left { "!" } else { "" })
@@ -40,7 +40,7 @@ impl Chain {
 }
 
 #[test]
-fn a_member_changes_only_its_own_admissions() {
+fn a_member_changes_only_its_own_enrolments() {
     let mut chain = Chain::of(3, &[1; 4]);
     let founded = Arc::clone(chain.federation.record());
     #[rustfmt::skip]
@@ -81,7 +81,7 @@ fn no_earlier_signature_undoes_a_revocation() {
 }
 
 #[test]
-fn an_admission_outlives_new_keys_a_recovery_and_its_member() {
+fn an_enrolment_outlives_new_keys_a_recovery_and_its_member() {
     let mut chain = Chain::of(3, &[1; 4]);
     chain.change(0, admit("a"), 50);
     chain.change(3, admit("b"), 51);
@@ -94,7 +94,7 @@ fn an_admission_outlives_new_keys_a_recovery_and_its_member() {
     let registration = candidate(chain.registration(1, 21).into()).1;
     chain.federation = chain.federation.recovered(chain.height, registration.admitted()).unwrap().0;
 
-    // The member's last admission follows the vote that removes it, in the same block.
+    // The member's last enrolment follows the vote that removes it, in the same block.
     let election = chain.propose(1, &founder(0, 0)).unwrap();
     assert_eq!([1, 2].map(|by| chain.vote(election, by)), ["", ""]);
     let spend = Spend::of(member(7).public(), OutputReference { transaction: election, index: 3 });

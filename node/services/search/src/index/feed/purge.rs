@@ -21,11 +21,11 @@ use super::{Feed, FeedError};
 use crate::{
     document::Transaction,
     index::{
-        checkpoint::{Opened, unlisted_files},
         conditions::all_of,
         paths::Paths,
         places::{AtPlaces, places_of},
         schema::{ERASED, Fact, pack, unpack},
+        watermark::{Opened, unlisted_files},
         writer::{FieldValue, Writer},
     },
 };
@@ -132,8 +132,8 @@ impl Feed {
             document.0.push((self.state.fields.terms, FieldValue::Term(replacement)));
             writer.add(document)?;
         }
-        let last = &opened.checkpoint;
-        opened.checkpoint = last.after(last.height, last.block, &opened.columns, 0);
+        let last = &opened.watermark;
+        opened.watermark = last.after(last.height, last.block, &opened.columns, 0);
         self.commit(opened, writer)?;
         Ok(PurgeStage::Merging)
     }
@@ -147,7 +147,7 @@ impl Feed {
             (Occur::Must, self.having(ERASED)),
         ]);
         let (erased, mut stale) = (places_of(&searcher, &*erased)?, BTreeSet::new());
-        let to = opened.checkpoint.height;
+        let to = opened.watermark.height;
         let indexed = AssetRange { to, newest_first: false, after: None, most: usize::MAX };
         for packed in places_of(&searcher, places)? {
             let place = unpack(packed);

@@ -8,7 +8,7 @@ use crate::index::schema::{equals_text_term, path_name};
 /// All terms and all strings of columns, decoded, including those of deleted documents.
 fn contents(scratch: &Scratch) -> BTreeSet<Vec<u8>> {
     let (index, fields) = (tantivy::Index::open_in_dir(&scratch.0).unwrap(), Fields::new());
-    assert_eq!(checkpoint::unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
+    assert_eq!(watermark::unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
     let mut found = BTreeSet::new();
     for segment in index.searchable_segments().unwrap() {
         let segment = tantivy::SegmentReader::open(&segment).unwrap();

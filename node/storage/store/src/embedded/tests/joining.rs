@@ -4,7 +4,7 @@ use cairn_ledger::ids::Hash;
 
 use super::{damage::open_fetching, *};
 
-type Shards = Vec<Vec<Vec<u8>>>;
+type Partitions = Vec<Vec<Vec<u8>>>;
 
 fn chunks_of(store: &Embedded, height: u64, range: IdRange) -> Vec<Vec<u8>> {
     match store.chunk(Height(height), range).unwrap() {
@@ -13,8 +13,10 @@ fn chunks_of(store: &Embedded, height: u64, range: IdRange) -> Vec<Vec<u8>> {
     }
 }
 
-pub(super) fn snapshot_of(store: &Embedded, height: u64) -> Shards {
-    (0..=u8::MAX).map(|shard| chunks_of(store, height, IdRange::of_shard(shard))).collect()
+pub(super) fn snapshot_of(store: &Embedded, height: u64) -> Partitions {
+    (0..=u8::MAX)
+        .map(|partition| chunks_of(store, height, IdRange::of_partition(partition)))
+        .collect()
 }
 
 /// A store that has installed the snapshot after a block of the scenario.
@@ -71,7 +73,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
         }
     }
     assert!(snapshots[3][usize::from(b'm')].len() > 2);
-    assert!(store.chunk(Height(5), IdRange::of_shard(0)).is_err());
+    assert!(store.chunk(Height(5), IdRange::of_partition(0)).is_err());
     store.stop();
     drop(store);
     let store = open(&scratch.0, &federation).unwrap();
@@ -175,14 +177,14 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
     let right = snapshot_of(&open(&source.0, &scenario.federation).unwrap(), 3);
     let (last, root) = (&scenario.blocks[2], scenario.blocks[3].header.state_root);
     let used = right.iter().position(|chunks| chunks[0].len() > 8).unwrap();
-    type Change = fn(&mut Shards, usize, &mut Hash);
+    type Change = fn(&mut Partitions, usize, &mut Hash);
     #[rustfmt::skip]
     let table: [(&str, Change); 7] = [
         ("another owner",      |all, at, _| *all[at][0].last_mut().unwrap() ^= 1),
         ("a cut chunk",        |all, at, _| all[at][0].truncate(20)),
         ("a chunk twice",      |all, at, _| all[at].extend_from_within(..)),
         ("a missing chunk",    |all, at, _| all[at].clear()),
-        ("another shard",      |all, at, _| all.swap(at, at ^ 1)),
+        ("another partition",      |all, at, _| all.swap(at, at ^ 1)),
         ("an early end",       |all, _, _| all.truncate(255)),
         ("another state_root", |_, _, root| root.0[0] ^= 1),
     ];
@@ -190,9 +192,9 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     scenario.federation.commit(&*store, &scenario.blocks[0].body);
     for (why, change) in table {
-        let (mut shards, mut root) = (right.clone(), root);
-        change(&mut shards, used, &mut root);
-        let refused = store.install(last, root, shards.into_iter());
+        let (mut partitions, mut root) = (right.clone(), root);
+        change(&mut partitions, used, &mut root);
+        let refused = store.install(last, root, partitions.into_iter());
         assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
         assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
         assert!(!scratch.0.join(install::DIRECTORY).exists(), "{why}");
@@ -229,10 +231,10 @@ fn an_earlier_block_must_follow_the_one_before_it() {
     let (source, scenario) = stored_scenario();
     let federation = &scenario.federation;
     let last = federation.commit(&open(&source.0, federation).unwrap(), &[]);
-    let shards = snapshot_of(&open(&source.0, federation).unwrap(), 4);
+    let partitions = snapshot_of(&open(&source.0, federation).unwrap(), 4);
     let (scratch, fork) = (Scratch::new(), MemoryStore::new(&federation.genesis));
     let store = open_fetching(&scratch.0, federation).unwrap();
-    store.install(&scenario.blocks[3], last.header.state_root, shards.into_iter()).unwrap();
+    store.install(&scenario.blocks[3], last.header.state_root, partitions.into_iter()).unwrap();
     store.repair(&scenario.blocks[0]).unwrap();
     federation.commit(&fork, &[]);
     let refused = store.repair(&federation.commit(&fork, &[])).unwrap_err();

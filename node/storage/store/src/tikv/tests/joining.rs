@@ -60,8 +60,8 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
     for height in 1..=tip {
         assert!(parts_of(&tikv, height) == parts_of(&embedded, height), "{height}");
     }
-    assert!(tikv.chunk(Height(tip + 1), IdRange::of_shard(0)).is_err());
-    for range in (0..=u8::MAX).map(IdRange::of_shard) {
+    assert!(tikv.chunk(Height(tip + 1), IdRange::of_partition(0)).is_err());
+    for range in (0..=u8::MAX).map(IdRange::of_partition) {
         let bytes = embedded.chunk(Height(tip), range).unwrap().unwrap().len();
         let fits = |most| tikv.reader.read().chunk(Height(tip), range, most).unwrap().is_some();
         assert!(fits(bytes) && !fits(bytes - 1));
@@ -99,7 +99,7 @@ fn the_history_follows_a_snapshot_also_across_restarts() {
     for refused in [
         store.block(Height(1)).err(),
         store.outputs_of(&key(1).public(), Spent::No, 9).err(),
-        store.chunk(Height(2), IdRange::of_shard(0)).err(),
+        store.chunk(Height(2), IdRange::of_partition(0)).err(),
     ] {
         assert!(matches!(refused, Some(StoreError::Unreachable(_))), "{refused:?}");
     }
@@ -128,7 +128,7 @@ fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
         .enumerate()
         .filter_map(|(at, it)| match it {
             SnapshotPart::Chunk(chunk) => Some((at, chunk)),
-            SnapshotPart::EndOfShard => None,
+            SnapshotPart::EndOfPartition => None,
         })
         .max_by_key(|it| it.1.len())
         .unwrap();

@@ -64,7 +64,7 @@ fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
     assert_eq!(store.prune(Height(9)).unwrap(), Height(2));
     assert!(keys.copy().keys().all(|key| key[0] == b'0' || key[8] == 3));
     drop(store);
-    keys.rows.lock().remove(families::CHECKPOINT);
+    keys.rows.lock().remove(families::WATERMARK);
     for name in ["tikv.keys", "rows"] {
         let (path, aside) = (scratch.0.join(name), scratch.0.join("aside"));
         fs::rename(&path, &aside).unwrap();

@@ -4,7 +4,7 @@ use cairn_ledger::limits::BLOCK_BYTES_MAX;
 
 /// How many of each origin's batches go into a block, given their loads in order.
 ///
-/// The origin that would then have the least always gets its next batch. So each has an equal share, and
+/// The origin that would then have the least always gets its next batch. So each has an equal quota, and
 /// the others divide what one leaves unused. Among equals the origin `first` comes first.
 pub(crate) fn divide(loads: &[Vec<usize>], first: usize) -> Vec<usize> {
     let origins = loads.len();
@@ -35,7 +35,7 @@ mod tests {
         let table = [
             ([large(9), vec![],   vec![],     vec![]],   [4, 0, 0, 0],   "alone"),
             ([large(9), small(1), vec![],     vec![]],   [3, 1, 0, 0],   "one small batch has room"),
-            ([large(9), large(9), large(1),   large(2)], [1, 1, 1, 1],   "equal shares"),
+            ([large(9), large(9), large(1),   large(2)], [1, 1, 1, 1],   "equal quotas"),
             ([large(1), large(1), small(999), large(1)], [1, 1, 256, 1], "small batches gain nothing"),
             ([large(9), large(9), large(9),   vec![]],   [1, 2, 1, 0],   "the rest goes in turn"),
         ];

@@ -88,14 +88,14 @@ pub fn remove_if_unusable(
     }
 }
 
-pub(crate) struct Follower {
+pub(crate) struct Cursor {
     pub(crate) shared: Arc<Shared>,
     pub(crate) settings: AccountsSettings,
     pub(crate) store: Arc<dyn StoreReader>,
     pub(crate) metrics: Arc<Metrics>,
 }
 
-impl Follower {
+impl Cursor {
     pub(crate) fn run(self) {
         // On Linux it applies to this thread alone. Without permission, the priority stays as it is.
         let _ = rustix::process::setpriority_process(None, NICE);

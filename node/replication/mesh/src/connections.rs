@@ -59,7 +59,7 @@ const ASK_BACKOFF: Backoff = Backoff::from_millis(1000, 16_000);
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// What all connections share.
-pub(super) struct Links {
+pub(super) struct Connections {
     pub(super) me: Peer,
     pub(super) services: Arc<Services>,
     pub(super) tally: Arc<Tally>,
@@ -91,7 +91,7 @@ enum Contest {
     Lost(Option<Notice>),
 }
 
-impl Links {
+impl Connections {
     pub(super) fn new(
         members: Members,
         me: Peer,
@@ -193,7 +193,7 @@ impl Links {
         let (services, tally) = (Arc::clone(&self.services), Arc::clone(&self.tally));
         let connection = Arc::new(Connection::new(&remote, services, tally));
         // Also when this task is aborted.
-        let _remove = RemoveOnDrop { links: self, connection: &connection };
+        let _remove = RemoveOnDrop { connections: self, connection: &connection };
         self.connected(&connection);
         let name = self.name(connection.peer);
         // A peer that has refused this process once will do so at each attempt.
@@ -334,14 +334,14 @@ impl Links {
 }
 
 struct RemoveOnDrop<'a> {
-    links: &'a Links,
+    connections: &'a Connections,
     connection: &'a Arc<Connection>,
 }
 
 impl Drop for RemoveOnDrop<'_> {
     fn drop(&mut self) {
-        count(&self.links.tally.disconnects);
-        self.links.disconnected(self.connection);
+        count(&self.connections.tally.disconnects);
+        self.connections.disconnected(self.connection);
     }
 }
 
@@ -367,39 +367,40 @@ impl HandshakeError {
 }
 
 /// Starts the tasks that accept connections, dial, and ask to be dialled.
-pub(super) fn start(links: &Arc<Links>, tasks: &Tasks, listener: TcpListener) {
-    tasks.spawn(accept(Arc::clone(links), tasks.clone(), listener));
-    let services = Arc::clone(&links.services);
+pub(super) fn start(connections: &Arc<Connections>, tasks: &Tasks, listener: TcpListener) {
+    tasks.spawn(accept(Arc::clone(connections), tasks.clone(), listener));
+    let services = Arc::clone(&connections.services);
     tasks.spawn(async move { services.notices.expire().await });
-    for (peer, key) in (0..).zip(&links.members.keys) {
-        if peer == links.me {
+    for (peer, key) in (0..).zip(&connections.members.keys) {
+        if peer == connections.me {
             continue;
         }
-        let Some(address) = links.addresses.get(&peer).cloned() else {
-            if links.dials(peer) {
+        let Some(address) = connections.addresses.get(&peer).cloned() else {
+            if connections.dials(peer) {
                 tracing::warn!(
-                    target: "cairn_node::mesh::links", peer = links.name(peer),
+                    target: "cairn_node::mesh::links", peer = connections.name(peer),
                     "no address is known: it cannot be dialled"
                 );
             }
             continue;
         };
-        let connector = TlsConnector::from(links.identity.client(Some(*key), Some(tls::KEY_PROOF)));
-        if links.dials(peer) {
-            tasks.spawn(dial(Arc::clone(links), peer, address, connector));
+        let connector =
+            TlsConnector::from(connections.identity.client(Some(*key), Some(tls::KEY_PROOF)));
+        if connections.dials(peer) {
+            tasks.spawn(dial(Arc::clone(connections), peer, address, connector));
         } else {
-            tasks.spawn(ask_to_be_dialled(Arc::clone(links), peer, address, connector));
+            tasks.spawn(ask_to_be_dialled(Arc::clone(connections), peer, address, connector));
         }
     }
 }
 
-async fn accept(links: Arc<Links>, tasks: Tasks, listener: TcpListener) {
+async fn accept(connections: Arc<Connections>, tasks: Tasks, listener: TcpListener) {
     let mut handshakes: VecDeque<AbortHandle> = VecDeque::new();
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                links.tally.warn_limited("MESH_ACCEPT", "listener", &error.to_string());
+                connections.tally.warn_limited("MESH_ACCEPT", "listener", &error.to_string());
                 sleep(ACCEPT_RETRY).await;
                 continue;
             }
@@ -408,66 +409,74 @@ async fn accept(links: Arc<Links>, tasks: Tasks, listener: TcpListener) {
         if handshakes.len() >= HANDSHAKES_MAX
             && let Some(oldest) = handshakes.pop_front()
         {
-            count(&links.tally.handshakes_failed);
+            count(&connections.tally.handshakes_failed);
             oldest.abort();
         }
-        let finish_handshake = finish_handshake(Arc::clone(&links), tasks.clone(), stream, from);
+        let finish_handshake =
+            finish_handshake(Arc::clone(&connections), tasks.clone(), stream, from);
         handshakes.extend(tasks.spawn(finish_handshake));
     }
 }
 
 /// The handshake of an accepted TCP connection. The connection is then served by another task, so that it no
 /// longer counts as an unfinished handshake.
-async fn finish_handshake(links: Arc<Links>, tasks: Tasks, stream: TcpStream, from: SocketAddr) {
+async fn finish_handshake(
+    connections: Arc<Connections>,
+    tasks: Tasks,
+    stream: TcpStream,
+    from: SocketAddr,
+) {
     let began = Stopwatch::start();
-    let observers = links.services.observers.get();
-    let mut keys: Vec<_> = links.expected().into_iter().map(|(_, key)| key).collect();
+    let observers = connections.services.observers.get();
+    let mut keys: Vec<_> = connections.expected().into_iter().map(|(_, key)| key).collect();
     keys.extend(observers.into_iter().flat_map(|service| service.keys()));
-    let acceptor = TlsAcceptor::from(links.identity.server(keys));
+    let acceptor = TlsAcceptor::from(connections.identity.server(keys));
     let shake = async {
         stream.set_nodelay(true)?;
         let mut stream = acceptor.accept(stream).await?;
         let session = stream.get_ref().1;
         if tls::is_observer(session) {
             if let Some((service, key)) = observers.zip(tls::key_of(session)) {
-                Arc::clone(service).accept(key, ObserverConnection { stream, hello: links.hello });
+                Arc::clone(service)
+                    .accept(key, ObserverConnection { stream, hello: connections.hello });
             }
             return Ok(None);
         }
         // Looked up again, because the index of a guest may be another guest's by now.
-        let known = links.expected().into_iter().find(|it| Some(it.1) == tls::key_of(session));
+        let known =
+            connections.expected().into_iter().find(|it| Some(it.1) == tls::key_of(session));
         let (peer, member_key) =
             known.ok_or_else(|| io::Error::other("the handshake ended without a member's key"))?;
         if tls::is_inquiry(session) {
-            links.answer_inquiry(&tasks, (peer, member_key), stream);
+            connections.answer_inquiry(&tasks, (peer, member_key), stream);
             return Ok(None);
         }
         if peer == FORMER_MEMBER {
-            links.tally.unauthenticated(&member_key.to_string(), tls::UNEXPECTED_KEY);
+            connections.tally.unauthenticated(&member_key.to_string(), tls::UNEXPECTED_KEY);
             return Ok(None);
         }
         let secret = tls::secret(session);
-        let (hello, key) = links.greet(&mut stream, (peer, member_key), secret).await?;
+        let (hello, key) = connections.greet(&mut stream, (peer, member_key), secret).await?;
         Ok(Some((Remote { hello, key, address: from.ip(), began }, stream)))
     };
     let shaken = timeout(HANDSHAKE, shake).await.unwrap_or(Err(HandshakeError::Slow));
     match shaken {
         Ok(Some((remote, stream))) => {
-            tasks.spawn(async move { links.accepted(remote, stream).await });
+            tasks.spawn(async move { connections.accepted(remote, stream).await });
         }
         Ok(None) => {}
         // Without the port, which differs each time.
-        Err(error) => links.failed(&from.ip().to_string(), &error),
+        Err(error) => connections.failed(&from.ip().to_string(), &error),
     }
 }
 
-async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConnector) {
-    let dial_now = &links.dial_now[usize::from(peer)];
+async fn dial(connections: Arc<Connections>, peer: Peer, address: String, connector: TlsConnector) {
+    let dial_now = &connections.dial_now[usize::from(peer)];
     let mut backoff = DIAL_BACKOFF;
     loop {
         let mut is_refused = false;
         // A process that has won against the one at this address has a connection of its own.
-        if let Some(connection) = links.to(peer) {
+        if let Some(connection) = connections.to(peer) {
             connection.closed().await;
         }
         let shaken = match look_up(&address).await {
@@ -478,7 +487,7 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
                         // The peer may have another address now.
                         () = dial_now.notified() => return Ok(None),
                     };
-                    Ok(Some(links.connect(stream, &connector, peer).await?))
+                    Ok(Some(connections.connect(stream, &connector, peer).await?))
                 };
                 timeout(HANDSHAKE, shake).await.unwrap_or(Err(HandshakeError::Slow))
             }
@@ -487,19 +496,19 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
         match shaken {
             Ok(Some((remote, stream))) => {
                 let lasted = Stopwatch::start();
-                match links.contest(&remote).await {
-                    Contest::Free | Contest::Won => links.serve(remote, stream).await,
+                match connections.contest(&remote).await {
+                    Contest::Free | Contest::Won => connections.serve(remote, stream).await,
                     Contest::Lost(Some(notice)) => notice.refuse(stream).await,
                     Contest::Lost(None) => {}
                 }
                 if lasted.elapsed() >= STABLE_AFTER {
                     backoff.reset();
                 } else {
-                    is_refused = links.is_reported_by(peer);
+                    is_refused = connections.is_reported_by(peer);
                 }
             }
             Ok(None) => continue,
-            Err(error) => links.failed(&links.name(peer), &error),
+            Err(error) => connections.failed(&connections.name(peer), &error),
         }
         tokio::select! {
             () = sleep(pause(&mut backoff, is_refused)) => {}
@@ -512,38 +521,38 @@ async fn dial(links: Arc<Links>, peer: Peer, address: String, connector: TlsConn
 /// dials it, and uses the connection of the request. That happens to a member that lacks the blocks in which it
 /// left and was proposed again.
 async fn ask_to_be_dialled(
-    links: Arc<Links>,
+    connections: Arc<Connections>,
     peer: Peer,
     address: String,
     connector: TlsConnector,
 ) {
     let mut backoff = ASK_BACKOFF;
     loop {
-        if links.to(peer).is_some() {
+        if connections.to(peer).is_some() {
             backoff.reset();
         } else {
             let ask = async {
                 let found = look_up(&address).await?;
                 let stream = TcpStream::connect(&found[..]).await?;
-                let (remote, stream) = links.connect(stream, &connector, peer).await?;
+                let (remote, stream) = connections.connect(stream, &connector, peer).await?;
                 let mut stream = BufReader::new(stream);
                 let first = stream.fill_buf().await?;
                 if !first.is_empty() && !Notice::begins(first) {
                     return Ok(Some((remote, stream)));
                 }
                 if let Some(notice) = Notice::await_from(stream).await {
-                    links.services.notices.add(peer, notice);
+                    connections.services.notices.add(peer, notice);
                 }
                 Ok::<_, HandshakeError>(None)
             };
             // The peer that dials logs why there is no connection.
             if let Ok(Ok(Some((remote, stream)))) = timeout(HANDSHAKE, ask).await
-                && links.to(peer).is_none()
+                && connections.to(peer).is_none()
             {
-                links.serve(remote, stream).await;
+                connections.serve(remote, stream).await;
             }
         }
-        sleep(pause(&mut backoff, links.is_reported_by(peer))).await;
+        sleep(pause(&mut backoff, connections.is_reported_by(peer))).await;
     }
 }
 

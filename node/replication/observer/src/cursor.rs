@@ -30,14 +30,14 @@ const LOOK_WHILE_BEHIND: Duration = Duration::from_millis(10);
 const LOOK: Duration = Duration::from_millis(250);
 
 /// Follows the chain.
-pub struct Follower {
+pub struct Cursor {
     upstream: Arc<Upstream>,
     store: Arc<dyn Store>,
     executor: Executor,
     turns: Turns,
 }
 
-impl Follower {
+impl Cursor {
     /// `store` is that of the upstream's ledger, and waits while its backend is unreachable.
     pub fn new(upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Self {
         let executor = Executor::new(Arc::clone(&store), upstream.ledger.query.history().tip());

@@ -1,4 +1,4 @@
-//! Opens an index: checks its chain, its position and the checksums of its files. The checkpoint is
+//! Opens an index: checks its chain, its position and the checksums of its files. The watermark is
 //! committed together with the documents, so both always have the same height.
 
 use std::{
@@ -31,7 +31,7 @@ const WHY_BYTES_MAX: usize = 200;
 
 /// The position of an index, and what identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(super) struct Checkpoint {
+pub(super) struct Watermark {
     layout: u32,
     chain: ChainId,
     pub(super) height: Height,
@@ -41,20 +41,20 @@ pub(super) struct Checkpoint {
     /// Number of documents. It detects damage of the list of files, which has no checksum.
     #[serde(default)]
     documents: Option<u64>,
-    /// CRC-32 of the checkpoint without this field. Like `documents`, it is missing in checkpoints of earlier
+    /// CRC-32 of the watermark without this field. Like `documents`, it is missing in watermarks of earlier
     /// versions.
     #[serde(default)]
     checksum: Option<u32>,
 }
 
-impl Checkpoint {
+impl Watermark {
     fn nothing(chain: ChainId) -> Self {
         let (height, block) = (Height(0), BlockId(chain.0));
         let (columns, documents, checksum) = (Vec::new(), Some(0), None);
         Self { layout: LAYOUT, chain, height, block, columns, documents, checksum }
     }
 
-    /// The checkpoint after a block with this number of documents.
+    /// The watermark after a block with this number of documents.
     pub(super) fn after(
         &self,
         height: Height,
@@ -70,20 +70,20 @@ impl Checkpoint {
     pub(super) fn encode(&self) -> String {
         let checksum = Some(self.compute_checksum());
         serde_json::to_string(&Self { checksum, ..self.clone() })
-            .expect("a checkpoint is plain data")
+            .expect("a watermark is plain data")
     }
 
     fn decode(text: &str) -> Option<Self> {
-        let mut checkpoint: Self = serde_json::from_str(text).ok()?;
-        let checksum = checkpoint.checksum.take();
+        let mut watermark: Self = serde_json::from_str(text).ok()?;
+        let checksum = watermark.checksum.take();
         checksum
-            .is_none_or(|checksum| checksum == checkpoint.compute_checksum())
-            .then_some(checkpoint)
+            .is_none_or(|checksum| checksum == watermark.compute_checksum())
+            .then_some(watermark)
     }
 
     fn compute_checksum(&self) -> u32 {
         let unsigned = Self { checksum: None, ..self.clone() };
-        crc32fast::hash(&serde_json::to_vec(&unsigned).expect("a checkpoint is plain data"))
+        crc32fast::hash(&serde_json::to_vec(&unsigned).expect("a watermark is plain data"))
     }
 }
 
@@ -91,7 +91,7 @@ impl Checkpoint {
 pub(super) struct Opened {
     pub(super) index: Index,
     pub(super) reader: IndexReader,
-    pub(super) checkpoint: Checkpoint,
+    pub(super) watermark: Watermark,
     pub(super) columns: Columns,
 }
 
@@ -109,7 +109,7 @@ pub(super) enum Unopened {
 pub(super) struct Listed {
     index: Index,
     metas: IndexMeta,
-    checkpoint: Checkpoint,
+    watermark: Watermark,
 }
 
 fn unusable(path: &Path, why: &dyn ToString) -> Unopened {
@@ -138,33 +138,33 @@ impl Listed {
         }
         let metas = index.load_metas().map_err(|error| unusable(&error))?;
         let chain = store.tip().0.chain;
-        let checkpoint = match &metas.payload {
+        let watermark = match &metas.payload {
             Some(payload) => {
-                Checkpoint::decode(payload).ok_or_else(|| unusable(&"its mark is damaged"))?
+                Watermark::decode(payload).ok_or_else(|| unusable(&"its mark is damaged"))?
             }
-            None => Checkpoint::nothing(chain),
+            None => Watermark::nothing(chain),
         };
-        if checkpoint.layout != LAYOUT || checkpoint.chain != chain {
+        if watermark.layout != LAYOUT || watermark.chain != chain {
             return Err(unusable(&"it is of another chain or layout"));
         }
-        let stored = match checkpoint.height {
+        let stored = match watermark.height {
             Height(0) => Some(BlockId(chain.0)),
             height => match store.header(height) {
                 Ok(header) => header.map(|header| header.id()),
                 // The damaged block is being fetched from a peer, and will be the one that was
                 // indexed.
-                Err(StoreError::Damaged { .. }) => Some(checkpoint.block),
+                Err(StoreError::Damaged { .. }) => Some(watermark.block),
                 Err(error) => return Err(Unopened::Store(error)),
             },
         };
-        if stored != Some(checkpoint.block) {
+        if stored != Some(watermark.block) {
             return Err(unusable(&"it is of another history"));
         }
         let documents = metas.segments.iter().map(|segment| u64::from(segment.num_docs()));
-        if checkpoint.documents.is_some_and(|marked| marked != documents.sum::<u64>()) {
+        if watermark.documents.is_some_and(|marked| marked != documents.sum::<u64>()) {
             return Err(unusable(&"its list of files is damaged"));
         }
-        Ok(Self { index, metas, checkpoint })
+        Ok(Self { index, metas, watermark })
     }
 
     /// The files, relative to the directory of the index.
@@ -236,11 +236,11 @@ impl Opened {
         for file in listed.files() {
             check(path.join(file), open_uncached, goes_on)?;
         }
-        let Listed { index, checkpoint, .. } = listed;
-        let columns = Columns::read(&checkpoint.columns)
+        let Listed { index, watermark, .. } = listed;
+        let columns = Columns::read(&watermark.columns)
             .ok_or_else(|| unusable(path, &"it has other columns"))?;
         let reader = reader(&index).map_err(|error| unusable(path, &error))?;
-        Ok(Self { index, reader, checkpoint, columns })
+        Ok(Self { index, reader, watermark, columns })
     }
 
     /// Removes the files that a crash has left. The index must have no writer.
@@ -253,8 +253,8 @@ impl Opened {
     pub(super) fn make(path: &Path, fields: &Fields, chain: ChainId) -> tantivy::Result<Self> {
         clear(path)?;
         let index = Index::create_in_dir(path, fields.schema.clone())?;
-        let (checkpoint, columns) = (Checkpoint::nothing(chain), Columns::default());
-        Ok(Self { reader: reader(&index)?, index, checkpoint, columns })
+        let (watermark, columns) = (Watermark::nothing(chain), Columns::default());
+        Ok(Self { reader: reader(&index)?, index, watermark, columns })
     }
 }
 

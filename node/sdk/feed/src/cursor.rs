@@ -40,7 +40,7 @@ const CUT_OFF_WAIT: Duration = Duration::from_secs(2);
 /// A source that is further behind another one is passed over.
 const LAG_BLOCKS_MAX: u64 = 3;
 
-pub(crate) struct Follower {
+pub(crate) struct Cursor {
     ledger: Ledger,
     reporter: Reporter,
     position: Position,
@@ -57,7 +57,7 @@ pub(crate) struct Follower {
     pub(crate) was_on_chain: bool,
 }
 
-impl Follower {
+impl Cursor {
     pub(crate) async fn start(context: &Context, position: Position) -> Result<Self, SinkError> {
         let ledger = context.ledger.clone();
         if position.chain != ledger.chain() {
@@ -72,7 +72,7 @@ impl Follower {
         let set =
             set.map_err(|why| SinkError::stop(format!("the stored position is damaged: {why}")))?;
         let membership = Arc::clone(&position.membership);
-        let mut follower = Self {
+        let mut cursor = Self {
             reporter: context.reporter.clone(),
             voters: Voters { set: Arc::new(set), membership, federation: None },
             first_tips: None,
@@ -85,12 +85,12 @@ impl Follower {
             position,
         };
         if context.once {
-            follower.first_tips = Some(follower.present_tips().await?);
+            cursor.first_tips = Some(cursor.present_tips().await?);
         } else {
             // The first source may be on an abandoned branch. Errors come again with the first request.
-            let _ = follower.ledger.survey().await;
+            let _ = cursor.ledger.survey().await;
         }
-        Ok(follower)
+        Ok(cursor)
     }
 
     /// The next blocks; `None` at the end.
