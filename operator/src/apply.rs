@@ -2,6 +2,7 @@
 //! object that the API server refuses or does not answer holds up only what depends on it; any other
 //! failure ends the pass. Repeating a step has no further effect, so the operator may stop after any
 //! of them.
+//! Patches are built with `json!`, because they are not whole objects.
 
 use kube::{
     Api, Client,

@@ -4,6 +4,9 @@
 //!
 //! They are grouped by when they may change: [`surroundings`] at any time, [`config`] and
 //! [`stateful_set`] when their validator is updated, [`claim`] only to grow, and [`genesis`] never.
+//!
+//! Objects are built from the types of `k8s-openapi`, and become JSON before `podOverrides` is merged
+//! over them: an override may have fields that those types would drop.
 
 mod admissions;
 mod assumed;
@@ -15,26 +18,29 @@ mod ingress;
 mod links;
 mod members;
 mod monitoring;
-mod network;
+pub(crate) mod network;
 mod observers;
 mod overrides;
+pub(crate) mod parts;
 mod pod;
 mod restore;
 mod services;
 mod signer;
 mod validator;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 pub(crate) use config::{DATA_DIRECTORY, member_key_path};
 pub(crate) use connection::client_url;
 pub use disruption::MissingVotes;
-pub(crate) use network::dns_rule;
 pub(crate) use overrides::merge;
 pub(crate) use pod::{pod_security, proxy_variables};
 pub(crate) use restore::restores_through;
+pub(crate) use validator::claim_spec;
 pub use validator::{claim, config, genesis, stateful_set, template_hash};
 
+use self::parts::{string_map, to_json};
 use crate::{
     check::Checked,
     crd::{BlockchainClusterSpec, Retention, ValidatorSpec},
@@ -86,7 +92,7 @@ struct Member<'a> {
     endpoint: Option<&'a str>,
 }
 
-/// The validators with this power, by name. Without it, as there is no genesis yet, those of the spec.
+/// The validators that `power` lists, sorted by name. Before the genesis exists, the validators of the spec.
 fn federation_members<'a>(checked: &'a Checked, power: Option<&'a Power>) -> Vec<Member<'a>> {
     let members = || checked.spec.federation.iter().flat_map(|f| &f.members);
     let endpoint = |name: &str| {
@@ -129,10 +135,10 @@ fn owned(
     kind: Kind,
     name: String,
     validator: Option<&str>,
-    rest: Value,
+    rest: impl Serialize,
 ) -> Manifest {
-    let mut rest = rest;
-    rest["metadata"]["ownerReferences"] = json!([checked.owner]);
+    let mut rest = to_json(rest);
+    rest["metadata"]["ownerReferences"] = to_json([&checked.owner]);
     object(checked, kind, name, validator, rest)
 }
 
@@ -142,17 +148,17 @@ fn kept(
     kind: Kind,
     name: String,
     validator: Option<&str>,
-    rest: Value,
+    rest: impl Serialize,
 ) -> Manifest {
     match checked.spec.storage.retention.when_deleted {
         Retention::Retain => {
             // Argo CD takes an object without an owner for its own if `app.kubernetes.io/instance` is
             // the name of an application, and prunes it.
-            let mut rest = rest;
-            rest["metadata"]["annotations"] = json!({
-                "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-                "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
-            });
+            let mut rest = to_json(rest);
+            rest["metadata"]["annotations"] = to_json(string_map([
+                ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
+                ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
+            ]));
             object(checked, kind, name, validator, rest)
         }
         Retention::Delete => owned(checked, kind, name, validator, rest),
@@ -178,7 +184,7 @@ fn object(
         value["metadata"]["labels"][key] = label.into();
     }
     add_common_metadata(&checked.spec, &mut value["metadata"]);
-    // The hash of the manifest is set later. One from the spec would make it differ for ever.
+    // The hash of the manifest is set later. A hash from the spec would make the object differ for ever.
     if let Some(annotations) = value["metadata"]["annotations"].as_object_mut() {
         annotations.remove(ANNOTATION_APPLIED);
     }
@@ -209,12 +215,4 @@ pub(crate) fn pruned(value: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(pruned),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
-
-/// The value, or null if it is empty.
-fn unless_empty(value: impl serde::Serialize) -> Value {
-    let value = json!(value);
-    let empty = value.as_array().is_some_and(Vec::is_empty)
-        || value.as_object().is_some_and(serde_json::Map::is_empty);
-    if empty { Value::Null } else { value }
 }

@@ -9,6 +9,7 @@ mod status;
 mod template;
 
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
@@ -20,7 +21,10 @@ use crate::{
     crd::{BlockchainCluster, BlockchainClusterStatus, LinkSpec, ShardedLedger},
     manifest,
     names::{ClusterName, FIELD_MANAGER, LABEL_SHARDED_LEDGER, shard_list},
-    objects::{add_common_metadata, pruned},
+    objects::{
+        add_common_metadata,
+        parts::{string_map, to_json, with_labels},
+    },
 };
 
 /// The key with the API key for other shards, in the Secret of `links.keysSecretName`.
@@ -179,7 +183,7 @@ impl ObservedShards<'_> {
         }
         // It cannot be changed, and matters only to a new object.
         if let Some(live) = &live {
-            spec["bootstrap"] = json!(live.spec.bootstrap);
+            spec["bootstrap"] = to_json(&live.spec.bootstrap);
         }
         let is_current =
             live.is_some_and(|it| it.metadata.generation == status.observed_generation);
@@ -196,7 +200,7 @@ fn linked_spec(shard: &Shard, all: &[Shard]) -> Value {
         let Some(chain_id) = other.chain.clone() else { continue };
         let (inside, outside) = (vec![other.url.clone()], other.external_urls.clone());
         let (urls, connect) = if outside.is_empty() { (inside, vec![]) } else { (outside, inside) };
-        links.push(json!(LinkSpec {
+        links.push(to_json(LinkSpec {
             name: other.name.clone(),
             chain_id,
             urls,
@@ -226,22 +230,21 @@ fn named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
     objects.iter().find(|it| it["metadata"]["name"] == name)
 }
 
+/// `k8s-openapi` lacks Cairn's kinds, so they are built with `json!`.
 fn custom_object(ledger: &ShardedLedger, kind: &str, name: &str, spec: Value) -> Value {
     let version = ShardedLedger::api_version(&());
     json!({ "apiVersion": version, "kind": kind, "metadata": metadata(ledger, name), "spec": spec })
 }
 
 fn metadata(ledger: &ShardedLedger, name: &str) -> Value {
-    let mut metadata = json!({
-        "name": name,
-        "labels": {
-            LABEL_SHARDED_LEDGER: ledger.name_any(),
-            "app.kubernetes.io/managed-by": FIELD_MANAGER,
-            "app.kubernetes.io/part-of": "cairn",
-        },
-        "ownerReferences": [ledger.controller_owner_ref(&())],
-    });
+    let labels = string_map([
+        (LABEL_SHARDED_LEDGER, &ledger.name_any()),
+        ("app.kubernetes.io/managed-by", FIELD_MANAGER),
+        ("app.kubernetes.io/part-of", "cairn"),
+    ]);
+    let owner_references = Some(Vec::from_iter(ledger.controller_owner_ref(&())));
+    let mut metadata =
+        to_json(ObjectMeta { name: Some(name.into()), owner_references, ..with_labels(labels) });
     add_common_metadata(&ledger.spec.template, &mut metadata);
-    pruned(&mut metadata);
     metadata
 }

@@ -1,7 +1,13 @@
 //! The manifests of Jobs and CronJobs.
 
+use k8s_openapi::{
+    api::batch::v1::{CronJob, CronJobSpec},
+    api::core::v1::Volume,
+    apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference},
+};
 use kube::{Resource, ResourceExt};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{
     NamespaceBackups,
@@ -11,11 +17,17 @@ use crate::{
     crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupSpec, ValidatorSpec},
     manifest::hash,
     names::{ANNOTATION_APPLIED, ClusterName, GENESIS_KEY, LABEL_SCHEDULE, PORT_ADMIN},
-    objects::{add_common_metadata, backup_container, pruned},
+    objects::{
+        add_common_metadata, backup_container,
+        parts::{
+            StringMap, config_map_volume, default, read_only_mount, to_json, with_labels,
+            without_kind,
+        },
+    },
 };
 
 /// Finished Jobs that a CronJob keeps, so that an operator that was down still finds their results.
-const HISTORY: u32 = 3;
+const HISTORY: i32 = 3;
 const GENESIS_MOUNT: &str = "/etc/cairn-genesis";
 
 /// The Job of a backup.
@@ -26,7 +38,7 @@ pub(super) fn job(
 ) -> Value {
     let mut job = creation(state, &backup.spec, cluster);
     job["metadata"]["name"] = backup.name_any().into();
-    job["metadata"]["ownerReferences"] = json!([owner(backup)]);
+    job["metadata"]["ownerReferences"] = to_json(owners(backup));
     job
 }
 
@@ -58,27 +70,28 @@ impl Timetable<'_> {
         parent: &impl Resource<DynamicType = ()>,
         job: &Value,
     ) -> Value {
-        json!({
-            "metadata": {
-                "name": name,
-                "labels": job["metadata"]["labels"],
-                "ownerReferences": [owner(parent)],
-            },
-            "spec": {
-                "schedule": self.schedule.trim(),
-                "timeZone": self.time_zone,
-                "suspend": self.suspend,
-                "concurrencyPolicy": "Forbid",
-                "successfulJobsHistoryLimit": HISTORY,
-                "failedJobsHistoryLimit": HISTORY,
-                "jobTemplate": job,
-            },
-        })
+        let spec = CronJobSpec {
+            schedule: self.schedule.trim().into(),
+            time_zone: Some(self.time_zone.into()),
+            suspend: Some(self.suspend),
+            concurrency_policy: Some("Forbid".into()),
+            successful_jobs_history_limit: Some(HISTORY),
+            failed_jobs_history_limit: Some(HISTORY),
+            ..default()
+        };
+        let owner_references = Some(owners(parent));
+        let metadata = ObjectMeta { name: Some(name.into()), owner_references, ..default() };
+        let mut cron_job = to_json(CronJob { metadata, spec: Some(spec), ..default() });
+        cron_job["metadata"]["labels"] = job["metadata"]["labels"].clone();
+        cron_job["spec"]["jobTemplate"] = job.clone();
+        cron_job
     }
 }
 
 /// Adds the cluster's common metadata to an object, and then its hash as an annotation.
-pub(super) fn with_hash(cluster: &BlockchainCluster, mut object: Value) -> Value {
+pub(super) fn with_hash(cluster: &BlockchainCluster, object: impl Serialize) -> Value {
+    // The hashes of existing objects do not cover their kind, which the controller adds later.
+    let mut object = without_kind(object);
     add_common_metadata(&cluster.spec, &mut object["metadata"]);
     object["metadata"]["annotations"][ANNOTATION_APPLIED] = hash(&object).into();
     object
@@ -101,7 +114,7 @@ pub(super) fn deletion(
     arguments.extend(above.map(|height| format!("--above={height}")));
     // Another ledger may use the place by now.
     arguments.extend(status.chain_id.map(|chain| format!("--chain={chain}")));
-    let containers = vec![backup_container::container(&spec.to, &arguments, None)];
+    let containers = vec![backup_container::container(&spec.to, &arguments, &[])];
     let mut job = pod(spec, status.image.as_deref(), None).job(state, containers);
     // Overrides for `create` and `verify` have become containers without an image.
     for list in ["initContainers", "containers"] {
@@ -110,16 +123,22 @@ pub(super) fn deletion(
         }
     }
     job["metadata"]["name"] = deletion_name(backup).into();
-    job["metadata"]["ownerReferences"] = json!([owner(backup)]);
+    job["metadata"]["ownerReferences"] = to_json(owners(backup));
     job
 }
 
-/// Without `blockOwnerDeletion`, which needs a further permission.
-pub(super) fn owner(object: &impl Resource<DynamicType = ()>) -> Value {
-    let mut owner = json!(object.controller_owner_ref(&()));
-    owner["blockOwnerDeletion"] = Value::Null;
-    pruned(&mut owner);
-    owner
+/// The owner references of an object that `parent` controls. `blockOwnerDeletion` would need a further permission.
+pub(super) fn owners(parent: &impl Resource<DynamicType = ()>) -> Vec<OwnerReference> {
+    let owner = parent.controller_owner_ref(&());
+    Vec::from_iter(owner.map(|owner| OwnerReference { block_owner_deletion: None, ..owner }))
+}
+
+/// The metadata of an object that is deleted with the cluster. The cluster is not its controller, because
+/// the controller of clusters deletes the objects that it controls and does not know.
+pub(super) fn owned_by(cluster: &BlockchainCluster, name: String, labels: StringMap) -> ObjectMeta {
+    let mut owners = owners(cluster);
+    owners.iter_mut().for_each(|owner| owner.controller = Some(false));
+    ObjectMeta { name: Some(name), owner_references: Some(owners), ..with_labels(labels) }
 }
 
 /// A Job, without a name, that adds the new blocks and then verifies the backup.
@@ -136,22 +155,22 @@ fn creation(
     let create = ["create", "--to", place, "--admin", &admins.join(","), RESULT];
     let mut create = Vec::from(create.map(str::to_owned));
     create.extend(spec.rate_limit.map(|rate| format!("--rate={rate}")));
-    let mut containers = vec![backup_container::container(&spec.to, &create, None)];
+    let mut containers = vec![backup_container::container(&spec.to, &create, &[])];
     if spec.verify {
         let genesis = format!("--genesis={GENESIS_MOUNT}/{GENESIS_KEY}");
         let verify = ["verify", place, &genesis, RESULT].map(str::to_owned);
-        let mount = json!({ "name": "genesis", "mountPath": GENESIS_MOUNT, "readOnly": true });
-        containers.push(backup_container::container(&spec.to, &verify, Some(mount)));
+        let mount = read_only_mount("genesis", GENESIS_MOUNT);
+        containers.push(backup_container::container(&spec.to, &verify, &[mount]));
     }
     let image = cluster.status.as_ref().and_then(|status| status.image.as_deref());
-    let genesis = json!({ "name": "genesis", "configMap": { "name": name.genesis() } });
+    let genesis = config_map_volume("genesis", &name.genesis(), None);
     pod(spec, image, Some(genesis)).job(state, containers)
 }
 
 fn pod<'a>(
     spec: &'a LedgerBackupSpec,
     image: Option<&'a str>,
-    volume: Option<Value>,
+    volume: Option<Volume>,
 ) -> JobPod<'a> {
     JobPod {
         cluster: &spec.cluster,

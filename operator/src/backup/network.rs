@@ -1,10 +1,10 @@
 //! The NetworkPolicies of Jobs, with which they work in a namespace that denies all by default. A cluster
-//! gets each one when a backup or a rehearsal names it.
+//! gets each policy when a backup or a rehearsal names the cluster.
 
-use std::collections::BTreeMap;
-
+use k8s_openapi::api::networking::v1::{
+    NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyPeer, NetworkPolicyPort,
+};
 use kube::ResourceExt;
-use serde_json::{Value, json};
 
 use super::{
     BackupKind, BackupWrite, Change, NamespaceBackups, jobs, named, plan::create_or_patch,
@@ -12,7 +12,12 @@ use super::{
 use crate::{
     crd::{BackupPlace, BlockchainCluster},
     names::{PORT_ADMIN, PORT_API, PORT_MESH},
-    objects::dns_rule,
+    objects::{
+        network::{
+            BOTH, any_tcp_port, dns_rule, namespace, pods, policy, tcp_port, to_anywhere, to_peers,
+        },
+        parts::{StringMap, default},
+    },
     observe::cache::cluster_name,
 };
 
@@ -25,23 +30,17 @@ pub(super) fn writes(state: &NamespaceBackups, cluster: &BlockchainCluster) -> V
         name: format!("{}-backup-jobs", name.name),
         pods: name.backup_selector(),
         places: backups.filter(|it| it.cluster == name.name).map(|it| &it.to).collect(),
-        to_validators: Some(json!({
-            "to": [{ "podSelector": { "matchLabels": name.selector() } }],
-            "ports": [{ "protocol": "TCP", "port": PORT_ADMIN }],
-        })),
-        bucket_ports: json!([{ "protocol": "TCP" }]),
+        to_validators: Some(to_peers(vec![pods(name.selector())], PORT_ADMIN)),
+        bucket_ports: vec![any_tcp_port()],
     };
+    let range = |from, to: u16| NetworkPolicyPort { end_port: Some(to.into()), ..tcp_port(from) };
     let of_rehearsals = JobPolicy {
         name: rehearsal_policy(cluster),
         pods: name.rehearsal_selector(),
         places: rehearsals.filter(|it| it.cluster == name.name).map(|it| &it.from).collect(),
         to_validators: None,
-        // All but those of validators. A network plugin without ranges still allows HTTPS.
-        bucket_ports: json!([
-            { "protocol": "TCP", "port": 443 },
-            { "protocol": "TCP", "port": 1, "endPort": PORT_API - 1 },
-            { "protocol": "TCP", "port": PORT_MESH + 1, "endPort": u16::MAX },
-        ]),
+        // All ports except the validators'. A network plugin without ranges still allows HTTPS.
+        bucket_ports: vec![tcp_port(443), range(1, PORT_API - 1), range(PORT_MESH + 1, u16::MAX)],
     };
     [of_backups, of_rehearsals].into_iter().filter_map(|it| it.write(state, cluster)).collect()
 }
@@ -52,21 +51,21 @@ pub(super) fn rehearsal_policy(cluster: &BlockchainCluster) -> String {
 }
 
 /// The proxy of a service mesh holds its pod back until it has reached its control plane.
-fn mesh_rule() -> Value {
-    let namespaces = ["istio-system", "linkerd"].map(|name| {
-        json!({ "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": name } } })
-    });
-    let ports = [15012, 8080, 8086, 8090].map(|port| json!({ "protocol": "TCP", "port": port }));
-    json!({ "to": namespaces, "ports": ports })
+fn mesh_rule() -> NetworkPolicyEgressRule {
+    let peer = |name| NetworkPolicyPeer { namespace_selector: Some(namespace(name)), ..default() };
+    NetworkPolicyEgressRule {
+        to: Some(["istio-system", "linkerd"].map(peer).into()),
+        ports: Some([15012, 8080, 8086, 8090].map(tcp_port).into()),
+    }
 }
 
 struct JobPolicy<'a> {
     name: String,
-    pods: BTreeMap<String, String>,
+    pods: StringMap,
     places: Vec<&'a BackupPlace>,
-    to_validators: Option<Value>,
+    to_validators: Option<NetworkPolicyEgressRule>,
     /// Only a Secret has the port of the server with the bucket.
-    bucket_ports: Value,
+    bucket_ports: Vec<NetworkPolicyPort>,
 }
 
 impl JobPolicy<'_> {
@@ -80,23 +79,13 @@ impl JobPolicy<'_> {
             });
         }
         let has_bucket = self.places.iter().any(|place| place.url.is_some());
-        let to_outside =
-            if has_bucket { json!({ "ports": self.bucket_ports }) } else { mesh_rule() };
+        let to_outside = if has_bucket { to_anywhere(self.bucket_ports) } else { mesh_rule() };
         let egress: Vec<_> = [Some(dns_rule()), self.to_validators, Some(to_outside)]
             .into_iter()
             .flatten()
             .collect();
-        // The controller of clusters deletes the objects that it controls and does not know.
-        let mut owner = jobs::owner(cluster);
-        owner["controller"] = false.into();
-        let policy = json!({
-            "metadata": { "name": name, "labels": self.pods, "ownerReferences": [owner] },
-            "spec": {
-                "podSelector": { "matchLabels": self.pods },
-                "policyTypes": ["Ingress", "Egress"],
-                "egress": egress,
-            },
-        });
+        let metadata = jobs::owned_by(cluster, name, self.pods.clone());
+        let policy = NetworkPolicy { metadata, ..policy(self.pods, BOTH, vec![], egress) };
         create_or_patch(kind, &state.policies, jobs::with_hash(cluster, policy))
     }
 }

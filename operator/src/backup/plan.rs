@@ -1,4 +1,5 @@
 //! The next writes for the backups and schedules of a namespace.
+//! `k8s-openapi` has no types for patches or for a `LedgerBackup`, so they are built with `json!`.
 
 use kube::{ResourceExt, core::ObjectMeta};
 use serde_json::{Value, json};

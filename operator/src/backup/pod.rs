@@ -1,22 +1,29 @@
-//! What the Jobs of backups, deletions and rehearsals have in common.
+//! The pod template that the Jobs of backups, deletions and rehearsals share.
 
-use std::collections::BTreeMap;
-
-use k8s_openapi::api::core::v1::ResourceRequirements;
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::batch::v1::{JobSpec, JobTemplateSpec},
+    api::core::v1::{Container, EnvVar, PodSpec, PodTemplateSpec, ResourceRequirements, Volume},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
+use serde_json::Value;
 
 use super::NamespaceBackups;
 use crate::{
     crd::{BackupPlace, ProxySpec},
     objects::{
-        add_common_metadata, backup_container, merge, pod_security, proxy_variables, pruned,
+        add_common_metadata, backup_container, merge,
+        parts::{
+            StringMap, default, empty_volume, mount, push, references, string_map, to_json,
+            variable, variant_name, with_labels,
+        },
+        pod_security, proxy_variables, pruned,
     },
 };
 
 /// Kubernetes copies this file of a container into the status of its pod.
 pub(super) const RESULT: &str = "--result=/dev/termination-log";
-/// Further pods after one that failed. A backup continues where the last one stopped.
-const RETRIES: u32 = 2;
+/// How often a Job replaces a failed pod. The new pod continues where the failed pod stopped.
+const RETRIES: i32 = 2;
 
 /// Where `verify` keeps the ids and outputs of a large ledger.
 const SCRATCH: &str = "/scratch";
@@ -40,71 +47,71 @@ const NATIVE_SIDECAR: [&str; 3] = [
 /// The pod of a Job, without its containers.
 pub(super) struct JobPod<'a> {
     pub(super) cluster: &'a str,
-    pub(super) labels: BTreeMap<String, String>,
+    pub(super) labels: StringMap,
     pub(super) place: &'a BackupPlace,
     pub(super) image: Option<&'a str>,
     pub(super) account: Option<&'a str>,
     pub(super) resources: Option<&'a ResourceRequirements>,
     pub(super) overrides: Option<&'a Value>,
     /// In addition to the volumes of the place.
-    pub(super) volume: Option<Value>,
+    pub(super) volume: Option<Volume>,
 }
 
 impl JobPod<'_> {
     /// A Job, without a name, that runs the containers one after the other.
-    pub(super) fn job(self, state: &NamespaceBackups, mut containers: Vec<Value>) -> Value {
+    pub(super) fn job(self, state: &NamespaceBackups, mut containers: Vec<Container>) -> Value {
         let ledger = state.cluster(self.cluster).map(|cluster| &cluster.spec);
         let pull = ledger.map(|it| &it.image);
         let secrets = pull.map(|it| &it.pull_secrets).filter(|names| !names.is_empty());
         let secrets = secrets.unwrap_or(&state.pod_defaults.pull_secrets);
         for container in &mut containers {
-            container["image"] = self.image.into();
-            container["imagePullPolicy"] =
-                json!(pull.and_then(|it| it.pull_policy).unwrap_or_default());
-            container["env"] = json!(ledger.and_then(|it| it.proxy.clone()).map(proxy_for_buckets));
-            container["resources"] = json!(self.resources);
+            container.image = self.image.map(str::to_owned);
+            container.image_pull_policy =
+                Some(variant_name(pull.and_then(|it| it.pull_policy).unwrap_or_default()));
+            container.env = ledger.and_then(|it| it.proxy.clone()).map(proxy_for_buckets);
+            container.resources = self.resources.cloned();
             backup_container::trust_ca(self.place, container);
         }
         let mut volumes = backup_container::volumes(self.place);
         volumes.extend(self.volume);
-        if let Some(verify) = containers.iter_mut().find(|it| it["name"] == "verify") {
-            let scratch = json!({
-                "env": [{ "name": "CAIRN_SCRATCH", "value": SCRATCH }],
-                "volumeMounts": [{ "name": "scratch", "mountPath": SCRATCH }],
-            });
-            merge(verify, &scratch);
-            volumes.push(json!({ "name": "scratch", "emptyDir": {} }));
+        if let Some(verify) = containers.iter_mut().find(|it| it.name == "verify") {
+            push(&mut verify.env, variable("CAIRN_SCRATCH", SCRATCH));
+            push(&mut verify.volume_mounts, mount("scratch", SCRATCH));
+            volumes.push(empty_volume("scratch", None));
         }
-        let last = containers.pop();
-        let mut metadata = json!({ "labels": self.labels });
+        let mut pod = PodSpec {
+            restart_policy: Some("Never".into()),
+            automount_service_account_token: Some(false),
+            enable_service_links: Some(false),
+            security_context: Some(pod_security(&state.pod_defaults)),
+            image_pull_secrets: Some(references(secrets)),
+            containers: Vec::from_iter(containers.pop()),
+            init_containers: Some(containers),
+            volumes: Some(volumes),
+            ..default()
+        };
+        // The ledger's common annotations may turn the native sidecar off.
+        let mut annotations = string_map(NATIVE_SIDECAR.map(|key| (key, "true")));
+        annotations.extend(ledger.iter().flat_map(|it| it.common_annotations.clone()));
+        let labelled = with_labels(self.labels);
+        let mut metadata = ObjectMeta { annotations: Some(annotations), ..labelled.clone() };
+        backup_container::set_identity(self.place, self.account, &mut metadata, &mut pod);
+        let template = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
+        let spec = JobSpec { backoff_limit: Some(RETRIES), template, ..default() };
+        let mut job = to_json(JobTemplateSpec { metadata: Some(labelled), spec: Some(spec) });
         if let Some(ledger) = ledger {
-            add_common_metadata(ledger, &mut metadata);
+            add_common_metadata(ledger, &mut job["metadata"]);
+            add_common_metadata(ledger, &mut job["spec"]["template"]["metadata"]);
         }
-        let mut template = json!({
-            "metadata": { "annotations": BTreeMap::from(NATIVE_SIDECAR.map(|key| (key, "true"))) },
-            "spec": {
-                "restartPolicy": "Never",
-                "automountServiceAccountToken": false,
-                "enableServiceLinks": false,
-                "securityContext": pod_security(&state.pod_defaults),
-                "imagePullSecrets": secrets.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
-                "initContainers": containers,
-                "containers": [last],
-                "volumes": volumes,
-            },
-        });
-        merge(&mut template["metadata"], &metadata);
-        backup_container::set_identity(self.place, self.account, &mut template);
         if let Some(overrides) = self.overrides {
-            merge(&mut template, overrides);
+            merge(&mut job["spec"]["template"], overrides);
         }
-        let mut job = json!({ "metadata": metadata, "spec": { "backoffLimit": RETRIES, "template": template } });
         pruned(&mut job);
         job
     }
 }
 
-fn proxy_for_buckets(mut proxy: ProxySpec) -> Value {
+fn proxy_for_buckets(mut proxy: ProxySpec) -> Vec<EnvVar> {
     proxy.no_proxy.extend(METADATA_HOSTS.map(str::to_owned));
     proxy_variables(&proxy)
 }

@@ -5,6 +5,7 @@
 
 mod status;
 
+use k8s_openapi::api::core::v1::{EphemeralVolumeSource, PersistentVolumeClaimTemplate, Volume};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -19,9 +20,12 @@ use super::{
     progress::JobProgress,
 };
 use crate::{
-    crd::{BackupPhase, BlockchainCluster, LedgerRestoreRehearsal, RehearsalRun},
+    crd::{BackupPhase, BlockchainCluster, LedgerRestoreRehearsal, RehearsalRun, VolumeSpec},
     names::LABEL_REHEARSAL,
-    objects::backup_container,
+    objects::{
+        backup_container, claim_spec,
+        parts::{default, mount, to_json},
+    },
     observe::cache::cluster_name,
 };
 
@@ -83,7 +87,7 @@ fn single_job(
     }
     let mut job = job(state, rehearsal, cluster);
     job["metadata"]["name"] = name.as_str().into();
-    job["metadata"]["ownerReferences"] = json!([jobs::owner(rehearsal)]);
+    job["metadata"]["ownerReferences"] = to_json(jobs::owners(rehearsal));
     Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
 }
 
@@ -113,11 +117,13 @@ fn job(
     let first = cluster.spec.validators.first().cloned().unwrap_or_default();
     let storage = first.storage.as_ref().unwrap_or(&cluster.spec.storage.data);
     let own = spec.storage.clone().unwrap_or_default();
-    let claim = json!({
-        "accessModes": [storage.access_mode],
-        "resources": { "requests": { "storage": own.size.as_ref().unwrap_or(&storage.size) } },
-        "storageClassName": own.storage_class_name.as_ref().or(storage.storage_class_name.as_ref()),
+    let claim = claim_spec(&VolumeSpec {
+        size: own.size.unwrap_or_else(|| storage.size.clone()),
+        storage_class_name: own.storage_class_name.or_else(|| storage.storage_class_name.clone()),
+        access_mode: storage.access_mode,
     });
+    let claim = PersistentVolumeClaimTemplate { spec: claim, ..default() };
+    let ephemeral = Some(EphemeralVolumeSource { volume_claim_template: Some(claim) });
     let mut labels = cluster_name(cluster).rehearsal_selector();
     labels.insert(LABEL_REHEARSAL.into(), rehearsal.uid().unwrap_or_default());
     let pod = JobPod {
@@ -132,18 +138,13 @@ fn job(
             .or(first.resources.as_ref())
             .or(cluster.spec.resources.as_ref()),
         overrides: spec.pod_overrides.as_ref(),
-        volume: Some(
-            json!({ "name": "scratch", "ephemeral": { "volumeClaimTemplate": { "spec": claim } } }),
-        ),
+        volume: Some(Volume { name: "scratch".into(), ephemeral, ..default() }),
     };
     let (place, chain) =
         (backup_container::argument(&spec.from), status.chain_id.as_deref().unwrap_or_default());
     let arguments = ["rehearse", place, "--chain", chain, "--scratch", SCRATCH_MOUNT, RESULT];
-    let mount = json!({ "name": "scratch", "mountPath": SCRATCH_MOUNT });
-    pod.job(
-        state,
-        vec![backup_container::container(&spec.from, &arguments.map(str::to_owned), Some(mount))],
-    )
+    let (arguments, mounts) = (arguments.map(str::to_owned), [mount("scratch", SCRATCH_MOUNT)]);
+    pod.job(state, vec![backup_container::container(&spec.from, &arguments, &mounts)])
 }
 
 /// Lets Kubernetes delete a Job with its volume, once the status does not need it any more.
@@ -162,6 +163,7 @@ fn clean_up(
         return None;
     }
     let seconds = if progress.phase == BackupPhase::Failed { FAILED_KEPT_SECONDS } else { 0 };
+    // A patch is no whole Job, so it is built with `json!`.
     let change = Change::Patch(json!({ "spec": { "ttlSecondsAfterFinished": seconds } }));
     Some(BackupWrite { kind: BackupKind::Job, name: progress.name, change })
 }

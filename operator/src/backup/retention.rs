@@ -1,5 +1,6 @@
 //! Passes the result of the last backup to validators that prune. They need no credentials for its place then.
 
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -9,6 +10,7 @@ use super::{
 use crate::{
     crd::{BlockchainCluster, LedgerBackup},
     names::BACKUP_RESULT_KEY,
+    objects::parts::{config_map, to_json},
     observe::cache::cluster_name,
 };
 
@@ -32,15 +34,13 @@ pub(super) fn write(state: &NamespaceBackups, cluster: &BlockchainCluster) -> Op
         .filter(is_newest)
         .filter_map(finished)
         .filter(|it| it.phase == crate::crd::BackupPhase::Completed);
+    // This `json!` is the content of a file, not a Kubernetes object.
     let result = completed.max_by_key(|it| it.verified_height).map(|it| {
         json!({ "chain_id": it.chain_id, "verified": it.verified_height, "certified": it.height, "block": it.block_id })
     });
-    // The controller of clusters deletes the objects that it controls and does not know.
-    let mut owner = jobs::owner(cluster);
-    owner["controller"] = false.into();
-    let wanted = json!({
-        "metadata": { "name": name.backup_result(), "labels": name.backup_selector(), "ownerReferences": [owner] },
-        "data": { BACKUP_RESULT_KEY: json!(result).to_string() },
-    });
+    let wanted = ConfigMap {
+        metadata: jobs::owned_by(cluster, name.backup_result(), name.backup_selector()),
+        ..config_map([(BACKUP_RESULT_KEY, Some(to_json(result).to_string()))])
+    };
     create_or_patch(BackupKind::ConfigMap, &state.results, jobs::with_hash(cluster, wanted))
 }

@@ -1,5 +1,6 @@
 //! Schemas that cannot be derived from types: objects with open fields, and Kubernetes' types with
 //! stricter checks.
+//! `schemars` takes schemas as JSON, so they are built with `json!`.
 
 use kube::core::Rule;
 use schemars::{Schema, SchemaGenerator, json_schema};

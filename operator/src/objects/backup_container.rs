@@ -1,8 +1,17 @@
 //! A container that runs `cairn backup`, for Jobs and for the pods of validators that are restored.
 
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::core::v1::{Container, PodSpec, Volume, VolumeMount},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
 
-use super::pod::container_security;
+use super::{
+    parts::{
+        claim_volume, config_map_volume, mount, only_key, push, read_only_mount, strings, variable,
+        variables_from_secret,
+    },
+    pod::restricted_container,
+};
 use crate::crd::BackupPlace;
 
 /// Where the volume of a backup is mounted.
@@ -16,55 +25,50 @@ pub(crate) fn argument(place: &BackupPlace) -> &str {
 }
 
 /// The volumes that a pod with such a container needs. A claim is the first.
-pub(crate) fn volumes(place: &BackupPlace) -> Vec<Value> {
-    let claim = place
-        .claim_name
-        .iter()
-        .map(|claim| json!({ "name": "backup", "persistentVolumeClaim": { "claimName": claim } }));
-    let ca = place.ca_config_map.iter().map(|ca| {
-        let items = json!([{ "key": ca.key, "path": "ca.crt" }]);
-        json!({ "name": CA_VOLUME, "configMap": { "name": ca.name, "items": items } })
-    });
+pub(crate) fn volumes(place: &BackupPlace) -> Vec<Volume> {
+    let claim = place.claim_name.iter().map(|claim| claim_volume("backup", claim));
+    let ca = place.ca_config_map.iter();
+    let ca = ca.map(|ca| config_map_volume(CA_VOLUME, &ca.name, only_key(&ca.key, "ca.crt")));
     claim.chain(ca).collect()
 }
 
 /// Makes a container trust the certificate authority of the place, if it has one.
-pub(crate) fn trust_ca(place: &BackupPlace, container: &mut Value) {
+pub(crate) fn trust_ca(place: &BackupPlace, container: &mut Container) {
     if place.ca_config_map.is_some() {
-        let further = json!({
-            "env": [
-                { "name": "SSL_CERT_FILE", "value": format!("{CA_MOUNT}/ca.crt") },
-                // The file alone would replace the public authorities.
-                { "name": "SSL_CERT_DIR", "value": "/etc/ssl/certs" },
-            ],
-            "volumeMounts": [{ "name": CA_VOLUME, "mountPath": CA_MOUNT, "readOnly": true }],
-        });
-        super::merge(container, &further);
+        push(&mut container.env, variable("SSL_CERT_FILE", &format!("{CA_MOUNT}/ca.crt")));
+        // The file alone would replace the public authorities.
+        push(&mut container.env, variable("SSL_CERT_DIR", "/etc/ssl/certs"));
+        push(&mut container.volume_mounts, read_only_mount(CA_VOLUME, CA_MOUNT));
     }
 }
 
-/// Gives a pod template the ServiceAccount with the workload identity for a place.
-pub(crate) fn set_identity(place: &BackupPlace, account: Option<&str>, template: &mut Value) {
+/// Gives a pod the ServiceAccount with the workload identity for a place.
+pub(crate) fn set_identity(
+    place: &BackupPlace,
+    account: Option<&str>,
+    metadata: &mut ObjectMeta,
+    pod: &mut PodSpec,
+) {
     let Some(account) = account else { return };
-    template["spec"]["serviceAccountName"] = account.into();
+    pod.service_account_name = Some(account.into());
     // Azure gives its workload identity only to pods with this label.
     if place.url.as_ref().is_some_and(|url| url.starts_with("az://")) {
-        template["metadata"]["labels"]["azure.workload.identity/use"] = "true".into();
+        let labels = metadata.labels.get_or_insert_default();
+        labels.insert("azure.workload.identity/use".into(), "true".into());
     }
 }
 
 /// The container, without an image. It is named after the subcommand, which is the first of `arguments`.
-pub(crate) fn container(place: &BackupPlace, arguments: &[String], mount: Option<Value>) -> Value {
-    let own = place.claim_name.as_ref().map(|_| json!({ "name": "backup", "mountPath": MOUNT }));
-    let secret = place.credentials_secret.as_ref();
-    json!({
-        "name": arguments.first(),
-        "command": ["cairn", "backup"],
-        "args": arguments,
-        "envFrom": secret.map(|name| json!([{ "secretRef": { "name": name } }])),
-        "volumeMounts": super::unless_empty(own.into_iter().chain(mount).collect::<Vec<_>>()),
-        // The last line of the output states why it failed.
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-        "securityContext": container_security(),
-    })
+pub(crate) fn container(
+    place: &BackupPlace,
+    arguments: &[String],
+    mounts: &[VolumeMount],
+) -> Container {
+    let own = place.claim_name.iter().map(|_| mount("backup", MOUNT));
+    Container {
+        command: Some(strings(&["cairn", "backup"])),
+        args: Some(arguments.to_vec()),
+        env_from: place.credentials_secret.as_deref().map(variables_from_secret),
+        ..restricted_container(&arguments[0], own.chain(mounts.iter().cloned()).collect())
+    }
 }

@@ -1,5 +1,6 @@
 //! Writes a validator's `cairn.toml`: the fields of `spec.config`, and over them those that the
 //! operator sets. docs/reference/configuration.md explains every field.
+//! The fields are built with `json!`, because they are merged with the JSON of the user's `config`.
 
 use serde_json::{Value, json};
 
@@ -75,7 +76,7 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     config
 }
 
-/// Those of the operator's fields that validators and observers share.
+/// The fields that the operator sets and that validators and observers share.
 pub(super) fn common_fields(spec: &BlockchainClusterSpec) -> Value {
     let mut config = json!({
         "data": mounts::DATA,

@@ -1,8 +1,6 @@
-//! The ConfigMap with what clients need to connect: URL, certificate authorities, chain id and genesis.
+//! The ConfigMap with the connection details for clients: URL, certificate authorities, chain id and genesis.
 
-use serde_json::json;
-
-use super::{ingress, owned};
+use super::{ingress, owned, parts::config_map};
 use crate::{
     check::Checked,
     crd::ApiSpec,
@@ -14,14 +12,15 @@ use crate::{
 pub(super) fn details(checked: &Checked) -> Manifest {
     let genesis = checked.genesis.as_ref();
     let observers = format!("{}.{}.svc", checked.name.observers(), checked.name.namespace);
-    let data = json!({
-        "CAIRN_URL": client_url(&checked.name, &checked.spec.api),
-        "CAIRN_OBSERVERS_URL": checked.spec.observers.as_ref().map(|_| direct_url(&checked.spec.api, &observers)),
-        "CAIRN_CHAIN_ID": genesis.map(|genesis| genesis.chain().to_string()),
-        GENESIS_KEY: genesis.map(|genesis| genesis.to_json()),
-        "ca.crt": checked.spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.as_ref()),
-    });
-    owned(checked, Kind::ConfigMap, checked.name.connection(), None, json!({ "data": data }))
+    let (api, has_observers) = (&checked.spec.api, checked.spec.observers.is_some());
+    let rest = config_map([
+        ("CAIRN_URL", Some(client_url(&checked.name, api))),
+        ("CAIRN_OBSERVERS_URL", has_observers.then(|| direct_url(api, &observers))),
+        ("CAIRN_CHAIN_ID", genesis.map(|genesis| genesis.chain().to_string())),
+        (GENESIS_KEY, genesis.map(|genesis| genesis.to_json())),
+        ("ca.crt", api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone())),
+    ]);
+    owned(checked, Kind::ConfigMap, checked.name.connection(), None, rest)
 }
 
 /// The URL of the API, with a host name that its certificate has.

@@ -5,11 +5,17 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use serde_json::json;
-
 use cairn_ledger::quorum::is_quorum;
+use k8s_openapi::{
+    api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+    apimachinery::pkg::util::intstr::IntOrString,
+};
 
-use super::{Member, federation_members, is_stopped, owned};
+use super::{
+    Member, federation_members, is_stopped, owned,
+    parts::{default, selector, string_map},
+};
 use crate::{
     check::Checked,
     crd::DisruptionBudget,
@@ -24,7 +30,7 @@ pub struct MissingVotes {
     pub followers: BTreeSet<String>,
     /// Validators that do not vote and have no pod that runs here.
     pub absent: BTreeSet<String>,
-    /// How many of those that vote may be lost, as they report it.
+    /// How many voting validators may be lost, by their own reports.
     pub margin: Option<usize>,
 }
 
@@ -55,13 +61,14 @@ pub(super) fn budget(checked: &Checked, missing: &MissingVotes) -> Option<Manife
         let total = pods.total;
         format!("no pod may be evicted: more than 2/3 of the voting power of {total} has to vote")
     });
-    let rest = json!({
-        "metadata": { "annotations": because.map(|why| json!({ ANNOTATION_BECAUSE: why })) },
-        "spec": {
-            "minAvailable": least,
-            "selector": { "matchLabels": checked.name.selector() },
-        }
-    });
+    let annotations = because.map(|why| string_map([(ANNOTATION_BECAUSE, &why)]));
+    let spec = PodDisruptionBudgetSpec {
+        min_available: Some(IntOrString::Int(least as i32)),
+        selector: Some(selector(checked.name.selector())),
+        ..default()
+    };
+    let metadata = ObjectMeta { annotations, ..default() };
+    let rest = PodDisruptionBudget { metadata, spec: Some(spec), ..default() };
     Some(owned(checked, Kind::PodDisruptionBudget, checked.name.name.clone(), None, rest))
 }
 
@@ -78,7 +85,7 @@ struct Pods {
     silent: Vec<u64>,
     /// How many pods run without a vote that counts.
     followers: usize,
-    /// How many of those that vote may be lost, as they report it.
+    /// How many voting validators may be lost, by their own reports.
     margin: Option<usize>,
 }
 
@@ -93,7 +100,7 @@ impl Pods {
         least_now.max(everybody.len() - self.spare(&everybody))
     }
 
-    /// How many of these may leave at once, whichever they are, so that more than two thirds of the total go on.
+    /// How many validators with these powers may stop at once, so that more than two thirds of all power vote.
     /// A budget counts pods and cannot weigh them: so the strongest are taken to leave first.
     fn spare(&self, voting: &[u64]) -> usize {
         let mut voting = voting.to_vec();

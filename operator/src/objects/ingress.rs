@@ -1,11 +1,20 @@
 //! Access to the client API from outside, and its certificate.
+//!
+//! `k8s-openapi` lacks the kinds of the Gateway API and of cert-manager, so they are built with `json!`.
 
+use k8s_openapi::api::networking::v1::{
+    HTTPIngressPath, HTTPIngressRuleValue, Ingress, IngressBackend, IngressRule,
+    IngressServiceBackend, IngressSpec, IngressTLS, ServiceBackendPort,
+};
 use serde_json::{Value, json};
 
-use super::{owned, unless_empty};
+use super::{
+    owned,
+    parts::{default, unless_empty, with_annotations},
+};
 use crate::{
     check::Checked,
-    crd::{ApiSpec, GatewaySpec, IngressSpec, IssuerRef},
+    crd::{self, ApiSpec, GatewaySpec, IssuerRef},
     manifest::{Kind, Manifest},
     names::{ClusterName, PORT_API},
 };
@@ -24,22 +33,21 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     .collect()
 }
 
-fn ingress(checked: &Checked, spec: &IngressSpec) -> Manifest {
-    let IngressSpec { host, class_name, annotations, tls_secret_name } = spec;
-    let service = json!({ "name": checked.name.api(), "port": { "name": "http" } });
-    let rest = json!({
-        "metadata": { "annotations": unless_empty(annotations) },
-        "spec": {
-            "ingressClassName": class_name,
-            "rules": [{
-                "host": host,
-                "http": {
-                    "paths": [{ "path": "/", "pathType": "Prefix", "backend": { "service": service } }],
-                },
-            }],
-            "tls": tls_secret_name.as_ref().map(|secret| json!([{ "hosts": [host], "secretName": secret }])),
-        }
-    });
+fn ingress(checked: &Checked, spec: &crd::IngressSpec) -> Manifest {
+    let crd::IngressSpec { host, class_name, annotations, tls_secret_name } = spec;
+    let port = Some(ServiceBackendPort { name: Some("http".into()), ..default() });
+    let service = Some(IngressServiceBackend { name: checked.name.api(), port });
+    let backend = IngressBackend { service, ..default() };
+    let path = HTTPIngressPath { path: Some("/".into()), path_type: "Prefix".into(), backend };
+    let http = Some(HTTPIngressRuleValue { paths: vec![path] });
+    let tls = IngressTLS { hosts: Some(vec![host.clone()]), secret_name: tls_secret_name.clone() };
+    let spec = IngressSpec {
+        ingress_class_name: class_name.clone(),
+        rules: Some(vec![IngressRule { host: Some(host.clone()), http }]),
+        tls: tls_secret_name.is_some().then(|| vec![tls]),
+        ..default()
+    };
+    let rest = Ingress { metadata: with_annotations(annotations), spec: Some(spec), ..default() };
     owned(checked, Kind::Ingress, checked.name.api(), None, rest)
 }
 

@@ -1,8 +1,9 @@
-//! The file of links, which validators read beside that of the desired members.
+//! The file of links, which validators read beside the file of the desired members.
+//! The file is not a Kubernetes object: it is built with `json!` and written as TOML.
 
 use serde_json::json;
 
-use super::{config::text_of, pod::mounts, unless_empty};
+use super::{config::text_of, parts::unless_empty, pod::mounts};
 use crate::{check::Checked, names::LINKS_CA_KEY};
 
 /// The text of `links.toml`, if the spec has links.

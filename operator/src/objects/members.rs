@@ -3,9 +3,11 @@
 //! docs/reference/configuration.md.
 
 use cairn_ledger::protocol::Protocol;
-use serde_json::json;
 
-use super::{admissions, links, owned};
+use super::{
+    admissions, links, owned,
+    parts::{config_map, string_map},
+};
 use crate::{
     check::{Checked, Joining, NewKeys},
     manifest::{Kind, Manifest},
@@ -17,19 +19,20 @@ use crate::{
 /// Applied at any time: validators read the files without a restart.
 pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
     let (name, awaited) = (checked.name.desired_members(), &checked.membership.awaited);
-    let mut rest =
-        json!({ "data": { MEMBERS_KEY: text(checked), ADDRESSES_KEY: addresses(checked) } });
-    rest["data"][OBSERVERS_KEY] = admissions::list(checked).into();
-    rest["data"][LINKS_KEY] = links::list(checked).into();
-    rest["data"][LINKS_CA_KEY] =
-        checked.spec.links.as_ref().and_then(|it| it.ca_bundle.clone()).into();
+    let mut rest = config_map([
+        (MEMBERS_KEY, Some(text(checked))),
+        (ADDRESSES_KEY, addresses(checked)),
+        (OBSERVERS_KEY, admissions::list(checked)),
+        (LINKS_KEY, links::list(checked)),
+        (LINKS_CA_KEY, checked.spec.links.as_ref().and_then(|it| it.ca_bundle.clone())),
+    ]);
     if !awaited.is_empty() {
-        rest["metadata"]["annotations"][ANNOTATION_AWAITED] = awaited.join(",").into();
+        rest.metadata.annotations = Some(string_map([(ANNOTATION_AWAITED, &awaited.join(","))]));
     }
     checked.members_can_change().then(|| owned(checked, Kind::ConfigMap, name, None, rest))
 }
 
-/// The validators of the spec, and those that stay until their replacements vote.
+/// The validators of the spec, and removed validators that stay until their replacements vote.
 fn text(checked: &Checked) -> String {
     let members = checked.spec.federation.iter().flat_map(|federation| &federation.members);
     let members = members.map(|member| (&member.name, Some(member.power)));
@@ -60,7 +63,7 @@ fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<tom
         ];
     } else if let Some(NewKeys { consensus_key, member_key, .. }) = membership.new_keys.get(name) {
         texts = vec![("consensus_key", consensus_key), ("member_key", member_key)];
-        // Its power changes afterwards: one election for both could concern too much.
+        // The power changes after the keys: one election for both could move too much voting power.
         power = None;
     }
     let power = power.map(|power| ("power", toml::Value::from(power)));
@@ -77,7 +80,7 @@ fn addresses(checked: &Checked) -> Option<String> {
     (!table.is_empty()).then(|| table.to_string())
 }
 
-/// The known addresses of validators by name. Of two with one name, the later one holds.
+/// The known addresses of validators by name. If a name occurs twice, its later address holds.
 pub(super) fn mesh_addresses(checked: &Checked) -> impl Iterator<Item = (&String, String)> {
     let membership = &checked.membership;
     let here = checked.spec.validators.iter().map(|it| &it.name).chain(&membership.left_out);

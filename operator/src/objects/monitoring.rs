@@ -1,5 +1,6 @@
 //! Objects for the Prometheus operator: scrape configuration and alerts. The rules are those of
 //! `cairn_dashboards::rules`, restricted to one cluster.
+//! `k8s-openapi` lacks these kinds, so they are built with `json!`.
 
 use cairn_dashboards::rules::{self, Scope};
 use serde_json::{Value, json};

@@ -1,9 +1,21 @@
 //! NetworkPolicies: they allow only the listed connections to and from a validator's pod, with one
 //! policy for each purpose. Policies add up, so users can allow more with policies of their own.
 
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::networking::v1::{
+        NetworkPolicy, NetworkPolicyEgressRule as EgressRule,
+        NetworkPolicyIngressRule as IngressRule, NetworkPolicyPeer, NetworkPolicyPort,
+        NetworkPolicySpec,
+    },
+    apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
+use serde_json::Value;
 
-use super::owned;
+use super::{
+    owned,
+    parts::{StringMap, default, selector, string_map, strings, unless_empty},
+};
 use crate::{
     check::Checked,
     manifest::{Kind, Manifest},
@@ -29,123 +41,110 @@ const MONITORING_NAMESPACES: [&str; 6] = [
     "openshift-user-workload-monitoring",
 ];
 
+/// The API server sets this label of each namespace to its name.
+const LABEL_NAMESPACE: &str = "kubernetes.io/metadata.name";
+const LABEL_NAME: &str = "app.kubernetes.io/name";
+
+/// The `policyTypes` of a policy that restricts both directions.
+pub(crate) const BOTH: &[&str] = &["Ingress", "Egress"];
+
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     if !checked.spec.network_policy.enabled {
         return vec![];
     }
+    let ours = || checked.name.selector();
     let policies = [
-        ("deny", json!({ "policyTypes": ["Ingress", "Egress"] })),
+        ("deny", policy(ours(), BOTH, vec![], vec![])),
         ("mesh", mesh(checked)),
-        ("api", api(checked)),
-        ("admin", admin(checked)),
-        ("outside", outside(checked)),
+        ("api", policy(ours(), &["Ingress"], vec![api(checked)], vec![])),
+        ("admin", policy(ours(), &["Ingress"], vec![admin(checked)], vec![])),
+        ("outside", policy(ours(), &["Egress"], vec![], outside(checked))),
     ];
     policies
         .into_iter()
         .chain(restore(checked).map(|policy| ("restore", policy)))
         .chain(links(checked).map(|policy| ("links", policy)))
-        .map(|(purpose, mut policy)| {
-            policy["podSelector"] = json!({ "matchLabels": checked.name.selector() });
+        .map(|(purpose, policy)| {
             let name = format!("{}-{purpose}", checked.name.name);
-            owned(checked, Kind::NetworkPolicy, name, None, json!({ "spec": policy }))
+            owned(checked, Kind::NetworkPolicy, name, None, policy)
         })
         .collect()
 }
 
-/// The one policy of observers: they have the clients of the validators, and connect to these ports.
-pub(super) fn of_observers(checked: &Checked, ports: impl Iterator<Item = u16>) -> Value {
-    json!({
-        "podSelector": { "matchLabels": checked.name.observer_selector() },
-        "policyTypes": ["Ingress", "Egress"],
-        "ingress": [api(checked)["ingress"][0], admin(checked)["ingress"][0]],
-        "egress": [dns_rule(), { "ports": tcp(ports) }],
-    })
+/// The only policy of observers: they accept the same clients as validators, and connect to `ports`.
+pub(super) fn of_observers(checked: &Checked, ports: impl Iterator<Item = u16>) -> NetworkPolicy {
+    let egress = vec![dns_rule(), to_anywhere(tcp(ports))];
+    policy(checked.name.observer_selector(), BOTH, vec![api(checked), admin(checked)], egress)
 }
 
-/// Connections from validators and observers. If others run some of them, whose addresses are not
-/// known here, the port is open to all: the mesh rejects keys that the chain does not name.
-fn mesh(checked: &Checked) -> Value {
-    let ours = json!({ "podSelector": { "matchLabels": checked.name.selector() } });
+/// Connections from validators and observers. The source addresses of other organisations' nodes are not
+/// known, so with such nodes the port is open to all: the mesh rejects keys that the chain does not name.
+fn mesh(checked: &Checked) -> NetworkPolicy {
+    let ours = pods(checked.name.selector());
     let members = checked.spec.federation.as_ref().map_or(&[][..], |f| &f.members);
     let leaving = checked.membership.unlisted_endpoints.iter();
     let leaving = leaving.filter(|(name, _)| checked.needed.contains(*name)).map(|(_, it)| it);
     let endpoints: Vec<_> = members.iter().map(|member| &member.endpoint).chain(leaving).collect();
-    // Validators here reach one that joined with a load balancer at that address, too.
+    // If a validator joined with a load balancer's address, local validators use that address, too.
     let is_exposed = checked.spec.validators.iter().any(|it| it.mesh_service.is_some());
     let is_open =
         !endpoints.is_empty() || is_exposed || !checked.spec.admitted_observers.is_empty();
-    let observers = json!({ "podSelector": { "matchLabels": checked.name.observer_selector() } });
     let from = match checked.spec.observers {
-        _ if is_open => Value::Null,
-        Some(_) => json!([ours, observers]),
-        None => json!([ours]),
+        _ if is_open => None,
+        Some(_) => Some(vec![ours.clone(), pods(checked.name.observer_selector())]),
+        None => Some(vec![ours.clone()]),
     };
-    let mut egress = vec![json!({ "to": [ours], "ports": tcp([PORT_MESH]) })];
+    let mut egress = vec![to_peers(vec![ours], PORT_MESH)];
     let elsewhere = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
     let elsewhere = tcp(elsewhere.chain(is_exposed.then_some(PORT_MESH)));
     if !elsewhere.is_empty() {
-        egress.push(json!({ "ports": elsewhere }));
+        egress.push(to_anywhere(elsewhere));
     }
-    json!({
-        "policyTypes": ["Ingress", "Egress"],
-        "ingress": [{ "from": from, "ports": tcp([PORT_MESH]) }],
-        "egress": egress,
-    })
+    let ingress = vec![IngressRule { from, ports: Some(tcp([PORT_MESH])) }];
+    policy(checked.name.selector(), BOTH, ingress, egress)
 }
 
-fn api(checked: &Checked) -> Value {
-    json!({
-        "policyTypes": ["Ingress"],
-        "ingress": [{
-            "from": super::unless_empty(&checked.spec.network_policy.api_from),
-            "ports": tcp([PORT_API, PORT_EVENTS]),
-        }],
-    })
+fn api(checked: &Checked) -> IngressRule {
+    let from = unless_empty(&checked.spec.network_policy.api_from);
+    IngressRule { from, ports: Some(tcp([PORT_API, PORT_EVENTS])) }
 }
 
-/// The operator, the Jobs of backups, and the sources in `metricsFrom`. With a PodMonitor and no such
-/// sources, a Prometheus in one of the usual namespaces.
-fn admin(checked: &Checked) -> Value {
-    // Any pod can have the operator's label. The API server sets that of the namespace.
-    let namespace = checked.pod_defaults.operator_namespace.as_ref();
-    let namespace = namespace.map(|name| json!({ "kubernetes.io/metadata.name": name }));
-    let mut from = vec![json!({
-        "namespaceSelector": { "matchLabels": namespace },
-        "podSelector": { "matchLabels": { "app.kubernetes.io/name": FIELD_MANAGER } },
-    })];
-    from.push(json!({ "podSelector": { "matchLabels": checked.name.backup_selector() } }));
+/// Opens the admin port to the operator, the Jobs of backups, and the sources in `metricsFrom`. With a
+/// PodMonitor and no such sources, also to a Prometheus in one of the usual namespaces.
+fn admin(checked: &Checked) -> IngressRule {
+    let application = |name, namespaces| NetworkPolicyPeer {
+        namespace_selector: Some(namespaces),
+        ..pods(string_map([(LABEL_NAME, name)]))
+    };
+    // Any pod can have the operator's label, so the rule also names the operator's namespace.
+    let own = checked.pod_defaults.operator_namespace.as_deref().map(namespace).unwrap_or_default();
+    let mut from = vec![application(FIELD_MANAGER, own), pods(checked.name.backup_selector())];
     let sources = &checked.spec.network_policy.metrics_from;
-    from.extend(sources.iter().map(|peer| json!(peer)));
+    from.extend_from_slice(sources);
     if sources.is_empty() && checked.spec.monitoring.pod_monitor {
-        let names = json!({ "app.kubernetes.io/name": "prometheus" });
-        let spaces: Vec<_> =
-            MONITORING_NAMESPACES.into_iter().chain([&*checked.name.namespace]).collect();
-        let spaces =
-            json!({ "key": "kubernetes.io/metadata.name", "operator": "In", "values": spaces });
-        from.push(json!({
-            "namespaceSelector": { "matchExpressions": [spaces] },
-            "podSelector": { "matchLabels": names },
-        }));
+        let names = MONITORING_NAMESPACES.into_iter().chain([&*checked.name.namespace]);
+        let usual = LabelSelectorRequirement {
+            key: LABEL_NAMESPACE.into(),
+            operator: "In".into(),
+            values: Some(names.map(str::to_owned).collect()),
+        };
+        let usual = LabelSelector { match_expressions: Some(vec![usual]), ..default() };
+        from.push(application("prometheus", usual));
     }
-    json!({
-        "policyTypes": ["Ingress"],
-        "ingress": [{ "from": from, "ports": tcp([PORT_ADMIN]) }],
-    })
+    from_peers(from, PORT_ADMIN)
 }
 
-/// While a claim is restored, the validators copy the blocks from the one that mounts it.
-fn restore(checked: &Checked) -> Option<Value> {
+/// During a restore from a claim, the validators copy the blocks from the validator that mounts the claim.
+fn restore(checked: &Checked) -> Option<NetworkPolicy> {
     checked.restore.as_ref()?.from.claim_name.as_ref()?;
-    let ours = json!([{ "podSelector": { "matchLabels": checked.name.selector() } }]);
-    Some(json!({
-        "policyTypes": ["Ingress", "Egress"],
-        "ingress": [{ "from": ours, "ports": tcp([PORT_ADMIN]) }],
-        "egress": [{ "to": ours, "ports": tcp([PORT_ADMIN]) }],
-    }))
+    let ours = vec![pods(checked.name.selector())];
+    let ingress = vec![from_peers(ours.clone(), PORT_ADMIN)];
+    Some(policy(checked.name.selector(), BOTH, ingress, vec![to_peers(ours, PORT_ADMIN)]))
 }
 
-/// Validators fetch proofs from the APIs of linked ledgers, and those in this namespace from this one.
-fn links(checked: &Checked) -> Option<Value> {
+/// Validators fetch proofs from the APIs of linked ledgers. Linked ledgers in this namespace also fetch
+/// proofs from this ledger.
+fn links(checked: &Checked) -> Option<NetworkPolicy> {
     let (mut clusters, mut ports) = (Vec::new(), Vec::new());
     for link in checked.spec.linked_ledgers() {
         let cluster = link.cluster.clone().map(|name| ClusterName { name, ..checked.name.clone() });
@@ -155,52 +154,47 @@ fn links(checked: &Checked) -> Option<Value> {
         let elsewhere =
             urls.iter().filter(|url| service.as_ref().is_none_or(|it| !url.ends_with(it)));
         ports.extend(elsewhere.filter_map(|url| port_of_url(url)));
-        clusters
-            .extend(cluster.map(|it| json!({ "podSelector": { "matchLabels": it.selector() } })));
+        clusters.extend(cluster.map(|it| pods(it.selector())));
     }
+    let (mut ingress, mut egress) = (Vec::new(), Vec::new());
     // A rule with an empty list would allow everything.
-    let here = |direction: &str| {
-        (!clusters.is_empty()).then(|| json!({ direction: clusters, "ports": tcp([PORT_API]) }))
-    };
-    let elsewhere = (!ports.is_empty()).then(|| json!({ "ports": tcp(ports) }));
-    let egress: Vec<_> = here("to").into_iter().chain(elsewhere).collect();
-    let ingress = here("from").map(|rule| [rule]);
-    (!egress.is_empty()).then(
-        || json!({ "policyTypes": ["Ingress", "Egress"], "ingress": ingress, "egress": egress }),
-    )
+    if !clusters.is_empty() {
+        ingress.push(from_peers(clusters.clone(), PORT_API));
+        egress.push(to_peers(clusters, PORT_API));
+    }
+    egress.extend((!ports.is_empty()).then(|| to_anywhere(tcp(ports))));
+    (!egress.is_empty()).then(|| policy(checked.name.selector(), BOTH, ingress, egress))
 }
 
 /// The egress rule for DNS.
-pub(crate) fn dns_rule() -> Value {
-    let dns = PORTS_DNS.iter().flat_map(|port| {
-        ["UDP", "TCP"].map(|protocol| json!({ "protocol": protocol, "port": port }))
-    });
-    json!({ "ports": dns.collect::<Vec<_>>() })
+pub(crate) fn dns_rule() -> EgressRule {
+    let udp = |port| NetworkPolicyPort { protocol: Some("UDP".into()), ..tcp_port(port) };
+    to_anywhere(PORTS_DNS.into_iter().flat_map(|port| [udp(port), tcp_port(port)]).collect())
 }
 
-/// Connections from the validators to other servers: DNS, and what the spec configures.
-fn outside(checked: &Checked) -> Value {
+/// Connections from the validators to other servers: DNS, and the servers that the spec names.
+fn outside(checked: &Checked) -> Vec<EgressRule> {
     let mut egress = vec![dns_rule()];
     let remaining = &checked.order_change.remaining_pd_endpoints;
     let endpoints = checked.spec.tikv.as_ref().map_or(remaining, |tikv| &tikv.pd_endpoints);
     if !endpoints.is_empty() {
         let pd = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
-        egress.push(json!({ "ports": tcp(pd.chain([PORT_TIKV])) }));
+        egress.push(to_anywhere(tcp(pd.chain([PORT_TIKV]))));
     }
     let signers = checked.spec.validators.iter().filter_map(|it| it.member_key_signer.as_ref());
     let signers = tcp(signers.flat_map(|it| it.egress_ports.iter().copied()));
     if !signers.is_empty() {
-        egress.push(json!({ "ports": signers }));
+        egress.push(to_anywhere(signers));
     }
     let urls = tcp(ports_of_urls(checked, checked.spec.config.as_ref()));
     if !urls.is_empty() {
-        egress.push(json!({ "ports": urls }));
+        egress.push(to_anywhere(urls));
     }
     // Only the Secret has the port of the server with the backup.
     if checked.restore.as_ref().is_some_and(|restore| restore.from.url.is_some()) {
-        egress.push(json!({ "ports": [{ "protocol": "TCP" }] }));
+        egress.push(to_anywhere(vec![any_tcp_port()]));
     }
-    json!({ "policyTypes": ["Egress"], "egress": egress })
+    egress
 }
 
 /// The ports of the servers that provide the keys of `api.oidc` and receive traces, and
@@ -215,10 +209,55 @@ pub(super) fn ports_of_urls<'a>(
     urls.into_iter().filter_map(url).chain(proxy).filter_map(port_of_url)
 }
 
+/// A policy for the pods with these labels. In the directions of `types`, it allows only these rules.
+pub(crate) fn policy(
+    pods: StringMap,
+    types: &[&str],
+    ingress: Vec<IngressRule>,
+    egress: Vec<EgressRule>,
+) -> NetworkPolicy {
+    let spec = NetworkPolicySpec {
+        pod_selector: Some(selector(pods)),
+        policy_types: Some(strings(types)),
+        ingress: (!ingress.is_empty()).then_some(ingress),
+        egress: (!egress.is_empty()).then_some(egress),
+    };
+    NetworkPolicy { spec: Some(spec), ..default() }
+}
+
+fn from_peers(peers: Vec<NetworkPolicyPeer>, port: u16) -> IngressRule {
+    IngressRule { from: Some(peers), ports: Some(tcp([port])) }
+}
+
+pub(crate) fn to_peers(peers: Vec<NetworkPolicyPeer>, port: u16) -> EgressRule {
+    EgressRule { to: Some(peers), ports: Some(tcp([port])) }
+}
+
+pub(crate) fn to_anywhere(ports: Vec<NetworkPolicyPort>) -> EgressRule {
+    EgressRule { to: None, ports: Some(ports) }
+}
+
+/// The pods with these labels in the policy's namespace.
+pub(crate) fn pods(labels: StringMap) -> NetworkPolicyPeer {
+    NetworkPolicyPeer { pod_selector: Some(selector(labels)), ..default() }
+}
+
+pub(crate) fn namespace(name: &str) -> LabelSelector {
+    selector(string_map([(LABEL_NAMESPACE, name)]))
+}
+
+pub(crate) fn any_tcp_port() -> NetworkPolicyPort {
+    NetworkPolicyPort { protocol: Some("TCP".into()), ..default() }
+}
+
+pub(crate) fn tcp_port(port: u16) -> NetworkPolicyPort {
+    NetworkPolicyPort { port: Some(IntOrString::Int(port.into())), ..any_tcp_port() }
+}
+
 /// Each port once, in ascending order.
-fn tcp(ports: impl IntoIterator<Item = u16>) -> Vec<Value> {
+fn tcp(ports: impl IntoIterator<Item = u16>) -> Vec<NetworkPolicyPort> {
     let ports: std::collections::BTreeSet<u16> = ports.into_iter().collect();
-    ports.into_iter().map(|port| json!({ "protocol": "TCP", "port": port })).collect()
+    ports.into_iter().map(tcp_port).collect()
 }
 
 /// The port of `host:port`.

@@ -7,11 +7,21 @@ mod sinks;
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::apps::v1::{RollingUpdateStatefulSetStrategy, StatefulSetUpdateStrategy},
+    api::core::v1::PersistentVolumeClaim,
+    api::networking::v1::NetworkPolicy,
+    api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+    apimachinery::pkg::util::intstr::IntOrString,
+};
+use serde_json::Value;
 
 use super::{
-    kept, network, owned, services,
-    validator::{REVISIONS, claim_spec},
+    kept, network, owned,
+    parts::{config_map, default, selector, to_json, with_labels, without_kind},
+    services,
+    validator::{claim_spec, set_without_template},
 };
 use crate::{
     check::Checked,
@@ -23,25 +33,27 @@ use crate::{
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = claims(checked);
     let Some(observers) = &checked.spec.observers else { return manifests };
-    let (spec, selector) = (&checked.spec, checked.name.observer_selector());
+    let (spec, pods) = (&checked.spec, checked.name.observer_selector());
     let addresses = toml::Table::from_iter(
         config::peers(checked, observers).into_iter().map(|(name, it)| (name, it.into())),
     );
     let mut objects = vec![
-        (Kind::ServiceAccount, json!({ "automountServiceAccountToken": false })),
-        (Kind::ConfigMap, json!({ "data": { ADDRESSES_KEY: addresses.to_string() } })),
-        (Kind::Service, services::of_api(checked, &observers.service, &selector)),
+        (Kind::ServiceAccount, to_json(services::account_without_token())),
+        (Kind::ConfigMap, to_json(config_map([(ADDRESSES_KEY, Some(addresses.to_string()))]))),
+        (Kind::Service, to_json(services::of_api(checked, &observers.service, pods.clone()))),
     ];
     if spec.network_policy.enabled {
-        objects.push((Kind::NetworkPolicy, policy(checked, observers)));
+        objects.push((Kind::NetworkPolicy, to_json(policy(checked, observers))));
     }
     if spec.availability.pod_disruption_budget == DisruptionBudget::Auto {
-        let budget = json!({
-            "maxUnavailable": 1,
-            "selector": { "matchLabels": selector },
-            "unhealthyPodEvictionPolicy": "AlwaysAllow",
-        });
-        objects.push((Kind::PodDisruptionBudget, json!({ "spec": budget })));
+        let spec = PodDisruptionBudgetSpec {
+            max_unavailable: Some(IntOrString::Int(1)),
+            selector: Some(selector(pods)),
+            unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
+            ..default()
+        };
+        let budget = PodDisruptionBudget { spec: Some(spec), ..default() };
+        objects.push((Kind::PodDisruptionBudget, to_json(budget)));
     }
     // Without the genesis a pod would wait for its mount, with a growing backoff.
     if checked.genesis.is_some() {
@@ -55,41 +67,43 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 }
 
 fn stateful_set(checked: &Checked, observers: &ObserversSpec) -> Value {
+    let (name, replicas) = (&checked.name, checked.spec.observer_replicas().cast_signed());
+    let mut set = set_without_template(&name.observers(), name.observer_selector(), replicas);
     // Pods below the partition keep their template.
-    let rolling = |partition: u32| json!({ "type": "RollingUpdate", "rollingUpdate": { "partition": partition } });
-    let strategy = match checked.spec.update.strategy {
-        UpdateStrategy::Supervised if !checked.approved => rolling(observers.replicas),
-        UpdateStrategy::Supervised | UpdateStrategy::RollingUpdate => rolling(0),
-        UpdateStrategy::OnDelete => json!({ "type": "OnDelete" }),
+    let partition = match checked.spec.update.strategy {
+        UpdateStrategy::Supervised if !checked.approved => Some(observers.replicas.cast_signed()),
+        UpdateStrategy::Supervised | UpdateStrategy::RollingUpdate => Some(0),
+        UpdateStrategy::OnDelete => None,
     };
+    if partition.is_some() {
+        set.spec.get_or_insert_default().update_strategy = Some(StatefulSetUpdateStrategy {
+            type_: Some("RollingUpdate".into()),
+            rolling_update: Some(RollingUpdateStatefulSetStrategy { partition, ..default() }),
+        });
+    }
     let existing = checked.observers.claim_template.as_ref();
-    json!({
-        "spec": {
-            "replicas": checked.spec.observer_replicas(),
-            "selector": { "matchLabels": checked.name.observer_selector() },
-            "serviceName": checked.name.observers(),
-            "podManagementPolicy": "Parallel",
-            "updateStrategy": strategy,
-            "revisionHistoryLimit": REVISIONS,
-            "template": pod::template(checked, observers),
-            "volumeClaimTemplates": [{
-                "metadata": { "name": "data", "labels": checked.name.observer_labels() },
-                "spec": claim_spec(existing.unwrap_or_else(|| volume(checked, observers))),
-            }],
-        }
-    })
+    let claim = PersistentVolumeClaim {
+        metadata: ObjectMeta { name: Some("data".into()), ..with_labels(name.observer_labels()) },
+        spec: Some(claim_spec(existing.unwrap_or_else(|| volume(checked, observers)))),
+        ..default()
+    };
+    let mut set = to_json(set);
+    set["spec"]["template"] = pod::template(checked, observers);
+    // The hashes of existing StatefulSets cover a claim template without a kind.
+    set["spec"]["volumeClaimTemplates"] = [without_kind(claim)].into();
+    set
 }
 
-/// The operator writes the claims before the StatefulSet would, because a claim template cannot grow. Those
-/// of replicas that no longer run stay, and follow `retention.whenDeleted`.
+/// The operator writes the claims before the StatefulSet would, because a claim template cannot grow. The
+/// claims of replicas that no longer run stay, and follow `retention.whenDeleted`.
 fn claims(checked: &Checked) -> Vec<Manifest> {
     let observers = checked.spec.observers.iter();
     let wanted = observers.flat_map(|it| (0..it.replicas).map(|at| (at, volume(checked, it))));
     let mut volumes = BTreeMap::from_iter(wanted);
     volumes.extend(checked.observers.volumes.iter().map(|(at, volume)| (*at, volume)));
     let claim = |(ordinal, volume)| {
-        let (name, rest) =
-            (checked.name.observer_claim(ordinal), json!({ "spec": claim_spec(volume) }));
+        let name = checked.name.observer_claim(ordinal);
+        let rest = PersistentVolumeClaim { spec: Some(claim_spec(volume)), ..default() };
         labelled(checked, kept(checked, Kind::PersistentVolumeClaim, name, None, rest))
     };
     volumes.into_iter().map(claim).collect()
@@ -99,7 +113,7 @@ fn volume<'a>(checked: &'a Checked, observers: &'a ObserversSpec) -> &'a VolumeS
     observers.storage.as_ref().unwrap_or(&checked.spec.storage.data)
 }
 
-fn policy(checked: &Checked, observers: &ObserversSpec) -> Value {
+fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
     let (peers, settings) =
         (config::peers(checked, observers), config::of_user(checked, observers));
     let ports = (peers.values().filter_map(|endpoint| network::port_of(endpoint)))
@@ -107,7 +121,7 @@ fn policy(checked: &Checked, observers: &ObserversSpec) -> Value {
         .chain(sinks::ports(&observers.sinks))
         .chain(network::ports_of_urls(checked, Some(&settings)))
         .chain(observers.egress_ports.iter().copied());
-    json!({ "spec": network::of_observers(checked, ports) })
+    network::of_observers(checked, ports)
 }
 
 fn labelled(checked: &Checked, mut manifest: Manifest) -> Manifest {

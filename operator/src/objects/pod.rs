@@ -1,15 +1,32 @@
 //! The pod template of a validator: it meets the restricted Pod Security Standard, only its volume
 //! is writable, and it has no access to the Kubernetes API.
 
-use std::collections::BTreeMap;
+use k8s_openapi::{
+    api::core::v1::{
+        Affinity, Capabilities, Container, ContainerPort, EnvVar, HTTPGetAction,
+        LocalObjectReference, PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec,
+        PodTemplateSpec, Probe, ResourceRequirements, SeccompProfile, SecurityContext, Toleration,
+        TopologySpreadConstraint, Volume, VolumeMount, WeightedPodAffinityTerm,
+    },
+    apimachinery::pkg::api::resource::Quantity,
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+    apimachinery::pkg::util::intstr::IntOrString,
+};
+use serde_json::Value;
 
-use k8s_openapi::api::core::v1::Toleration;
-use serde_json::{Value, json};
-
-use super::{config::cairn_toml, overrides, signer, unless_empty};
+use super::{
+    config::cairn_toml,
+    overrides,
+    parts::{
+        StringMap, claim_volume, config_map_volume, default, empty_volume, mount, only_key,
+        optional, read_only_mount, references, secret_volume, selector, string_map, strings,
+        to_json, unless_empty, variable, variant_name, with_labels,
+    },
+    signer,
+};
 use crate::{
     check::{Checked, PodDefaults},
-    crd::{AntiAffinity, ApiTlsSpec, ImageSpec, ProxySpec, PullPolicy, ValidatorSpec},
+    crd::{AntiAffinity, ApiTlsSpec, ProxySpec, ValidatorSpec},
     manifest::short_hash,
     names::{
         ANNOTATION_CONFIG, ANNOTATION_DEFAULT_REQUESTS, ANNOTATION_RESTARTED, CONFIG_KEY,
@@ -20,7 +37,7 @@ use crate::{
 
 /// Where the volumes of a validator are mounted.
 pub(super) mod mounts {
-    /// Its volume: keys, signing state, blocks, log.
+    /// The data volume: keys, signing state, blocks, log.
     pub(in crate::objects) const DATA: &str = "/var/lib/cairn";
     pub(in crate::objects) const CONFIG: &str = "/etc/cairn";
     pub(in crate::objects) const GENESIS: &str = "/etc/cairn-genesis";
@@ -37,87 +54,100 @@ pub(super) mod mounts {
 }
 
 /// User and group `nonroot`, as in distroless images.
-const USER: u32 = 65532;
+const USER: i64 = 65532;
 /// A validator ends within a second or two. A slow disk may take longer.
-const GRACE_SECONDS: u32 = 60;
+const GRACE_SECONDS: i64 = 60;
 /// A hung process does not react to SIGTERM, so the kubelet kills it soon.
-const HUNG_GRACE_SECONDS: u32 = 5;
-/// Read permission for owner and group, none for others.
-pub(super) const SECRET_MODE: u32 = 0o440;
+const HUNG_GRACE_SECONDS: i64 = 5;
+/// The size limit of a volume for temporary files.
+pub(super) const TEMPORARY_SIZE: &str = "64Mi";
 
 /// The pod template with overrides, without the annotation of its own hash.
 pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
-    let spec = &checked.spec;
-    let volumes = volumes(checked, validator);
-    let (labels, selector) = (checked.name.labels(Some(&validator.name)), checked.name.selector());
+    let (spec, name) = (&checked.spec, &checked.name);
     let config = short_hash(cairn_toml(checked, validator).as_bytes());
-    let mut base = common(checked, validator, &labels, &config);
-    base["spec"]["serviceAccountName"] = checked.name.validator(&validator.name).into();
-    base["spec"]["affinity"] = affinity(checked, spec.availability.anti_affinity, &selector);
-    base["spec"]["topologySpreadConstraints"] = spread(checked, &selector);
+    let mut metadata = metadata(checked, name.labels(Some(&validator.name)), &config);
+    let mut pod = PodSpec {
+        service_account_name: Some(name.validator(&validator.name)),
+        affinity: affinity(checked, spec.availability.anti_affinity, name.selector()),
+        topology_spread_constraints: spread(checked, &name.selector()),
+        ..common(checked, validator, volumes(checked, validator))
+    };
     let overrides = spec.pod_overrides.as_ref();
-    // Not inside `json!`, which would copy them.
-    base["spec"]["containers"] = vec![container(checked, validator, &volumes)].into();
     if checked.has_default_requests && !sets_resources(checked, validator, overrides) {
-        base["metadata"]["annotations"][ANNOTATION_DEFAULT_REQUESTS] = "true".into();
-        base["spec"]["containers"][0]["resources"] = default_resources();
+        let annotations = metadata.annotations.get_or_insert_default();
+        annotations.insert(ANNOTATION_DEFAULT_REQUESTS.into(), "true".into());
+        pod.containers[0].resources = Some(default_resources());
     }
-    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();
-    super::restore::add(checked, validator, &mut base);
+    super::restore::add(checked, validator, &mut metadata, &mut pod);
     if let Some(spec) = &validator.member_key_signer {
-        signer::add(&mut base["spec"], spec);
+        signer::add(&mut pod, spec);
     }
+    let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
+    customized(checked, base, overrides, name.labels(Some(&validator.name)))
+}
+
+/// The template with the spec's common metadata and the overrides, which cannot change `labels`.
+pub(super) fn customized(
+    checked: &Checked,
+    base: PodTemplateSpec,
+    overrides: Option<&Value>,
+    labels: StringMap,
+) -> Value {
+    let mut base = to_json(base);
+    super::add_common_metadata(&checked.spec, &mut base["metadata"]);
     let mut template = overrides::apply(overrides, labels, base);
     super::pruned(&mut template);
     template
 }
 
-/// The fields that the templates of validators and observers share. `config` changes with `cairn.toml`.
+/// The metadata of a validator's or observer's pod. `config` changes with `cairn.toml`.
+pub(super) fn metadata(checked: &Checked, labels: StringMap, config: &str) -> ObjectMeta {
+    let mut annotations = string_map([
+        // Nodes read the file only when they start, so a change of it must replace the pod.
+        (ANNOTATION_CONFIG, config),
+        ("kubectl.kubernetes.io/default-container", CONTAINER),
+    ]);
+    if let Some(time) = &checked.spec.restarted_at {
+        annotations.insert(ANNOTATION_RESTARTED.into(), time.clone());
+    }
+    ObjectMeta { annotations: Some(annotations), ..with_labels(labels) }
+}
+
+/// The fields that the pods of validators and observers share. The only container runs the node.
 pub(super) fn common(
     checked: &Checked,
     validator: &ValidatorSpec,
-    labels: &BTreeMap<String, String>,
-    config: &str,
-) -> Value {
+    volumes: Vec<MountedVolume>,
+) -> PodSpec {
     let spec = &checked.spec;
-    let mut base = json!({
-        "metadata": {
-            "labels": labels,
-            "annotations": {
-                // Nodes read the file only when they start, so a change of it must replace the
-                // pod.
-                ANNOTATION_CONFIG: config,
-                "kubectl.kubernetes.io/default-container": CONTAINER,
-            },
-        },
-        "spec": {
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            "securityContext": pod_security(&checked.pod_defaults),
-            "terminationGracePeriodSeconds": GRACE_SECONDS,
-            "priorityClassName": spec.priority_class_name,
-            "imagePullSecrets": pull_secrets(checked, validator),
-            "nodeSelector": unless_empty(
-                if validator.node_selector.is_empty() { &spec.node_selector } else { &validator.node_selector },
-            ),
-            "tolerations": tolerations(
-                if validator.tolerations.is_empty() { &spec.tolerations } else { &validator.tolerations },
-            ),
-        },
-    });
-    if let Some(time) = &spec.restarted_at {
-        base["metadata"]["annotations"][ANNOTATION_RESTARTED] = time.as_str().into();
+    let (mounts, volumes) = volumes.into_iter().map(|it| (it.mount, it.volume)).unzip();
+    let tolerated =
+        if validator.tolerations.is_empty() { &spec.tolerations } else { &validator.tolerations };
+    PodSpec {
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        security_context: Some(pod_security(&checked.pod_defaults)),
+        termination_grace_period_seconds: Some(GRACE_SECONDS),
+        priority_class_name: spec.priority_class_name.clone(),
+        image_pull_secrets: pull_secrets(checked, validator),
+        node_selector: unless_empty(&validator.node_selector)
+            .or_else(|| unless_empty(&spec.node_selector)),
+        tolerations: Some(tolerations(tolerated)),
+        containers: vec![container(checked, validator, mounts)],
+        volumes: Some(volumes),
+        ..default()
     }
-    super::add_common_metadata(spec, &mut base["metadata"]);
-    base
 }
 
-/// From docs/guides/sizing.md. Other values would restart the validators that have these.
-pub(super) fn default_resources() -> Value {
-    json!({ "requests": { "cpu": "100m", "memory": "384Mi" } })
+/// The requests of docs/guides/sizing.md. A change restarts the validators that use the defaults.
+pub(super) fn default_resources() -> ResourceRequirements {
+    let requests = [("cpu", "100m"), ("memory", "384Mi")];
+    let requests = requests.map(|(name, amount)| (name.to_owned(), Quantity(amount.into())));
+    ResourceRequirements { requests: Some(requests.into()), ..default() }
 }
 
-/// Whether the spec says anything about them. A default request could exceed a limit in `podOverrides`.
+/// Whether the spec sets any resources. A default request could exceed a limit in `podOverrides`.
 pub(super) fn sets_resources(
     checked: &Checked,
     validator: &ValidatorSpec,
@@ -132,29 +162,37 @@ pub(super) fn sets_resources(
 }
 
 /// The security context of a pod.
-pub(crate) fn pod_security(defaults: &PodDefaults) -> Value {
+pub(crate) fn pod_security(defaults: &PodDefaults) -> PodSecurityContext {
     let user = (!defaults.platform_user).then_some(USER);
-    json!({
-        "runAsNonRoot": true,
-        "runAsUser": user,
-        "runAsGroup": user,
-        "fsGroup": user,
+    PodSecurityContext {
+        run_as_non_root: Some(true),
+        run_as_user: user,
+        run_as_group: user,
+        fs_group: user,
         // Does not change the owner of every file at each start, which would take long on a large
         // volume.
-        "fsGroupChangePolicy": "OnRootMismatch",
-        "seccompProfile": { "type": "RuntimeDefault" },
-    })
+        fs_group_change_policy: Some("OnRootMismatch".into()),
+        seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".into(), ..default() }),
+        ..default()
+    }
 }
 
-/// The security context of a container.
-pub(super) fn container_security() -> Value {
-    json!({
-        "allowPrivilegeEscalation": false,
-        "readOnlyRootFilesystem": true,
-        "runAsNonRoot": true,
-        "capabilities": { "drop": ["ALL"] },
-        "seccompProfile": { "type": "RuntimeDefault" },
-    })
+/// A container without privileges. If it fails, the pod's status has the end of its log, which states why.
+pub(super) fn restricted_container(name: &str, mounts: Vec<VolumeMount>) -> Container {
+    Container {
+        name: name.into(),
+        volume_mounts: (!mounts.is_empty()).then_some(mounts),
+        termination_message_policy: Some("FallbackToLogsOnError".into()),
+        security_context: Some(SecurityContext {
+            allow_privilege_escalation: Some(false),
+            read_only_root_filesystem: Some(true),
+            run_as_non_root: Some(true),
+            capabilities: Some(Capabilities { drop: Some(strings(&["ALL"])), ..default() }),
+            seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".into(), ..default() }),
+            ..default()
+        }),
+        ..default()
+    }
 }
 
 /// The spec's tolerations, and those for nodes without contact to the control plane. A validator's
@@ -173,128 +211,110 @@ fn tolerations(named: &[Toleration]) -> Vec<Toleration> {
     named.iter().cloned().chain(ours).collect()
 }
 
-pub(super) fn container(
-    checked: &Checked,
-    validator: &ValidatorSpec,
-    volumes: &[MountedVolume],
-) -> Value {
+fn container(checked: &Checked, validator: &ValidatorSpec, mounts: Vec<VolumeMount>) -> Container {
     let own = validator.image.as_ref();
     let pull_policy = own.and_then(|i| i.pull_policy).or(checked.spec.image.pull_policy);
-    let port =
-        |name: &str, port: u16| json!({ "name": name, "containerPort": port, "protocol": "TCP" });
-    let ask = |path: &str| json!({ "path": path, "port": "admin" });
-    json!({
-        "name": CONTAINER,
-        "image": checked.image_of(validator),
-        "imagePullPolicy": pull_policy.unwrap_or(PullPolicy::IfNotPresent),
-        "command": ["cairn", "node", "--config", format!("{}/{CONFIG_KEY}", mounts::CONFIG)],
-        "env": checked.spec.proxy.as_ref().map(proxy_variables),
-        "ports": [
+    let config = format!("{}/{CONFIG_KEY}", mounts::CONFIG);
+    let port = |name: &str, port: u16| ContainerPort {
+        name: Some(name.into()),
+        container_port: port.into(),
+        protocol: Some("TCP".into()),
+        ..default()
+    };
+    Container {
+        image: Some(checked.image_of(validator)),
+        image_pull_policy: Some(variant_name(pull_policy.unwrap_or_default())),
+        command: Some(strings(&["cairn", "node", "--config", &config])),
+        env: checked.spec.proxy.as_ref().map(proxy_variables),
+        ports: Some(vec![
             port("api", PORT_API),
             port("events", PORT_EVENTS),
             port("admin", PORT_ADMIN),
             port("mesh", PORT_MESH),
-        ],
-        "resources": validator.resources.as_ref().or(checked.spec.resources.as_ref()),
+        ]),
+        resources: validator.resources.as_ref().or(checked.spec.resources.as_ref()).cloned(),
         // An hour, for a validator that has to read a long log and rebuild its indexes. A process
         // that hangs before its first answer is only restarted after that hour.
-        "startupProbe": { "httpGet": ask("/livez"), "periodSeconds": 1, "timeoutSeconds": 2, "failureThreshold": 3600 },
-        "livenessProbe": {
-            "httpGet": ask("/livez"),
-            "periodSeconds": 10,
-            "timeoutSeconds": 5,
-            "failureThreshold": 6,
-            "terminationGracePeriodSeconds": HUNG_GRACE_SECONDS,
-        },
-        "readinessProbe": { "httpGet": ask("/readyz"), "periodSeconds": 5, "timeoutSeconds": 5, "failureThreshold": 2 },
-        // The last line of a validator's log states why it ended.
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-        "securityContext": container_security(),
-        "volumeMounts": volumes.iter().map(MountedVolume::mount).collect::<Vec<_>>(),
-    })
+        startup_probe: Some(Probe { timeout_seconds: Some(2), ..probe("/livez", 1, 3600) }),
+        liveness_probe: Some(Probe {
+            termination_grace_period_seconds: Some(HUNG_GRACE_SECONDS),
+            ..probe("/livez", 10, 6)
+        }),
+        readiness_probe: Some(probe("/readyz", 5, 2)),
+        ..restricted_container(CONTAINER, mounts)
+    }
 }
 
-pub(crate) fn proxy_variables(proxy: &ProxySpec) -> Value {
+fn probe(path: &str, period_seconds: i32, failure_threshold: i32) -> Probe {
+    let port = IntOrString::String("admin".into());
+    Probe {
+        http_get: Some(HTTPGetAction { path: Some(path.into()), port, ..default() }),
+        period_seconds: Some(period_seconds),
+        timeout_seconds: Some(5),
+        failure_threshold: Some(failure_threshold),
+        ..default()
+    }
+}
+
+pub(crate) fn proxy_variables(proxy: &ProxySpec) -> Vec<EnvVar> {
     let local = ["localhost", "127.0.0.1", ".svc", ".cluster.local"];
     let direct: Vec<_> =
         local.into_iter().chain(proxy.no_proxy.iter().map(String::as_str)).collect();
-    json!([
-        { "name": "HTTP_PROXY", "value": proxy.url },
-        { "name": "HTTPS_PROXY", "value": proxy.url },
-        { "name": "NO_PROXY", "value": direct.join(",") },
-    ])
+    vec![
+        variable("HTTP_PROXY", &proxy.url),
+        variable("HTTPS_PROXY", &proxy.url),
+        variable("NO_PROXY", &direct.join(",")),
+    ]
 }
 
-/// A volume, and where it is mounted.
+/// A volume, and its mount in the node's container.
 pub(super) struct MountedVolume {
-    pub(super) volume: Value,
-    path: &'static str,
-    writable: bool,
+    mount: VolumeMount,
+    volume: Volume,
 }
 
 impl MountedVolume {
-    pub(super) fn read_only(path: &'static str, volume: Value) -> Self {
-        Self { volume, path, writable: false }
+    pub(super) fn read_only(path: &str, volume: Volume) -> Self {
+        Self { mount: read_only_mount(&volume.name, path), volume }
     }
 
     pub(super) fn temporary() -> Self {
-        let volume = json!({ "name": "tmp", "emptyDir": { "sizeLimit": "64Mi" } });
-        Self { volume, path: mounts::TEMPORARY, writable: true }
+        Self::writable(mounts::TEMPORARY, empty_volume("tmp", Some(TEMPORARY_SIZE)))
     }
 
-    fn mount(&self) -> Value {
-        json!({
-            "name": self.volume["name"],
-            "mountPath": self.path,
-            "readOnly": (!self.writable).then_some(true),
-        })
+    fn writable(path: &str, volume: Volume) -> Self {
+        Self { mount: mount(&volume.name, path), volume }
     }
 }
 
 fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
-    let name = &checked.name;
-    let read = MountedVolume::read_only;
-    let write = |path, volume| MountedVolume { volume, path, writable: true };
+    let (name, read) = (&checked.name, MountedVolume::read_only);
     let mut volumes = vec![
-        write(
-            mounts::DATA,
-            json!({
-                "name": "data",
-                "persistentVolumeClaim": { "claimName": name.claim(&validator.name) },
-            }),
-        ),
+        MountedVolume::writable(mounts::DATA, claim_volume("data", &name.claim(&validator.name))),
         MountedVolume::temporary(),
-        read(
-            mounts::CONFIG,
-            json!({ "name": "config", "configMap": { "name": name.validator(&validator.name) } }),
-        ),
-        // Optional, because it is only published once every validator has reported its keys.
-        read(
-            mounts::GENESIS,
-            json!({ "name": "genesis", "configMap": { "name": name.genesis(), "optional": true } }),
-        ),
+        read(mounts::CONFIG, config_map_volume("config", &name.validator(&validator.name), None)),
+        // The genesis is only published once every validator has reported its keys.
+        read(mounts::GENESIS, optional(config_map_volume("genesis", &name.genesis(), None))),
     ];
     if checked.members_can_change() {
-        let members = json!({ "name": name.desired_members(), "optional": true });
-        volumes.push(read(mounts::MEMBERS, json!({ "name": "members", "configMap": members })));
+        let members = config_map_volume("members", &name.desired_members(), None);
+        volumes.push(read(mounts::MEMBERS, optional(members)));
     }
     if checked.spec.retention_of(&validator.name).is_some() {
-        let result = json!({ "name": name.backup_result(), "optional": true });
-        volumes.push(read(
-            mounts::BACKUP_RESULT,
-            json!({ "name": "backup-result", "configMap": result }),
-        ));
+        let result = config_map_volume("backup-result", &name.backup_result(), None);
+        volumes.push(read(mounts::BACKUP_RESULT, optional(result)));
     }
     if let Some(key) = &validator.member_key_secret {
-        let item = Some((key.key.as_str(), mounts::MEMBER_KEY_FILE));
-        volumes.push(read(mounts::MEMBER_KEY, secret(VOLUME_MEMBER_KEY, &key.name, item)));
+        let item = only_key(&key.key, mounts::MEMBER_KEY_FILE);
+        volumes.push(read(mounts::MEMBER_KEY, secret_volume(VOLUME_MEMBER_KEY, &key.name, item)));
     }
     volumes.extend(api_volumes(checked));
     if let Some(keys) = checked.spec.links.as_ref().and_then(|it| it.keys_secret_name.as_ref()) {
-        volumes.push(read(mounts::LINK_KEYS, secret("link-keys", keys, None)));
+        volumes.push(read(mounts::LINK_KEYS, secret_volume("link-keys", keys, None)));
     }
     if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
-        volumes.push(read(mounts::TIKV_TLS, secret(VOLUME_TIKV_TLS, &tls.secret_name, None)));
+        volumes
+            .push(read(mounts::TIKV_TLS, secret_volume(VOLUME_TIKV_TLS, &tls.secret_name, None)));
     }
     volumes
 }
@@ -306,70 +326,49 @@ pub(super) fn api_volumes(checked: &Checked) -> Vec<MountedVolume> {
     if let Some(ApiTlsSpec { secret_name, .. }) = &spec.api.tls {
         let made = name.api_certificate();
         let certificate = secret_name.as_ref().unwrap_or(&made);
-        volumes.push(read(mounts::API_TLS, secret("api-tls", certificate, None)));
+        volumes.push(read(mounts::API_TLS, secret_volume("api-tls", certificate, None)));
     }
     if let Some(keys) = &spec.api.keys_secret {
-        let item = Some((keys.key.as_str(), mounts::API_KEYS_FILE));
-        volumes.push(read(mounts::API_KEYS, secret("api-keys", &keys.name, item)));
+        let item = only_key(&keys.key, mounts::API_KEYS_FILE);
+        volumes.push(read(mounts::API_KEYS, secret_volume("api-keys", &keys.name, item)));
     }
     volumes
 }
 
-/// The volume of a Secret. `item`: the only key that it has, and the name of its file.
-pub(super) fn secret(volume: &str, secret: &str, item: Option<(&str, &str)>) -> Value {
-    let items = item.map(|(key, path)| json!([{ "key": key, "path": path }]));
-    json!({
-        "name": volume,
-        "secret": { "secretName": secret, "defaultMode": SECRET_MODE, "items": items },
-    })
+/// The first list that is not empty: the validator's, the spec's, or the operator's.
+fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Option<Vec<LocalObjectReference>> {
+    let images = validator.image.iter().chain([&checked.spec.image]);
+    let mut lists = images.map(|it| &it.pull_secrets).chain([&checked.pod_defaults.pull_secrets]);
+    lists.find(|names| !names.is_empty()).map(|names| references(names))
 }
 
-fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Value {
-    let of = |image: &ImageSpec| -> Vec<Value> {
-        image.pull_secrets.iter().map(|name| json!({ "name": name })).collect()
-    };
-    let own = validator.image.as_ref().map(of).unwrap_or_default();
-    let common = || {
-        let installed = &checked.pod_defaults.pull_secrets;
-        installed.iter().map(|name| json!({ "name": name })).collect()
-    };
-    let found = [own, of(&checked.spec.image)].into_iter().find(|names| !names.is_empty());
-    unless_empty(found.unwrap_or_else(common))
-}
-
-/// Keeps these pods on different nodes.
+/// Keeps the pods with these labels on different nodes.
 pub(super) fn affinity(
     checked: &Checked,
     apart: AntiAffinity,
-    pods: &BTreeMap<String, String>,
-) -> Value {
-    let term = json!({
-        "labelSelector": { "matchLabels": pods },
-        "topologyKey": checked.spec.availability.topology_key,
-    });
+    pods: StringMap,
+) -> Option<Affinity> {
+    let topology_key = checked.spec.availability.topology_key.clone();
+    let term = PodAffinityTerm { label_selector: Some(selector(pods)), topology_key, ..default() };
+    let mut rules = PodAntiAffinity::default();
     match apart {
-        AntiAffinity::None => Value::Null,
-        AntiAffinity::Required => json!({
-            "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [term] }
-        }),
-        AntiAffinity::Preferred => json!({
-            "podAntiAffinity": {
-                "preferredDuringSchedulingIgnoredDuringExecution":
-                    [{ "weight": 100, "podAffinityTerm": term }]
-            }
-        }),
+        AntiAffinity::None => return None,
+        AntiAffinity::Required => {
+            rules.required_during_scheduling_ignored_during_execution = Some(vec![term]);
+        }
+        AntiAffinity::Preferred => {
+            let term = WeightedPodAffinityTerm { weight: 100, pod_affinity_term: term };
+            rules.preferred_during_scheduling_ignored_during_execution = Some(vec![term]);
+        }
     }
+    Some(Affinity { pod_anti_affinity: Some(rules), ..default() })
 }
 
-/// The spec's constraints. Without a selector of their own, they apply to these pods.
-pub(super) fn spread(checked: &Checked, pods: &BTreeMap<String, String>) -> Value {
-    let constraints = &checked.spec.availability.topology_spread_constraints;
-    let with_selector = |constraint| {
-        let mut constraint = json!(constraint);
-        if constraint["labelSelector"].is_null() {
-            constraint["labelSelector"] = json!({ "matchLabels": pods });
-        }
-        constraint
-    };
-    unless_empty(constraints.iter().map(with_selector).collect::<Vec<_>>())
+/// The spec's spread constraints. A constraint without a selector applies to the pods with these labels.
+pub(super) fn spread(checked: &Checked, pods: &StringMap) -> Option<Vec<TopologySpreadConstraint>> {
+    let mut constraints = unless_empty(&checked.spec.availability.topology_spread_constraints)?;
+    for constraint in &mut constraints {
+        constraint.label_selector.get_or_insert_with(|| selector(pods.clone()));
+    }
+    Some(constraints)
 }

@@ -1,19 +1,26 @@
-//! What the pod of a validator has while its cluster is restored.
+//! The init containers and volumes that a validator has while its cluster is restored.
 //!
 //! Every validator reads a bucket itself. A claim may be bound to one node, and would draw all validators
 //! and their new volumes there. So only the first validator mounts it, and the others copy the blocks from
 //! its admin port, and verify them as well.
 
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::core::v1::{Container, PodSpec},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
 
-use super::{backup_container, pod::mounts};
+use super::{
+    backup_container,
+    parts::{empty_volume, mount},
+    pod::mounts,
+};
 use crate::{
     check::Checked,
     crd::{BackupPlace, StoreKind, ValidatorSpec},
     names::{CONFIG_KEY, FETCH_CONTAINER, PORT_ADMIN, RESTORE_CONTAINER},
 };
 
-/// The validator from which this one gets the backup, unless it reads the backup itself.
+/// The validator from which `validator` gets the backup, unless it reads the backup itself.
 pub(crate) fn restores_through<'a>(
     checked: &'a Checked,
     validator: &ValidatorSpec,
@@ -24,7 +31,12 @@ pub(crate) fn restores_through<'a>(
 }
 
 /// Adds the init containers that fill an empty volume, with the image and resources of the validator.
-pub(super) fn add(checked: &Checked, validator: &ValidatorSpec, template: &mut Value) {
+pub(super) fn add(
+    checked: &Checked,
+    validator: &ValidatorSpec,
+    metadata: &mut ObjectMeta,
+    pod: &mut PodSpec,
+) {
     let Some(restore) = &checked.restore else { return };
     let place = backup_container::argument(&restore.from);
     let arguments = [RESTORE_CONTAINER, place, "--data", mounts::DATA, "--unless-exists"];
@@ -33,38 +45,31 @@ pub(super) fn add(checked: &Checked, validator: &ValidatorSpec, template: &mut V
     arguments.extend(restore.to_time.as_ref().map(|time| format!("--to-time={}", time.0)));
     let is_into_tikv = checked.backend_of(validator).store == StoreKind::TiKV;
     arguments.extend(is_into_tikv.then(|| format!("--config={}/{CONFIG_KEY}", mounts::CONFIG)));
-    let data = json!({ "name": "data", "mountPath": mounts::DATA });
-    let mut containers = vec![backup_container::container(&restore.from, &arguments, Some(data))];
-    if is_into_tikv {
-        // The configuration loads only with the files that it names.
-        let mounts = &template["spec"]["containers"][0]["volumeMounts"];
-        super::merge(&mut containers[0], &json!({ "volumeMounts": mounts }));
-    }
+    let (node, data) = (&pod.containers[0], [mount("data", mounts::DATA)]);
+    // The configuration loads only with the files that it names.
+    let mounts = node.volume_mounts.as_deref().filter(|_| is_into_tikv).unwrap_or(&data);
+    let mut containers = vec![backup_container::container(&restore.from, &arguments, mounts)];
     let mut volumes = backup_container::volumes(&restore.from);
     if let Some(first) = restores_through(checked, validator) {
         containers.insert(0, fetch_container(&restore.from, &checked.name.validator(first)));
-        volumes[0] = json!({ "name": volumes[0]["name"], "emptyDir": {} });
+        volumes[0] = empty_volume(&volumes[0].name, None);
     }
-    let pod = &mut template["spec"];
     for container in &mut containers {
-        for field in ["image", "imagePullPolicy", "resources", "env"] {
-            container[field] = pod["containers"][0][field].clone();
-        }
+        container.image.clone_from(&node.image);
+        container.image_pull_policy.clone_from(&node.image_pull_policy);
+        container.resources.clone_from(&node.resources);
+        container.env.clone_from(&node.env);
         backup_container::trust_ca(&restore.from, container);
     }
-    pod["initContainers"] = containers.into();
-    pod["volumes"].as_array_mut().expect("the template has the list").extend(volumes);
-    backup_container::set_identity(
-        &restore.from,
-        restore.service_account_name.as_deref(),
-        template,
-    );
+    pod.init_containers = Some(containers);
+    pod.volumes.get_or_insert_default().extend(volumes);
+    let account = restore.service_account_name.as_deref();
+    backup_container::set_identity(&restore.from, account, metadata, pod);
 }
 
-fn fetch_container(place: &BackupPlace, host: &str) -> Value {
+fn fetch_container(place: &BackupPlace, host: &str) -> Container {
     let (to, admin) = (backup_container::argument(place), format!("{host}:{PORT_ADMIN}"));
     let arguments = ["create", "--to", to, "--admin", &admin].map(str::to_owned);
-    let mut container = backup_container::container(place, &arguments, None);
-    container["name"] = FETCH_CONTAINER.into();
-    container
+    let container = backup_container::container(place, &arguments, &[]);
+    Container { name: FETCH_CONTAINER.into(), ..container }
 }

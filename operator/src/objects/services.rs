@@ -1,13 +1,17 @@
 //! Services and ServiceAccounts.
 
-use std::collections::BTreeMap;
+use k8s_openapi::{
+    api::core::v1::{Service, ServiceAccount, ServicePort, ServiceSpec},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
 
-use serde_json::{Value, json};
-
-use super::{belonging, owned, unless_empty};
+use super::{
+    belonging, owned,
+    parts::{StringMap, default, unless_empty, variant_name, with_annotations},
+};
 use crate::{
     check::Checked,
-    crd::ServiceSpec,
+    crd,
     manifest::{Kind, Manifest},
     names::{COMPONENT_VALIDATOR, LABEL_COMPONENT, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
 };
@@ -29,80 +33,88 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 
 /// The account of a validator's pod. It has no permissions, and its token is not mounted.
 fn account(checked: &Checked, validator: &str) -> Manifest {
-    let mut rest = json!({ "automountServiceAccountToken": false });
+    let mut rest = account_without_token();
     let spec = checked.spec.validators.iter().find(|it| it.name == validator);
     if let Some(signer) = spec.and_then(|it| it.member_key_signer.as_ref()) {
-        rest["metadata"]["annotations"] = unless_empty(&signer.service_account_annotations);
+        rest.metadata = with_annotations(&signer.service_account_annotations);
     }
     owned(checked, Kind::ServiceAccount, checked.name.validator(validator), Some(validator), rest)
+}
+
+pub(super) fn account_without_token() -> ServiceAccount {
+    ServiceAccount { automount_service_account_token: Some(false), ..default() }
 }
 
 /// The address of a validator for its peers. It includes pods that are not ready, because
 /// validators must connect to become ready.
 fn peer_service(checked: &Checked, validator: &str) -> Manifest {
-    let rest = json!({
-        "spec": {
-            "clusterIP": "None",
-            "ipFamilyPolicy": checked.spec.api.service.ip_family_policy,
-            "publishNotReadyAddresses": true,
-            "selector": checked.name.validator_selector(validator),
-            "ports": [
-                { "name": "mesh", "port": PORT_MESH, "targetPort": "mesh", "protocol": "TCP" },
-                { "name": "admin", "port": PORT_ADMIN, "targetPort": "admin", "protocol": "TCP" },
-            ],
-        }
-    });
+    let spec = ServiceSpec {
+        cluster_ip: Some("None".into()),
+        ip_family_policy: checked.spec.api.service.ip_family_policy.map(variant_name),
+        publish_not_ready_addresses: Some(true),
+        selector: Some(checked.name.validator_selector(validator)),
+        ports: Some(vec![port("mesh", PORT_MESH), port("admin", PORT_ADMIN)]),
+        ..default()
+    };
+    let rest = Service { spec: Some(spec), ..default() };
     owned(checked, Kind::Service, checked.name.validator(validator), Some(validator), rest)
 }
 
 /// The address of a validator for other organisations. It includes pods that are not ready, too.
-fn mesh_service(checked: &Checked, validator: &str, spec: &ServiceSpec) -> Manifest {
-    let mut rest = exposed(checked, spec);
-    rest["spec"]["publishNotReadyAddresses"] = true.into();
-    rest["spec"]["selector"] = json!(checked.name.validator_selector(validator));
-    rest["spec"]["ports"] =
-        json!([{ "name": "mesh", "port": PORT_MESH, "targetPort": "mesh", "protocol": "TCP" }]);
+fn mesh_service(checked: &Checked, validator: &str, spec: &crd::ServiceSpec) -> Manifest {
+    let base = ServiceSpec {
+        publish_not_ready_addresses: Some(true),
+        selector: Some(checked.name.validator_selector(validator)),
+        ports: Some(vec![port("mesh", PORT_MESH)]),
+        ..default()
+    };
+    let rest = exposed(checked, spec, base);
     owned(checked, Kind::Service, checked.name.mesh_service(validator), Some(validator), rest)
 }
 
 /// The client API of the validators that are ready, except those whose label `plan::endpoints` has changed.
-/// Without validators, that of the observers.
+/// In a cluster without validators, the Service selects the observers.
 fn client_service(checked: &Checked) -> Manifest {
     let mut selector = checked.name.selector();
     selector.insert(LABEL_COMPONENT.into(), COMPONENT_VALIDATOR.into());
     if checked.is_without_validators() {
         selector = checked.name.observer_selector();
     }
-    let rest = of_api(checked, &checked.spec.api.service, &selector);
+    let rest = of_api(checked, &checked.spec.api.service, selector);
     owned(checked, Kind::Service, checked.name.api(), None, rest)
 }
 
-/// The fields of a Service for the client API of these pods.
-pub(super) fn of_api(
-    checked: &Checked,
-    service: &ServiceSpec,
-    selector: &BTreeMap<String, String>,
-) -> Value {
+/// A Service for the client API of the pods with these labels.
+pub(super) fn of_api(checked: &Checked, service: &crd::ServiceSpec, pods: StringMap) -> Service {
     let protocol = if checked.spec.api.tls.is_some() { "https" } else { "http" };
-    let mut rest = exposed(checked, service);
-    rest["spec"]["selector"] = json!(selector);
-    rest["spec"]["ports"] = json!([
-        { "name": "http", "port": PORT_API, "targetPort": "api", "protocol": "TCP", "appProtocol": protocol },
-        { "name": "events", "port": PORT_EVENTS, "targetPort": "events", "protocol": "TCP", "appProtocol": protocol },
-    ]);
-    rest
+    let api = ServicePort { name: Some("http".into()), ..port("api", PORT_API) };
+    let ports = [api, port("events", PORT_EVENTS)]
+        .map(|port| ServicePort { app_protocol: Some(protocol.into()), ..port });
+    let base = ServiceSpec { selector: Some(pods), ports: Some(ports.into()), ..default() };
+    exposed(checked, service, base)
 }
 
-/// The fields of a Service that users choose.
-fn exposed(checked: &Checked, service: &ServiceSpec) -> Value {
-    json!({
-        "metadata": { "annotations": unless_empty(&service.annotations) },
-        "spec": {
-            "type": service.kind,
-            "externalTrafficPolicy": service.external_traffic_policy,
-            "loadBalancerClass": service.load_balancer_class,
-            "loadBalancerSourceRanges": unless_empty(&service.load_balancer_source_ranges),
-            "ipFamilyPolicy": service.ip_family_policy.or(checked.spec.api.service.ip_family_policy),
-        }
-    })
+/// Adds the fields that users choose to `base`.
+fn exposed(checked: &Checked, service: &crd::ServiceSpec, base: ServiceSpec) -> Service {
+    let families = service.ip_family_policy.or(checked.spec.api.service.ip_family_policy);
+    let spec = ServiceSpec {
+        type_: Some(variant_name(service.kind)),
+        external_traffic_policy: service.external_traffic_policy.map(variant_name),
+        load_balancer_class: service.load_balancer_class.clone(),
+        load_balancer_source_ranges: unless_empty(&service.load_balancer_source_ranges),
+        ip_family_policy: families.map(variant_name),
+        ..base
+    };
+    Service { metadata: with_annotations(&service.annotations), spec: Some(spec), ..default() }
+}
+
+/// A port that leads to the container's port of the same name.
+fn port(name: &str, number: u16) -> ServicePort {
+    ServicePort {
+        name: Some(name.into()),
+        port: number.into(),
+        target_port: Some(IntOrString::String(name.into())),
+        protocol: Some("TCP".into()),
+        ..default()
+    }
 }

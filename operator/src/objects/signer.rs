@@ -1,42 +1,34 @@
 //! The container of `memberKeySigner`. It shares only the directory of its socket with the validator.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{Container, PodSpec};
 
 use super::{
-    pod::{SECRET_MODE, container_security},
-    unless_empty,
+    parts::{
+        empty_volume, mount, optional, push, read_only_mount, secret_volume, unless_empty,
+        variables_from_secret,
+    },
+    pod::{TEMPORARY_SIZE, restricted_container},
 };
 use crate::{crd::SignerSpec, names::SIGNER_CONTAINER};
 
-/// Adds it to the spec of a pod. As an init container, it could keep the validator from starting.
-pub(super) fn add(pod: &mut Value, signer: &SignerSpec) {
-    let socket = json!({ "name": "signer-socket", "mountPath": "/run/cairn-signer" });
-    let mut mounts = vec![socket.clone(), json!({ "name": "signer-tmp", "mountPath": "/tmp" })];
-    for name in ["signer-socket", "signer-tmp"] {
-        push(&mut pod["volumes"], json!({ "name": name, "emptyDir": { "sizeLimit": "64Mi" } }));
+/// Adds the signer to a validator's pod. As an init container, it could keep the validator from starting.
+pub(super) fn add(pod: &mut PodSpec, signer: &SignerSpec) {
+    let socket = mount("signer-socket", "/run/cairn-signer");
+    let mut mounts = vec![socket.clone(), mount("signer-tmp", "/tmp")];
+    for mount in &mounts {
+        push(&mut pod.volumes, empty_volume(&mount.name, Some(TEMPORARY_SIZE)));
     }
     if let Some(secret) = &signer.files_secret {
         // Optional, because a volume that cannot be mounted would stop the validator too.
-        let secret = json!({ "secretName": secret, "defaultMode": SECRET_MODE, "optional": true });
-        push(&mut pod["volumes"], json!({ "name": "signer-files", "secret": secret }));
-        mounts.push(
-            json!({ "name": "signer-files", "mountPath": "/etc/cairn-signer", "readOnly": true }),
-        );
+        push(&mut pod.volumes, optional(secret_volume("signer-files", secret, None)));
+        mounts.push(read_only_mount("signer-files", "/etc/cairn-signer"));
     }
-    push(&mut pod["containers"][0]["volumeMounts"], socket);
-    let container = json!({
-        "name": SIGNER_CONTAINER,
-        "image": signer.image,
-        "command": unless_empty(&signer.command),
-        "envFrom": signer.env_secret.as_ref().map(|name| json!([{ "secretRef": { "name": name } }])),
-        "resources": signer.resources,
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-        "securityContext": container_security(),
-        "volumeMounts": mounts,
+    push(&mut pod.containers[0].volume_mounts, socket);
+    pod.containers.push(Container {
+        image: Some(signer.image.clone()),
+        command: unless_empty(&signer.command),
+        env_from: signer.env_secret.as_deref().map(variables_from_secret),
+        resources: signer.resources.clone(),
+        ..restricted_container(SIGNER_CONTAINER, mounts)
     });
-    push(&mut pod["containers"], container);
-}
-
-fn push(list: &mut Value, item: Value) {
-    list.as_array_mut().expect("the template has this list").push(item);
 }

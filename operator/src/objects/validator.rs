@@ -2,9 +2,19 @@
 //! validators read.
 
 use cairn_ledger::genesis::Genesis;
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy},
+    api::core::v1::{
+        ConfigMap, PersistentVolumeClaim, PersistentVolumeClaimSpec, VolumeResourceRequirements,
+    },
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
 
-use super::{config as configuration, is_stopped, kept, owned, pod};
+use super::{
+    config as configuration, is_stopped, kept, owned,
+    parts::{StringMap, config_map, default, selector, string_map, variant_name, with_labels},
+    pod,
+};
 use crate::{
     check::Checked,
     crd::{ValidatorSpec, VolumeSpec},
@@ -13,7 +23,7 @@ use crate::{
 };
 
 /// How many earlier pod templates the API server keeps.
-pub(super) const REVISIONS: u32 = 3;
+const REVISIONS: i32 = 3;
 
 /// A validator's `cairn.toml`. It is applied together with the StatefulSet when the validator is
 /// updated: if its pod is replaced before that, it must start with its previous configuration.
@@ -21,7 +31,7 @@ pub(super) const REVISIONS: u32 = 3;
 pub fn config(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let text = configuration::cairn_toml(checked, validator);
     let name = checked.name.validator(&validator.name);
-    let rest = json!({ "data": { CONFIG_KEY: text } });
+    let rest = config_map([(CONFIG_KEY, Some(text))]);
     owned(checked, Kind::ConfigMap, name, Some(&validator.name), rest)
 }
 
@@ -32,21 +42,27 @@ pub fn stateful_set(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let name = checked.name.validator(&validator.name);
     let mut template = pod::template(checked, validator);
     template["metadata"]["annotations"][ANNOTATION_TEMPLATE] = hash(&template).into();
-    let mut rest = json!({
-        "spec": {
-            "replicas": u8::from(!is_stopped(checked, &validator.name)),
-            "selector": { "matchLabels": checked.name.validator_selector(&validator.name) },
-            "serviceName": name,
-            "podManagementPolicy": "Parallel",
-            // The operator deletes the pod when the validator is updated; the StatefulSet's
-            // controller must not.
-            "updateStrategy": { "type": "OnDelete" },
-            "revisionHistoryLimit": REVISIONS,
-        }
-    });
-    // Not inside `json!`, which would copy it.
-    rest["spec"]["template"] = template;
-    owned(checked, Kind::StatefulSet, name, Some(&validator.name), rest)
+    let replicas = (!is_stopped(checked, &validator.name)).into();
+    let set =
+        set_without_template(&name, checked.name.validator_selector(&validator.name), replicas);
+    let mut manifest = owned(checked, Kind::StatefulSet, name, Some(&validator.name), set);
+    manifest.value["spec"]["template"] = template;
+    manifest
+}
+
+/// A StatefulSet whose controller replaces no pods: the operator deletes a validator's pod to update it.
+pub(super) fn set_without_template(service: &str, pods: StringMap, replicas: i32) -> StatefulSet {
+    let on_delete = StatefulSetUpdateStrategy { type_: Some("OnDelete".into()), ..default() };
+    let spec = StatefulSetSpec {
+        replicas: Some(replicas),
+        selector: selector(pods),
+        service_name: Some(service.into()),
+        pod_management_policy: Some("Parallel".into()),
+        update_strategy: Some(on_delete),
+        revision_history_limit: Some(REVISIONS),
+        ..default()
+    };
+    StatefulSet { spec: Some(spec), ..default() }
 }
 
 /// The hash of a StatefulSet's pod template. Its pods have it as an annotation.
@@ -61,10 +77,8 @@ pub fn template_hash(stateful_set: &Manifest) -> &str {
 #[must_use]
 pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let volume = validator.storage.as_ref().unwrap_or(&checked.spec.storage.data);
-    let rest = json!({
-        "metadata": { "labels": { LABEL_CHAIN: checked.genesis.as_ref().map(chain_label) } },
-        "spec": claim_spec(volume),
-    });
+    let metadata = checked.genesis.as_ref().map(with_chain_label).unwrap_or_default();
+    let rest = PersistentVolumeClaim { metadata, spec: Some(claim_spec(volume)), ..default() };
     let name = checked.name.claim(&validator.name);
     let mut claim = kept(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), rest);
     if checked.membership.keys_on_volumes.contains(&validator.name) {
@@ -73,30 +87,27 @@ pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     claim
 }
 
-pub(super) fn claim_spec(
-    VolumeSpec { size, storage_class_name, access_mode }: &VolumeSpec,
-) -> Value {
-    json!({
-        "accessModes": [access_mode],
-        "resources": { "requests": { "storage": size } },
-        "storageClassName": storage_class_name,
-    })
+pub(crate) fn claim_spec(volume: &VolumeSpec) -> PersistentVolumeClaimSpec {
+    let requests = Some([("storage".to_owned(), volume.size.clone())].into());
+    PersistentVolumeClaimSpec {
+        access_modes: Some(vec![variant_name(volume.access_mode)]),
+        resources: Some(VolumeResourceRequirements { requests, ..default() }),
+        storage_class_name: volume.storage_class_name.clone(),
+        ..default()
+    }
 }
 
 /// The genesis document. After it was created, only its labels can change.
 #[must_use]
 pub fn genesis(checked: &Checked, genesis: &Genesis) -> Manifest {
-    let rest = json!({
-        "metadata": { "labels": { LABEL_CHAIN: chain_label(genesis) } },
-        "immutable": true,
-        "data": { GENESIS_KEY: genesis.to_json() },
-    });
+    let data = config_map([(GENESIS_KEY, Some(genesis.to_json()))]);
+    let rest = ConfigMap { metadata: with_chain_label(genesis), immutable: Some(true), ..data };
     kept(checked, Kind::ConfigMap, checked.name.genesis(), None, rest)
 }
 
 /// Label values have at most 63 characters, a chain id has 64.
-fn chain_label(genesis: &Genesis) -> String {
+fn with_chain_label(genesis: &Genesis) -> ObjectMeta {
     let mut chain = genesis.chain().to_string();
     chain.truncate(63);
-    chain
+    with_labels(string_map([(LABEL_CHAIN, &chain)]))
 }

@@ -1,6 +1,6 @@
 //! Volumes, configurations and StatefulSets that can be written without stopping a validator that has a vote.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     PlanStep,
@@ -135,6 +135,6 @@ fn without_nulls(value: &Value) -> Value {
             .map(|(key, value)| (key.clone(), without_nulls(value)))
             .collect(),
         Value::Array(items) => items.iter().map(without_nulls).collect(),
-        other => json!(other),
+        other => other.clone(),
     }
 }

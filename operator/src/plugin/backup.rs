@@ -1,4 +1,5 @@
 //! `kubectl cairn backup`.
+//! `k8s-openapi` lacks `LedgerBackup`, so the object is built with `json!`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
 //! Runs `kubectl`.
+//! Patches are built with `json!`, because they are not whole objects.
 
 use std::{
     ffi::OsString,
@@ -7,11 +8,15 @@ use std::{
 };
 
 use clap::Args;
+use k8s_openapi::{api::policy::v1::Eviction, apimachinery::pkg::apis::meta::v1::ObjectMeta};
 use kube::ResourceExt;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use crate::crd::BlockchainCluster;
+use crate::{
+    crd::BlockchainCluster,
+    objects::parts::{default, to_json},
+};
 
 const EDIT_ATTEMPTS: usize = 10;
 
@@ -170,10 +175,9 @@ impl Kubectl {
         confirm: impl FnOnce() -> Result<(), String>,
     ) -> Result<(), String> {
         let namespace = cluster.namespace().unwrap_or_default();
-        let eviction = json!({
-            "apiVersion": "policy/v1", "kind": "Eviction",
-            "metadata": { "name": pod, "namespace": namespace },
-        });
+        let metadata =
+            ObjectMeta { name: Some(pod.into()), namespace: Some(namespace.clone()), ..default() };
+        let eviction = to_json(Eviction { metadata, ..default() });
         let evict = |query: &str| {
             let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction{query}");
             self.filter(

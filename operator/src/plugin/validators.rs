@@ -1,4 +1,5 @@
 //! Stops, starts, adds and removes validators, and asks before that takes the quorum.
+//! Patches are built with `json!`, because they are not whole objects.
 
 use cairn_ledger::quorum::is_quorum;
 use serde_json::{Value, json};

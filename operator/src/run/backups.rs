@@ -1,6 +1,7 @@
 //! The controller of backups. A pass reads one namespace from the API server, carries out what
 //! [`crate::backup`] plans, and publishes the statuses. It runs beside the controller of clusters, and
 //! neither waits for the other.
+//! Patches are built with `json!`, because they are not whole objects.
 
 mod binding;
 

@@ -1,5 +1,6 @@
 //! The controller of ShardedLedgers. A pass reads one namespace from the API server, and carries out what
 //! [`crate::shards`] plans. The controller of clusters runs the shards.
+//! Patches are built with `json!`, because they are not whole objects.
 
 use std::{collections::BTreeSet, sync::Arc};
 

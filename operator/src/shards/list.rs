@@ -2,13 +2,16 @@
 
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{Shard, initial_shards, metadata};
 use crate::{
     crd::{Retention, ShardedLedger},
     names::{SHARDS_KEY, shard_list},
-    objects::pruned,
+    objects::{
+        parts::{self, to_json},
+        pruned,
+    },
 };
 
 /// The file that `cairn --shards` and the client libraries read.
@@ -41,12 +44,12 @@ impl ShardList {
     /// The text of the file.
     #[must_use]
     pub fn text(&self) -> String {
-        format!("{:#}\n", json!(self))
+        format!("{:#}\n", to_json(self))
     }
 }
 
-/// The published shards, and behind them those that have become usable. The status remembers a list that was
-/// deleted, and the list a status.
+/// The published shards, followed by the shards that have become usable. Both the status and the list record
+/// the number of published shards, so either may be lost.
 pub(super) fn next(
     ledger: &ShardedLedger,
     shards: &[Shard],
@@ -92,16 +95,12 @@ pub(super) fn config_map(ledger: &ShardedLedger, list: &ShardList, shards: &[Sha
     for (entry, shard) in external.shards.iter_mut().zip(shards) {
         entry.urls.clone_from(&shard.external_urls);
     }
-    let mut object = json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": metadata(ledger, &shard_list(&ledger.name_any())),
-        "data": {
-            SHARDS_KEY: list.text(),
-            "external.json": (!ledger.spec.external_urls.is_empty()).then(|| external.text()),
-            "ca.crt": template.api.tls.as_ref().and_then(|tls| tls.ca_bundle.as_ref()),
-        },
-    });
+    let mut object = to_json(parts::config_map([
+        (SHARDS_KEY, Some(list.text())),
+        ("external.json", (!ledger.spec.external_urls.is_empty()).then(|| external.text())),
+        ("ca.crt", template.api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone())),
+    ]));
+    object["metadata"] = metadata(ledger, &shard_list(&ledger.name_any()));
     if template.storage.retention.when_deleted == Retention::Retain {
         object["metadata"]["ownerReferences"].take();
     }

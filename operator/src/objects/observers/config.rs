@@ -1,4 +1,5 @@
 //! Writes the `cairn.toml` that all replicas share.
+//! The fields are built with `json!`, because they are merged with the JSON of the user's `config`.
 
 use std::collections::BTreeMap;
 

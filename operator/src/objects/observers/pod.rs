@@ -1,6 +1,11 @@
 //! The pod template of observers. It is as restricted as that of a validator, and has the same probes.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    ConfigMapProjection, Container, DownwardAPIProjection, DownwardAPIVolumeFile, EnvVar,
+    EnvVarSource, ObjectFieldSelector, PodSpec, PodTemplateSpec, ProjectedVolumeSource, Volume,
+    VolumeProjection,
+};
+use serde_json::Value;
 
 use super::{
     config::{KEY_FILE, KEY_FOLDER, cairn_toml},
@@ -11,9 +16,8 @@ use crate::{
     crd::{AntiAffinity, ObserversSpec, ValidatorSpec},
     names::{ANNOTATION_CONFIG, CONFIG_KEY},
     objects::{
-        merge, overrides,
+        parts::{config_map_volume, default, mount, only_key, push, secret_volume},
         pod::{self, MountedVolume, mounts},
-        pruned,
     },
 };
 
@@ -27,69 +31,66 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
         tolerations: observers.tolerations.clone(),
         ..ValidatorSpec::default()
     };
-    let (labels, config) =
-        (name.observer_labels(), cairn_toml(checked, observers, &sinks.sections));
-    let mut base = pod::common(checked, &settings, &labels, &config);
+    let config = cairn_toml(checked, observers, &sinks.sections);
+    let metadata = pod::metadata(checked, name.observer_labels(), &config);
     // An autoscaler may ask for more replicas than there are nodes.
     let apart = match spec.availability.anti_affinity {
         AntiAffinity::None => AntiAffinity::None,
         AntiAffinity::Preferred | AntiAffinity::Required => AntiAffinity::Preferred,
     };
-    base["spec"]["affinity"] = pod::affinity(checked, apart, &name.observer_selector());
-    base["spec"]["topologySpreadConstraints"] = pod::spread(checked, &name.observer_selector());
-    base["spec"]["serviceAccountName"] = name.observers().into();
-    let volumes = volumes(checked, observers, &sinks);
-    let mut container = pod::container(checked, &settings, &volumes);
-    adapt(&mut container, &sinks);
+    let mut pod = PodSpec {
+        service_account_name: Some(name.observers()),
+        affinity: pod::affinity(checked, apart, name.observer_selector()),
+        topology_spread_constraints: pod::spread(checked, &name.observer_selector()),
+        ..pod::common(checked, &settings, volumes(checked, observers, &sinks))
+    };
+    adapt(&mut pod.containers[0], &sinks);
     let overrides = observers.pod_overrides.as_ref().or(spec.pod_overrides.as_ref());
     // An autoscaler measures the use of the processor against the request.
     if !pod::sets_resources(checked, &settings, overrides) {
-        container["resources"] = pod::default_resources();
+        pod.containers[0].resources = Some(pod::default_resources());
     }
-    base["spec"]["containers"] = json!([container]);
-    base["spec"]["volumes"] = volumes.into_iter().map(|it| it.volume).collect();
-    let mut template = overrides::apply(overrides, labels, base);
-    pruned(&mut template);
-    template
+    let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
+    pod::customized(checked, base, overrides, name.observer_labels())
 }
 
-/// Changes what differs from the container of a validator.
-fn adapt(container: &mut Value, sinks: &SinkSetup) {
-    if let Some(ports) = container["ports"].as_array_mut() {
-        ports.retain(|port| port["name"] != "mesh");
-    }
+/// Turns the container of a validator into the container of an observer.
+fn adapt(container: &mut Container, sinks: &SinkSetup) {
+    container.ports.get_or_insert_default().retain(|port| port.name.as_deref() != Some("mesh"));
     // Only replica 0 runs the sinks.
-    let ordinal =
-        json!({ "fieldRef": { "fieldPath": "metadata.labels['apps.kubernetes.io/pod-index']" } });
-    let mut variables = vec![json!({ "name": "CAIRN_REPLICA", "valueFrom": ordinal })];
+    let ordinal = pod_field("metadata.labels['apps.kubernetes.io/pod-index']");
+    let value_from = Some(EnvVarSource { field_ref: Some(ordinal), ..default() });
+    let variables = container.env.get_or_insert_default();
+    variables.push(EnvVar { name: "CAIRN_REPLICA".into(), value_from, ..default() });
     variables.extend_from_slice(&sinks.variables);
-    let own = json!({
-        "env": variables,
-        // The StatefulSet adds this volume.
-        "volumeMounts": [{ "name": "data", "mountPath": mounts::DATA }],
-        // Readiness alone takes an observer that is behind out of the Service.
-        "readinessProbe": { "periodSeconds": 2 },
-    });
-    merge(container, &own);
+    // The StatefulSet adds this volume.
+    push(&mut container.volume_mounts, mount("data", mounts::DATA));
+    // Readiness alone takes an observer that is behind out of the Service.
+    container.readiness_probe.get_or_insert_default().period_seconds = Some(2);
+}
+
+fn pod_field(path: &str) -> ObjectFieldSelector {
+    ObjectFieldSelector { field_path: path.into(), ..default() }
 }
 
 fn volumes(checked: &Checked, observers: &ObserversSpec, sinks: &SinkSetup) -> Vec<MountedVolume> {
     let (name, key) = (&checked.name, &observers.key_secret);
-    // The file comes from the pod's own annotation, so a pod that is not updated yet keeps the one that fits it.
-    let annotation = json!({ "fieldPath": format!("metadata.annotations['{ANNOTATION_CONFIG}']") });
-    let sources = json!([
-        { "downwardAPI": { "items": [{ "path": CONFIG_KEY, "fieldRef": annotation }] } },
-        { "configMap": { "name": name.observers() } },
+    // `cairn.toml` comes from the pod's own annotation, so a pod that is not updated yet keeps its configuration.
+    let field_ref = Some(pod_field(&format!("metadata.annotations['{ANNOTATION_CONFIG}']")));
+    let items =
+        Some(vec![DownwardAPIVolumeFile { path: CONFIG_KEY.into(), field_ref, ..default() }]);
+    let addresses = ConfigMapProjection { name: name.observers(), ..default() };
+    let sources = Some(vec![
+        VolumeProjection { downward_api: Some(DownwardAPIProjection { items }), ..default() },
+        VolumeProjection { config_map: Some(addresses), ..default() },
     ]);
+    let projected = Some(ProjectedVolumeSource { sources, ..default() });
     let read = MountedVolume::read_only;
     let mut volumes = vec![
         MountedVolume::temporary(),
-        read(mounts::CONFIG, json!({ "name": "config", "projected": { "sources": sources } })),
-        read(
-            mounts::GENESIS,
-            json!({ "name": "genesis", "configMap": { "name": name.genesis() } }),
-        ),
-        read(KEY_FOLDER, pod::secret("observer-key", &key.name, Some((&key.key, KEY_FILE)))),
+        read(mounts::CONFIG, Volume { name: "config".into(), projected, ..default() }),
+        read(mounts::GENESIS, config_map_volume("genesis", &name.genesis(), None)),
+        read(KEY_FOLDER, secret_volume("observer-key", &key.name, only_key(&key.key, KEY_FILE))),
     ];
     volumes.extend(pod::api_volumes(checked));
     volumes.extend(sinks.volume().map(|volume| read(sinks::FOLDER, volume)));

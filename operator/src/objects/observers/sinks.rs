@@ -1,27 +1,34 @@
 //! Turns `spec.observers.sinks` into sections of `cairn.toml`, and lists the files of Secrets that they name.
+//! The sections are built with `json!`, because they are merged with the JSON of the user's `config`.
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::core::v1::{
+    EnvVar, ProjectedVolumeSource, SecretProjection, Volume, VolumeProjection,
+};
 use serde_json::{Value, json};
 
 use crate::{
     crd::{EventFilter, NatsSink, PostgresSink, SecretKeyRef, SinksSpec, WebhookSink},
-    objects::{network::port_of_url, pod::SECRET_MODE},
+    objects::{
+        network::port_of_url,
+        parts::{SECRET_MODE, default, only_key, variable},
+    },
 };
 
 /// Where the Secrets are mounted, each key as SECRET/KEY: an error about a file then names both.
 pub(super) const FOLDER: &str = "/etc/cairn-sinks";
 
-/// The usual ports of PostgreSQL and PgBouncer. Only the Secret has the real one.
+/// The usual ports of PostgreSQL and PgBouncer. Only the Secret has the real port.
 const PORTS_POSTGRES: [u16; 2] = [5432, 6432];
 
-/// What a pod needs to run the sinks.
+/// The configuration, variables and files that a pod needs to run the sinks.
 #[derive(Default)]
 pub(super) struct SinkSetup {
     /// The table `sinks` of `cairn.toml`; null without sinks.
     pub(super) sections: Value,
     /// Environment variables.
-    pub(super) variables: Vec<Value>,
+    pub(super) variables: Vec<EnvVar>,
     /// Names and keys of Secrets.
     files: BTreeSet<(String, String)>,
 }
@@ -36,11 +43,15 @@ impl SinkSetup {
     }
 
     /// The volume with the files, if there are any.
-    pub(super) fn volume(&self) -> Option<Value> {
-        let source = |(name, key): &(String, String)| json!({ "secret": { "name": name, "items": [{ "key": key, "path": format!("{name}/{key}") }] } });
-        let sources: Vec<_> = self.files.iter().map(source).collect();
-        let projected = json!({ "defaultMode": SECRET_MODE, "sources": sources });
-        (!sources.is_empty()).then(|| json!({ "name": "sinks", "projected": projected }))
+    pub(super) fn volume(&self) -> Option<Volume> {
+        let source = |(name, key): &(String, String)| {
+            let items = only_key(key, &format!("{name}/{key}"));
+            let secret = SecretProjection { name: name.clone(), items, ..default() };
+            VolumeProjection { secret: Some(secret), ..default() }
+        };
+        let sources = Some(self.files.iter().map(source).collect());
+        let projected = Some(ProjectedVolumeSource { default_mode: Some(SECRET_MODE), sources });
+        (!self.files.is_empty()).then(|| Volume { name: "sinks".into(), projected, ..default() })
     }
 
     fn add_postgres(&mut self, sink: &PostgresSink) {
@@ -59,9 +70,8 @@ impl SinkSetup {
             ("PGSSLCERT", certificate),
             ("PGSSLKEY", key),
         ];
-        let variable =
-            |(name, value): (&str, Option<String>)| Some(json!({ "name": name, "value": value? }));
-        self.variables.extend(variables.into_iter().filter_map(variable));
+        let set = variables.into_iter().filter_map(|(name, value)| Some(variable(name, &value?)));
+        self.variables.extend(set);
     }
 
     fn add_webhook(&mut self, sink: &WebhookSink) {
