@@ -1,10 +1,18 @@
 //! The operator: a controller that runs the validators of `BlockchainCluster` objects.
 //!
-//! A reconciliation has five steps, each in a module of its own: [`observe`],
-//! [`check`](check::check), [`plan`](plan::plan), [`apply`], [`report`](report::report). `check`,
-//! `plan` and `report` are pure; only `observe` and `apply` use a Kubernetes client. [`reconcile`]
-//! calls them in order. [`backup`] and [`shards`] have the decisions about the other resources, which
-//! are pure as well.
+//! [`reconcile`] takes one cluster through five steps, each in a module of its own:
+//!
+//! 1. [`observe`] reads the cluster's Kubernetes objects, and asks each validator for its status.
+//! 2. [`check`](check::check) decides whether the spec can run with the existing chain and volumes.
+//! 3. [`plan`](plan::plan) compares the manifests of [`objects`] with the existing objects, and lists the writes.
+//! 4. [`apply`] sends these writes to the API server.
+//! 5. [`report`](report::report) derives the cluster's status and Events.
+//!
+//! `check`, `plan` and `report` are pure; only `observe` and `apply` use a Kubernetes client.
+//!
+//! Two more pure modules plan the writes for the other resources of [`crd`]: [`backup`] for backups,
+//! schedules and restore rehearsals, and [`shards`] for sharded ledgers. [`run`] has the loops of all
+//! controllers, and [`plugin`] is the command `kubectl cairn`.
 
 pub mod reconcile;
 
