@@ -34,7 +34,28 @@ use crate::{
 };
 
 /// Why the API server has refused writes, by the kind and name of their objects.
-pub type RefusedWrites = BTreeMap<(BackupKind, String), String>;
+pub type RefusedWrites = BTreeMap<(BackupKind, String), WriteRefusal>;
+
+/// Why the API server has refused a write, with its message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum WriteRefusal {
+    /// The namespace is being deleted, and accepts no new objects.
+    #[error("{0}")]
+    NamespaceTerminating(String),
+    /// Any other cause, such as a quota or an admission policy.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl WriteRefusal {
+    /// The message of the API server.
+    #[must_use]
+    pub fn message(&self) -> &str {
+        let (Self::NamespaceTerminating(message) | Self::Other(message)) = self;
+        message
+    }
+}
 
 /// Reason and message of a condition.
 type Cause = (&'static str, String);
@@ -80,7 +101,7 @@ impl BackupKind {
     }
 }
 
-/// What one namespace has.
+/// The objects of one namespace that concern backups.
 #[derive(Clone, Debug, Default)]
 pub struct NamespaceBackups {
     /// The time of the observation.
@@ -103,7 +124,7 @@ pub struct NamespaceBackups {
     pub cron_jobs: Vec<Value>,
     /// The pods of the Jobs.
     pub pods: Vec<Value>,
-    /// What the operator was installed with for all pods.
+    /// The operator's settings for all pods.
     pub pod_defaults: PodDefaults,
 }
 
@@ -119,7 +140,7 @@ impl NamespaceBackups {
         named(&self.jobs, name)
     }
 
-    /// The Job of a backup. One of the same name may be left from a backup that was deleted.
+    /// The Job of a backup. A Job of the same name may be left from a backup that was deleted.
     fn job_of(&self, backup: &LedgerBackup) -> Option<&Value> {
         let schedule = backup.labels().get(LABEL_SCHEDULE).map(String::as_str);
         self.job(&backup.name_any()).filter(|job| {

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{ContainerState, ContainerStateTerminated, Conta
 
 use crate::{
     names::{CONTAINER, FETCH_CONTAINER, RESTORE_CONTAINER},
-    observe::{NodeReport, Observed},
+    observe::{NodeReport, Observed, ProbeResult},
 };
 
 /// Messages of other programs are cut to this many characters in a status.
@@ -18,7 +18,7 @@ pub struct Health<'a> {
     /// Its pod, if it has one.
     pub pod: Option<&'a Pod>,
     /// Its report, or why it could not be asked. `None` without a pod.
-    pub answer: Option<&'a Result<NodeReport, String>>,
+    pub answer: Option<&'a ProbeResult>,
     /// Why Kubernetes makes no pod for it or cannot mount its files, if it says so.
     pub refusal: Option<&'a str>,
 }
@@ -149,7 +149,9 @@ impl<'a> Health<'a> {
             (None, _) => "it has no pod".into(),
             (Some(_), _) if self.is_terminating() => "its pod is being stopped".into(),
             (Some(_), None) => "its pod has no address yet".into(),
-            (Some(_), Some(Err(why))) => format!("it could not be asked: {}", one_line(why)),
+            (Some(_), Some(Err(why))) => {
+                format!("it could not be asked: {}", one_line(&why.to_string()))
+            }
             (Some(_), Some(Ok(report))) if !report.ready => report
                 .not_ready_because
                 .as_deref()
@@ -228,7 +230,7 @@ pub(crate) fn is_being_created(pod: &Pod) -> bool {
 /// an election.
 #[must_use]
 pub fn leader(observed: &Observed) -> Option<&str> {
-    let leads = |said: &Result<NodeReport, String>| said.as_ref().is_ok_and(|said| said.leads);
+    let leads = |said: &ProbeResult| said.as_ref().is_ok_and(|said| said.leads);
     let mut leaders = observed.nodes.iter().filter(|(_, said)| leads(said));
     let leader = leaders.next().filter(|_| leaders.next().is_none());
     leader.map(|(name, _)| name.as_str())
@@ -349,7 +351,7 @@ mod tests {
             let pod = json!({ "spec": { "nodeName": "n1", "containers": [] }, "status": { "conditions": conditions } });
             serde_json::from_value(pod).unwrap()
         };
-        let silent = Err("no route to host".to_owned());
+        let silent = Err(crate::observe::ProbeError::Transport("no route to host".into()));
         let answers = Ok(NodeReport { ready: true, ..NodeReport::default() });
         let table = [
             (pod("True", None), &silent, "Kubernetes has lost contact with its node n1"),

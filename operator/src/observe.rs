@@ -1,5 +1,5 @@
 //! Observes a cluster: the objects with its label, its pods, and the reports of its validators.
-//! What cannot be observed is an error, never an old value.
+//! A failed request gives an error, never an old value.
 
 pub(crate) mod cache;
 pub(crate) mod observer;
@@ -18,6 +18,10 @@ use serde_json::Value;
 use crate::manifest::{Kind, Mutations};
 
 pub use cairn_api_types::{MemberEntry, OpenElection};
+pub use probe::ProbeError;
+
+/// The report of a node, or the reason why it could not be asked.
+pub type ProbeResult = Result<NodeReport, ProbeError>;
 
 /// The complete input of `check`, `plan` and `report`, apart from the cluster itself.
 #[derive(Clone, Debug)]
@@ -31,7 +35,7 @@ pub struct Observed {
     pub pods: BTreeMap<String, Pod>,
     /// Reports of validators by name, or why one could not be asked. Validators without a pod have
     /// no entry.
-    pub nodes: BTreeMap<String, Result<NodeReport, String>>,
+    pub nodes: BTreeMap<String, ProbeResult>,
     /// The pods of observers, and their reports.
     pub observers: ObserverPods,
     /// The genesis document of the ConfigMap in `bootstrap.genesisRef`, if it exists.
@@ -57,7 +61,7 @@ pub struct ObserverPods {
     /// Their pods.
     pub pods: BTreeMap<u32, Pod>,
     /// Their reports, or why one could not be asked.
-    pub nodes: BTreeMap<u32, Result<NodeReport, String>>,
+    pub nodes: BTreeMap<u32, ProbeResult>,
     /// Why one has no pod, or why its files cannot be mounted.
     pub refused: BTreeMap<u32, String>,
 }

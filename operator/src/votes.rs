@@ -108,7 +108,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::observe::PodDefaults;
+    use crate::observe::{PodDefaults, ProbeError, ProbeResult};
 
     fn running_pod() -> Pod {
         let state = json!([{ "name": "cairn", "image": "", "imageID": "", "ready": true, "restartCount": 0,
@@ -117,7 +117,7 @@ mod tests {
     }
 
     /// Pods and reports of these validators.
-    fn observed(nodes: &[(&str, Result<NodeReport, String>)]) -> Observed {
+    fn observed(nodes: &[(&str, ProbeResult)]) -> Observed {
         Observed {
             observers: Default::default(),
             now: Timestamp::UNIX_EPOCH,
@@ -135,11 +135,7 @@ mod tests {
     }
 
     /// `sees`: the validators that it reports as voting, and its margin; older versions report neither.
-    fn report(
-        voting: bool,
-        quorum: bool,
-        sees: Option<(&[&str], i64)>,
-    ) -> Result<NodeReport, String> {
+    fn report(voting: bool, quorum: bool, sees: Option<(&[&str], i64)>) -> ProbeResult {
         let voting_validators =
             sees.map(|(names, _)| names.iter().map(|name| (*name).to_owned()).collect());
         let quorum_margin = sees.map(|(_, margin)| margin);
@@ -150,7 +146,7 @@ mod tests {
     fn a_vote_is_known_from_the_validator_or_from_all_others() {
         let all: Option<(&[&str], i64)> = Some((&["alice", "bob", "carol", "dave"], 1));
         let three: Option<(&[&str], i64)> = Some((&["alice", "bob", "carol"], 0));
-        let no_answer = || Err("no route to host".to_owned());
+        let no_answer = || Err(ProbeError::Transport("no route to host".into()));
         #[rustfmt::skip]
         let table = [
             // alice, bob, whose vote, whether it runs here, expected, why

@@ -15,7 +15,7 @@ use kube::{
 use serde_json::Value;
 
 use super::{
-    NodeReport, Observed, ObserverPods, PodDefaults,
+    Observed, ObserverPods, PodDefaults, ProbeResult,
     cache::{Cache, WatchedKind, cluster_name},
     probe::Prober,
     refused,
@@ -68,7 +68,7 @@ impl Observer<'_> {
     pub(crate) async fn reports(
         &self,
         cluster: &BlockchainCluster,
-    ) -> BTreeMap<String, Result<NodeReport, String>> {
+    ) -> BTreeMap<String, ProbeResult> {
         let pods =
             self.cache.pods(&cluster_name(cluster)).into_iter().filter_map(validator).collect();
         self.probe(cluster, &pods).await
@@ -205,7 +205,7 @@ impl Observer<'_> {
         &self,
         cluster: &BlockchainCluster,
         pods: &BTreeMap<String, Pod>,
-    ) -> BTreeMap<String, Result<NodeReport, String>> {
+    ) -> BTreeMap<String, ProbeResult> {
         let is_restored = cluster.status.as_ref().is_some_and(|status| status.restored);
         let with_genesis = cluster.spec.bootstrap.restore.is_some() && !is_restored;
         let probes = pods

@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use tokio::{net::TcpStream, sync::Semaphore};
 
-use super::NodeReport;
+use super::{NodeReport, ProbeResult};
 use crate::{clock::Stopwatch, metrics::Metrics, names::PORT_ADMIN};
 
 /// The largest response that is read. It has room for 128 validators, each with an open election.
@@ -33,6 +33,42 @@ const CONCURRENT_MAX: usize = 64;
 /// A response.
 type JsonObject = Map<String, Value>;
 
+/// Why a node has no report. The messages follow the node's name in conditions.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProbeError {
+    /// The pod has no IP address.
+    #[error("its pod has no address yet")]
+    NoAddress,
+    /// The pod's status has this text in place of an IP address.
+    #[error("its pod's address {0:?} is invalid")]
+    InvalidAddress(String),
+    /// No request was sent.
+    #[error("the operator is shutting down")]
+    ShuttingDown,
+    /// The responses were not complete after this time.
+    #[error("it did not answer within {} s", .0.as_secs_f32())]
+    Timeout(Duration),
+    /// The connection or a request failed.
+    #[error("{0}")]
+    Transport(String),
+    /// The request for this path got another status than 200.
+    #[error("{0} answered {1}")]
+    HttpStatus(&'static str, StatusCode),
+    /// The response for this path is not a JSON object.
+    #[error("{0} returned an invalid answer: {1}")]
+    InvalidJson(&'static str, String),
+    /// A field of a response is missing, or has another type.
+    #[error("its status is invalid: {0}")]
+    InvalidFields(String),
+}
+
+impl From<hyper::Error> for ProbeError {
+    fn from(error: hyper::Error) -> Self {
+        Self::Transport(chain(&error))
+    }
+}
+
 /// Sends the requests.
 pub(crate) struct Prober {
     permits: Semaphore,
@@ -41,35 +77,31 @@ pub(crate) struct Prober {
 }
 
 impl Prober {
-    /// `wait`: the timeout for each validator.
+    /// `timeout` applies to each validator.
     #[must_use]
     pub(crate) fn new(timeout: Duration, metrics: Arc<Metrics>) -> Self {
         Self { permits: Semaphore::new(CONCURRENT_MAX), timeout, metrics }
     }
 
     /// The report of the validator in this pod, or why it could not be asked.
-    pub(super) async fn probe(&self, pod: &Pod, with_genesis: bool) -> Result<NodeReport, String> {
+    pub(super) async fn probe(&self, pod: &Pod, with_genesis: bool) -> ProbeResult {
         let status = pod.status.as_ref();
         let Some(address) = status.and_then(|status| status.pod_ip.as_deref()) else {
-            return Err("its pod has no address yet".into());
+            return Err(ProbeError::NoAddress);
         };
         let address: IpAddr =
-            address.parse().map_err(|_| format!("its pod's address {address:?} is invalid"))?;
+            address.parse().map_err(|_| ProbeError::InvalidAddress(address.into()))?;
         let address = SocketAddr::new(address, admin_port(pod));
         let Ok(_permit) = self.permits.acquire().await else {
-            return Err("the operator is shutting down".into());
+            return Err(ProbeError::ShuttingDown);
         };
         let begun = Stopwatch::start();
         let answer = tokio::time::timeout(self.timeout, fetch(address, with_genesis)).await;
         self.metrics.probes.observe(begun.elapsed().as_secs_f64());
-        match answer {
-            Ok(Ok((status, identity, genesis))) => {
-                let genesis = genesis.map(|genesis| Value::Object(genesis).to_string());
-                Ok(NodeReport { genesis, ..merge(status, identity)? })
-            }
-            Ok(Err(message)) => Err(message),
-            Err(_) => Err(format!("it did not answer within {} s", self.timeout.as_secs_f32())),
-        }
+        let (status, identity, genesis) =
+            answer.map_err(|_| ProbeError::Timeout(self.timeout))??;
+        let genesis = genesis.map(|genesis| Value::Object(genesis).to_string());
+        Ok(NodeReport { genesis, ..merge(status, identity)? })
     }
 }
 
@@ -78,11 +110,11 @@ impl Prober {
 async fn fetch(
     address: SocketAddr,
     with_genesis: bool,
-) -> Result<(JsonObject, JsonObject, Option<JsonObject>), String> {
+) -> Result<(JsonObject, JsonObject, Option<JsonObject>), ProbeError> {
     let stream = TcpStream::connect(address).await;
-    let stream = stream.map_err(|error| format!("cannot connect: {error}"))?;
-    let (mut sender, connection) =
-        handshake(TokioIo::new(stream)).await.map_err(|error| chain(&error))?;
+    let stream =
+        stream.map_err(|error| ProbeError::Transport(format!("cannot connect: {error}")))?;
+    let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
     let requests = async move {
         let status = get(&mut sender, address, "/status").await?;
         let identity = get(&mut sender, address, "/identity").await?;
@@ -101,31 +133,30 @@ async fn fetch(
 async fn get(
     sender: &mut SendRequest<Empty<Bytes>>,
     address: SocketAddr,
-    path: &str,
-) -> Result<JsonObject, String> {
+    path: &'static str,
+) -> Result<JsonObject, ProbeError> {
     let request = Request::get(path).header(HOST, address.to_string()).body(Empty::new());
-    let request = request.map_err(|error| error.to_string())?;
-    sender.ready().await.map_err(|error| chain(&error))?;
-    let answer = sender.send_request(request).await.map_err(|error| chain(&error))?;
+    let request = request.map_err(|error| ProbeError::Transport(error.to_string()))?;
+    sender.ready().await?;
+    let answer = sender.send_request(request).await?;
     let status = answer.status();
     if status != StatusCode::OK {
-        return Err(format!("{path} answered {status}"));
+        return Err(ProbeError::HttpStatus(path, status));
     }
     let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
-    let bytes = body.map_err(|error| format!("{path}: {error}"))?.to_bytes();
-    serde_json::from_slice(&bytes)
-        .map_err(|error| format!("{path} returned an invalid answer: {error}"))
+    let bytes = body.map_err(|error| ProbeError::Transport(format!("{path}: {error}")))?.to_bytes();
+    serde_json::from_slice(&bytes).map_err(|error| ProbeError::InvalidJson(path, error.to_string()))
 }
 
 /// Combines both responses.
-fn merge(status: JsonObject, identity: JsonObject) -> Result<NodeReport, String> {
+fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
     Ok(NodeReport::of(parse(status)?, &parse(identity)?))
 }
 
-fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, String> {
+fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, ProbeError> {
     let fields = response.into_iter().map(|(key, value)| (key, shortened(value))).collect();
     serde_json::from_value(Value::Object(fields))
-        .map_err(|error| format!("its status is invalid: {error}"))
+        .map_err(|error| ProbeError::InvalidFields(error.to_string()))
 }
 
 fn shortened(value: Value) -> Value {
@@ -173,7 +204,7 @@ mod tests {
     const IDENTITY: &str =
         include_str!("../../../node/sdk/api-types/released/02436c9-identity.json");
 
-    fn report_of(status: &str, changes: Value) -> Result<NodeReport, String> {
+    fn report_of(status: &str, changes: Value) -> ProbeResult {
         let mut status: JsonObject = serde_json::from_str(status).unwrap();
         status.extend(object(changes));
         merge(status, serde_json::from_str(IDENTITY).unwrap())
@@ -199,7 +230,7 @@ mod tests {
             assert_eq!(report.voting_validators.is_some(), is_known);
             assert_eq!(report.voting_power.is_some(), is_known);
         }
-        assert!(report_of("{}", json!({})).unwrap_err().contains("missing field"));
+        assert!(report_of("{}", json!({})).unwrap_err().to_string().contains("missing field"));
     }
 
     #[test]
@@ -233,6 +264,6 @@ mod tests {
     #[test]
     fn an_invalid_response_is_an_error() {
         let report = merge(object(json!({"height": "many"})), Map::new());
-        assert!(report.unwrap_err().contains("invalid"));
+        assert!(report.unwrap_err().to_string().contains("invalid"));
     }
 }

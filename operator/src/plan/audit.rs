@@ -10,7 +10,7 @@ use crate::{
     crd::Retention,
     manifest::{Kind, Manifest, short_hash},
     names::{ANNOTATION_CONFIG, CONFIG_KEY, GENESIS_KEY},
-    observe::Observed,
+    observe::{Observed, ProbeResult},
     plan::{Plan, PlanStep},
 };
 
@@ -198,9 +198,8 @@ fn is_keyless(validator: &str, checked: &Checked, observed: &Observed) -> bool {
 fn is_voting(validator: &str, observed: &Observed) -> bool {
     let stays =
         observed.pods.get(validator).is_some_and(|pod| pod.metadata.deletion_timestamp.is_none());
-    let signs = |said: &Result<crate::observe::NodeReport, String>| {
-        said.as_ref().is_ok_and(|report| report.voting && report.quorum)
-    };
+    let signs =
+        |said: &ProbeResult| said.as_ref().is_ok_and(|report| report.voting && report.quorum);
     stays && observed.nodes.get(validator).is_some_and(signs)
 }
 
@@ -215,9 +214,7 @@ fn is_silent(validator: &str, observed: &Observed) -> bool {
         .flatten()
         .filter(|container| container.name == crate::names::CONTAINER)
         .any(|container| container.state.as_ref().is_some_and(|state| state.running.is_some()));
-    let says_so = |said: &Result<crate::observe::NodeReport, String>| {
-        said.as_ref().is_ok_and(|report| !report.voting)
-    };
+    let says_so = |said: &ProbeResult| said.as_ref().is_ok_and(|report| !report.voting);
     !runs || observed.nodes.get(validator).is_some_and(says_so)
 }
 

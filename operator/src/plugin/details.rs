@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, thread};
 
 use serde_json::Value;
 
-use super::kubectl::Kubectl;
+use super::kubectl::{Kubectl, KubectlError};
 use crate::{
     crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal},
     observe::cache::cluster_name,
 };
 
-/// What the user may not read, or what does not answer, is missing.
+/// Objects that the user may not read, and validators that do not answer, are left out.
 #[derive(Debug, Default)]
 pub struct Details {
     /// The last block of each validator.
@@ -33,7 +33,7 @@ impl Details {
             Some((validator.to_owned(), height))
         };
         let members = cluster.status.iter().flat_map(|status| &status.members);
-        // Those that answer the operator. A command in a pod on a lost node would wait for long.
+        // Only validators that answer the operator. A command in a pod on a lost node would wait for long.
         let running = members.filter(|member| member.lag.is_some());
         let heights = thread::scope(|scope| {
             let asked: Vec<_> = running.map(|it| scope.spawn(|| height(&it.name))).collect();
@@ -64,7 +64,7 @@ impl Details {
 pub(super) fn schedules_of(
     kubectl: &Kubectl,
     ledger: &str,
-) -> Result<Vec<LedgerBackupSchedule>, String> {
+) -> Result<Vec<LedgerBackupSchedule>, KubectlError> {
     let mut schedules: Vec<LedgerBackupSchedule> = kubectl.list("ledgerbackupschedules")?;
     schedules.retain(|schedule| schedule.spec.backup.cluster == ledger);
     Ok(schedules)

@@ -61,6 +61,27 @@ impl Target {
 #[derive(Clone, Debug)]
 pub(super) struct Kubectl(pub(super) Target);
 
+/// Why a call of `kubectl` has no result.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KubectlError {
+    #[error("kubectl cannot be run: {0}")]
+    CannotRun(#[from] std::io::Error),
+    /// `kubectl` failed, and printed this error.
+    #[error("{0}")]
+    Failed(String),
+    #[error(transparent)]
+    InvalidOutput(#[from] serde_json::Error),
+    #[error("{0} is a ShardedLedger: name one of its shards, such as {0}-0")]
+    Sharded(String),
+}
+
+/// The error of a whole command is only printed, so it is a sentence.
+impl From<KubectlError> for String {
+    fn from(error: KubectlError) -> Self {
+        error.to_string()
+    }
+}
+
 #[derive(Deserialize)]
 struct List<T> {
     items: Vec<T>,
@@ -78,22 +99,22 @@ impl Kubectl {
         command
     }
 
-    /// The output of a command that succeeds; else what it printed as its error.
-    pub(super) fn output(&self, line: &[&str]) -> Result<Vec<u8>, String> {
+    /// The standard output of a command.
+    pub(super) fn output(&self, line: &[&str]) -> Result<Vec<u8>, KubectlError> {
         self.filter(line, &[])
     }
 
-    /// The same for a command that reads `input`.
-    pub(super) fn filter(&self, line: &[&str], input: &[u8]) -> Result<Vec<u8>, String> {
+    /// The standard output of a command that reads `input`.
+    pub(super) fn filter(&self, line: &[&str], input: &[u8]) -> Result<Vec<u8>, KubectlError> {
         let mut command = self.command(line);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = command.spawn().map_err(cannot_run)?;
-        // If it ends before it has read everything, its error says why.
+        let mut process = command.spawn()?;
+        // If `kubectl` ends before it has read everything, its error says why.
         let _ = process.stdin.take().map(|mut to| to.write_all(input));
-        let ended = process.wait_with_output().map_err(cannot_run)?;
+        let ended = process.wait_with_output()?;
         let said = String::from_utf8_lossy(&ended.stderr);
         if !ended.status.success() {
-            return Err(said.trim().to_owned());
+            return Err(KubectlError::Failed(said.trim().to_owned()));
         }
         // The warnings of the API server.
         eprint!("{said}");
@@ -101,25 +122,23 @@ impl Kubectl {
     }
 
     /// All objects of a kind in the namespace.
-    pub(super) fn list<T: DeserializeOwned>(&self, plural: &str) -> Result<Vec<T>, String> {
+    pub(super) fn list<T: DeserializeOwned>(&self, plural: &str) -> Result<Vec<T>, KubectlError> {
         let text = self.output(&["get", plural, "--output=json"])?;
-        let list: List<T> = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
+        let list: List<T> = serde_json::from_slice(&text)?;
         Ok(list.items)
     }
 
-    pub(super) fn ledger(&self, name: &str) -> Result<BlockchainCluster, String> {
+    pub(super) fn ledger(&self, name: &str) -> Result<BlockchainCluster, KubectlError> {
         let name = name.trim_start_matches("bcc/");
         let text = self.output(&["get", "blockchainclusters", name, "--output=json"]);
         let text = text.map_err(|why| match super::shards::find(self, Some(name)).pop() {
-            Some(_) => {
-                format!("{name} is a ShardedLedger: name one of its shards, such as {name}-0")
-            }
+            Some(_) => KubectlError::Sharded(name.into()),
             None => why,
         })?;
-        serde_json::from_slice(&text).map_err(|error| error.to_string())
+        Ok(serde_json::from_slice(&text)?)
     }
 
-    pub(super) fn ledgers(&self) -> Result<Vec<BlockchainCluster>, String> {
+    pub(super) fn ledgers(&self) -> Result<Vec<BlockchainCluster>, KubectlError> {
         self.list("blockchainclusters")
     }
 
@@ -160,7 +179,7 @@ impl Kubectl {
         cluster: &BlockchainCluster,
         kind: &str,
         patch: &Value,
-    ) -> Result<(), String> {
+    ) -> Result<(), KubectlError> {
         let (name, patch) = (cluster.name_any(), patch.to_string());
         let line = ["patch", "blockchainclusters", &name, "--type", kind, "--patch", &patch];
         print!("{}", String::from_utf8_lossy(&self.output(&line)?));
@@ -187,7 +206,8 @@ impl Kubectl {
         };
         evict("?dryRun=All")?;
         confirm()?;
-        evict("").map(drop)
+        evict("")?;
+        Ok(())
     }
 
     pub(super) fn logs(&self, selector: &str, follow: bool, tail: u32) -> Result<u8, String> {
@@ -200,7 +220,7 @@ impl Kubectl {
 }
 
 pub(super) fn cannot_run(error: std::io::Error) -> String {
-    format!("kubectl cannot be run: {error}")
+    KubectlError::CannotRun(error).into()
 }
 
 #[cfg(test)]

@@ -42,7 +42,8 @@ pub(super) fn write(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<()
         fs::write(directory.join(file), content).map_err(|error| format!("{name}/{file}: {error}"))
     };
     // What cannot be read does not keep back the rest.
-    let of = |line: &[&str]| kubectl.output(line).unwrap_or_else(String::into_bytes);
+    let of =
+        |line: &[&str]| kubectl.output(line).unwrap_or_else(|error| error.to_string().into_bytes());
     save(
         "status.txt",
         status::screen(cluster, &Details::read(kubectl, cluster), now).into_bytes(),

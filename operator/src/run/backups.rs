@@ -11,7 +11,7 @@ use k8s_openapi::{api::core::v1::ObjectReference, apimachinery::pkg::apis::meta:
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams},
-    core::{ApiResource, GroupVersionKind},
+    core::{ApiResource, GroupVersionKind, Status},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -23,8 +23,8 @@ use super::{
 };
 use crate::{
     backup::{
-        BackupKind, BackupWrite, Change, NamespaceBackups, RefusedWrites, backup_status, plan,
-        rehearsal_status, schedule_status,
+        BackupKind, BackupWrite, Change, NamespaceBackups, RefusedWrites, WriteRefusal,
+        backup_status, plan, rehearsal_status, schedule_status,
     },
     clock,
     events::EventPublisher,
@@ -123,7 +123,7 @@ impl BackupController {
         let Some(state) = self.observe(namespace).await? else { return Ok(None) };
         let mut refused = self.carry_out(namespace, plan(&state, false)).await;
         // The files of a backup outlive its namespace.
-        if refused.values().any(|why| why.contains("because it is being terminated")) {
+        if refused.values().any(|why| matches!(why, WriteRefusal::NamespaceTerminating(_))) {
             refused = self.carry_out(namespace, plan(&state, true)).await;
         }
         Ok(Some(self.report(&state, &refused).await))
@@ -131,7 +131,7 @@ impl BackupController {
 
     /// Publishes the statuses that have changed.
     async fn report(&self, state: &NamespaceBackups, refused: &RefusedWrites) -> Reasons {
-        let refusal = |kind, name| refused.get(&(kind, name)).map(String::as_str);
+        let refusal = |kind, name| refused.get(&(kind, name)).map(WriteRefusal::message);
         for backup in &state.backups {
             let status = backup_status(state, backup, refusal(BackupKind::Job, backup.name_any()));
             let before = backup.status.clone().unwrap_or_default();
@@ -221,7 +221,7 @@ impl BackupController {
                 Err(error) => {
                     warn!(namespace, kind, name, %error, "could not write an object of a backup");
                     if let kube::Error::Api(status) = error {
-                        refused.insert(key, status.message);
+                        refused.insert(key, classify(*status));
                     }
                 }
             }
@@ -302,6 +302,15 @@ fn typed(kind: BackupKind, mut value: Value) -> Value {
     let ApiResource { api_version, kind, .. } = resource(kind);
     (value["apiVersion"], value["kind"]) = (api_version.into(), kind.into());
     value
+}
+
+fn classify(status: Status) -> WriteRefusal {
+    let mut causes = status.details.iter().flat_map(|details| &details.causes);
+    if causes.any(|cause| cause.reason == "NamespaceTerminating") {
+        WriteRefusal::NamespaceTerminating(status.message)
+    } else {
+        WriteRefusal::Other(status.message)
+    }
 }
 
 /// An object that cannot be read is left out, so that it does not hold up the others.

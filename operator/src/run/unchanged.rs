@@ -7,14 +7,14 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use crate::{names::ClusterName, observe::NodeReport};
+use crate::{
+    names::ClusterName,
+    observe::{NodeReport, ProbeResult},
+};
 
 /// Every tenth pass is a full one, which is at least every five minutes by default. Only the warning about
 /// certificates that expire depends on time alone, and it comes two weeks before.
 const FULL_PASS_EVERY: u32 = 10;
-
-/// A validator's report, or why it could not be asked.
-pub(super) type ProbeResult = Result<NodeReport, String>;
 
 /// The reports without what changes all the time: heights are replaced by how many blocks a
 /// validator is behind, if that is more than `max_lag`. Nothing else depends on heights
@@ -96,6 +96,7 @@ impl UnchangedCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::ProbeError;
 
     #[test]
     fn passes_are_skipped_while_nothing_changes_except_every_tenth() {
@@ -133,8 +134,11 @@ mod tests {
     fn the_summary_ignores_new_blocks_and_has_validators_that_lag() {
         let at = |alice, bob, best_peer| {
             let report = |height| Ok(NodeReport { height, best_peer, ..NodeReport::default() });
-            let reports =
-                [("alice", report(alice)), ("bob", report(bob)), ("carol", Err("x".into()))];
+            let reports = [
+                ("alice", report(alice)),
+                ("bob", report(bob)),
+                ("carol", Err(ProbeError::NoAddress)),
+            ];
             health_summary(reports.map(|(name, reports)| (name.to_owned(), reports)).into(), 3)
         };
         assert_eq!(at(7, 7, 7), at(90, 87, 90));

@@ -15,7 +15,7 @@ use cairn_operator::{
     crd::BlockchainCluster,
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
-    observe::{NodeReport, Observed, ObserverPods, PodDefaults},
+    observe::{Observed, ObserverPods, PodDefaults, ProbeResult},
     plan::{Plan, PlanStep, audit::audit, plan},
     report::{ConditionEvent, Outcome, condition_events, report},
 };
@@ -59,7 +59,7 @@ pub(crate) struct Simulation {
     /// Expiry of the API's certificate, as the validators report it; 0 without one.
     pub(crate) certificate_expiry: i64,
     /// The reports of another model of the validators, which replace those of [`nodes`].
-    pub(crate) reports: Option<BTreeMap<String, Result<NodeReport, String>>>,
+    pub(crate) reports: Option<BTreeMap<String, ProbeResult>>,
     /// The genesis that the validators have read.
     genesis: Option<Genesis>,
     made: u64,

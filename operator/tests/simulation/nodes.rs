@@ -6,7 +6,11 @@ use cairn_ledger::{
     genesis::{Genesis, Validator},
     signature::SigningKey,
 };
-use cairn_operator::{manifest::Kind, names::GENESIS_KEY, observe::NodeReport};
+use cairn_operator::{
+    manifest::Kind,
+    names::GENESIS_KEY,
+    observe::{NodeReport, ProbeError, ProbeResult},
+};
 use serde_json::{Value, json};
 
 use super::{Simulation, hash};
@@ -146,17 +150,17 @@ impl Simulation {
     }
 
     /// The reports of all validators.
-    pub(super) fn nodes(&self) -> BTreeMap<String, Result<NodeReport, String>> {
+    pub(super) fn nodes(&self) -> BTreeMap<String, ProbeResult> {
         let running = self.pods.iter().filter(|(_, pod)| pod["status"]["phase"] == "Running");
         running.map(|(name, _)| (name.clone(), self.report(name))).collect()
     }
 
-    fn report(&self, name: &str) -> Result<NodeReport, String> {
+    fn report(&self, name: &str) -> ProbeResult {
         let fault = self.fault(name);
         if fault.as_deref() == Some("unreachable") {
-            return Err("no route to host".into());
+            return Err(ProbeError::Transport("no route to host".into()));
         }
-        let volume = self.volume(name).ok_or("no volume")?;
+        let volume = self.volume(name).ok_or(ProbeError::Transport("no volume".into()))?;
         let [consensus_key, member_key] = keys(&volume);
         let founding = NodeReport {
             phase: "founding".into(),

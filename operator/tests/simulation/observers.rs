@@ -1,7 +1,11 @@
 //! Observers beside validators and without them: what is written, and the conditions.
 
 use cairn_api_types::{ObserverState, SinkState, SinkStatus};
-use cairn_operator::{manifest::Kind, observe::NodeReport, plugin::advice::next_step};
+use cairn_operator::{
+    manifest::Kind,
+    observe::{NodeReport, ProbeError::NoAddress},
+    plugin::advice::next_step,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -154,7 +158,7 @@ fn conditions_say_what_is_wrong_with_an_observer_or_a_sink() {
         (|s| run(s, 1, NotAdmitted),                           "False AdmissionPending",      "True Delivering"),
         (|s| { run(s, 0, NotAdmitted); report(s, 1).member_key = key("new") },
                                                                "False NotAdmitted",           "False NotAdmitted"),
-        (|s| _ = s.observers.nodes.insert(0, Err("no".into())), "Unknown NotAsked",           "Unknown NotAsked"),
+        (|s| _ = s.observers.nodes.insert(0, Err(NoAddress)),   "Unknown NotAsked",           "Unknown NotAsked"),
         (|s| report(s, 0).sinks[0].state = SinkState::Failing, "True Current",                "False SinkFailing"),
         (|s| report(s, 0).sinks[0].state = SinkState::Stopped, "True Current",                "False SinkStopped"),
         (|s| report(s, 0).sinks[0].behind_seconds = 61,        "True Current",                "False SinkBehind"),

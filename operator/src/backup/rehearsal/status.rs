@@ -132,5 +132,8 @@ fn refusal(
         (BackupKind::Job, single_job_name(rehearsal).unwrap_or_default()),
     ];
     let ((kind, _), why) = objects.iter().find_map(|object| refused.get_key_value(object))?;
-    Some(("ApplyRefused", format!("its {} is refused: {}", kind.names().2, one_line(why))))
+    Some((
+        "ApplyRefused",
+        format!("its {} is refused: {}", kind.names().2, one_line(why.message())),
+    ))
 }
