@@ -78,3 +78,20 @@ fn pds_and_stores_are_spread_evicted_one_at_a_time_and_closed_to_other_pods() {
         }
     }
 }
+
+#[test]
+fn a_keyspace_needs_a_configuration_with_api_version_2() {
+    for (config, has_keyspaces) in [
+        ("[log]\nlevel = 'warn'", false),
+        ("[storage]\napi-version = 1", false),
+        ("[storage]\n# api-version = 2", false),
+        ("# Keyspaces\n[storage]\napi-version = 2\nenable-ttl = true", true),
+        ("storage.api-version=2\nstorage.enable-ttl=true", true),
+    ] {
+        let own = format!("--set-json=tikv.tikv.config={}", json!(config));
+        let values = [WITH_TIKV, "--set=spec.tikv.keyspace=a", &own];
+        let refusal = render(shared(), "cairn-cluster", &values).err();
+        assert_eq!(refusal.is_none(), has_keyspaces, "{config}: {refusal:?}");
+        assert!(refusal.is_none_or(|it| it.contains("replaces files/tikv.toml")), "{config}");
+    }
+}
