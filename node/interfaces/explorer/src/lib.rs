@@ -1,6 +1,6 @@
 //! `/explorer`: pages with which people look at the ledger in a browser.
 //!
-//! The server makes plain HTML. Scripts keep the first page current, open sealed fields, and sign in `trial`.
+//! The server makes plain HTML. Scripts keep the first page current, open sealed fields, and sign transactions (`trial`).
 //!
 //! | modules | job |
 //! |---|---|

@@ -1,11 +1,12 @@
 //! The `cairn` command: one module for each subcommand. Each returns its result or a [`Failure`];
 //! this module prints it and sets the exit code.
 //!
-//! Four modules are shared by the subcommands:
+//! These modules are shared by the subcommands:
 //!
 //! * `console` prints results and progress, handles Ctrl-C, and parses numbers as people type them.
 //! * `context` has the profile, the client with its error messages, and names and dates in flags.
 //! * `admin_port` sends requests to a node's admin port.
+//! * `validator_config` reads a validator's configuration.
 //! * `ballot` casts a member's vote.
 
 #[macro_use]

@@ -11,6 +11,7 @@
 //! | `recovery` | continues a chain that cannot decide, and detects an abandoned branch |
 //! | `certified` | collects and gives the signatures of certified reads |
 //! | `erasure` | connects the eraser with the rest of the node |
+//! | `purge` | removes the copies of erased transactions outside the store |
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
@@ -31,7 +32,8 @@
 //! | one blocking task | runs the sinks of `cairn.toml` on a runtime of its own |
 //! | `heap` | returns free memory while the process is quiet |
 //! | `store-change` | copies the blocks into the other store, during a change |
-//! | `links` | reads the notices of new blocks, once the ledger has a link |
+//! | `links` | reads the notices of new blocks, carries proofs, and votes for links |
+//! | `backup-watch` | watches the backup that pruning relies on |
 //! | `segment` | allocates the next file of the block log |
 //! | `traces`, `issuer-keys` | send traces; fetch the keys of an OpenID Connect issuer |
 //!

@@ -7,7 +7,7 @@ use cairn_history::History;
 use cairn_ledger::{block::Block, ids::Height};
 use cairn_mesh::Peer;
 use cairn_store::{Store, StoreError};
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::{task::block_in_place, time::sleep};
 
 use crate::{
     fetch::{BlockSource, MANY_BLOCKS},
@@ -22,6 +22,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
 /// The number of requests without a response after which the next peer is asked.
 const UNANSWERED_MAX: usize = 3;
+/// The next peer is asked at once if a single request has failed after this long.
+const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 /// The task that repairs a store.
 pub struct Repair {
@@ -77,14 +79,17 @@ impl Repair {
             let Some(height) = damaged else { return };
             next = height.next();
             // The response contains the following blocks as well, which are often damaged, too.
+            let asked = Stopwatch::start();
             let blocks = self.fetch(peer, height).await;
-            if blocks.is_empty() {
+            if blocks.is_empty() && asked.elapsed() > SILENCE_MAX {
+                return;
+            } else if blocks.is_empty() {
                 unanswered += 1;
                 continue;
             }
             let mut damaged = self.store.damaged();
             damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
-            let (count, error) = self.store_blocks(blocks, move |it| damaged.contains(&it)).await;
+            let (count, error) = self.store_blocks(&blocks, |it| damaged.contains(&it));
             let log = |outcome| (self.log)(&self.source.name_of(peer), height, outcome);
             if count > 0 {
                 log(RepairOutcome::Replaced(count));
@@ -102,9 +107,9 @@ impl Repair {
         let (watch, first) = (Stopwatch::start(), first_absent(&*self.store));
         let mut next = first;
         while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
-            let (blocks, store) = (self.fetch(peer, height).await, Arc::clone(&self.store));
+            let blocks = self.fetch(peer, height).await;
             let (count, error) =
-                self.store_blocks(blocks, move |it| first_absent(&*store) == Some(it)).await;
+                self.store_blocks(&blocks, |it| first_absent(&*self.store) == Some(it));
             next = first_absent(&*self.store);
             if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
                 (self.log)(&self.source.name_of(peer), height, RepairOutcome::NotBackfilled(error));
@@ -122,24 +127,22 @@ impl Repair {
     }
 
     /// Verifies and stores the wanted blocks. Returns how many were stored, and the error that stopped the rest.
-    async fn store_blocks(
+    /// It runs within the task, so a caller that aborts and awaits the task knows that no block is being written.
+    fn store_blocks(
         &self,
-        blocks: Vec<Block>,
-        is_wanted: impl Fn(Height) -> bool + Send + 'static,
+        blocks: &[Block],
+        is_wanted: impl Fn(Height) -> bool,
     ) -> (usize, Option<StoreError>) {
-        let (history, write) = ((self.history)(), Arc::clone(&self.write));
-        let stored = spawn_blocking(move || {
-            let (mut wanted, mut count) =
-                (blocks.iter().filter(|it| is_wanted(it.header.height)), 0);
-            let result = wanted.try_for_each(|block| {
-                let foreign =
-                    |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
-                history.verify(block).map_err(foreign)?;
-                write(block).map(|()| count += 1)
-            });
-            (count, result.err())
-        });
-        stored.await.unwrap_or_default()
+        let (history, mut count) = ((self.history)(), 0);
+        let store = |block: &Block| {
+            let foreign =
+                |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
+            history.verify(block).map_err(foreign)?;
+            (self.write)(block).map(|()| count += 1)
+        };
+        let mut wanted = blocks.iter().filter(|it| is_wanted(it.header.height));
+        let error = block_in_place(|| wanted.try_for_each(store)).err();
+        (count, error)
     }
 }
 
@@ -191,7 +194,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(flavor = "multi_thread")]
     async fn a_missing_or_forged_block_is_not_stored_and_holds_up_no_other() {
         let federation = Federation::new(4);
         let store = Arc::new(MemoryStore::new(&federation.genesis));

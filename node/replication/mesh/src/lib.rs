@@ -23,8 +23,8 @@
 //!
 //! Each process has a random incarnation, which it sends when it connects. Of two incarnations of a validator,
 //! the one with the chain's consensus key gets the connection. If both have the same key and the first still
-//! answers, it keeps its connection, and both get a notice. A validator that peers with more than a third of the
-//! voting power notify stops signing until the notices expire (`node/replication/chain/src/identity/`).
+//! answers, it keeps its connection, and both get a notice. If peers with more than a third of the
+//! voting power send it such notices, a validator stops signing until they expire (`node/replication/chain/src/identity/`).
 //!
 //! An *inquiry* is one request on a short connection of its own, for a process that gets no other. The asking
 //! side accepts any key and verifies the certificates in the answer. It finds an abandoned branch
@@ -40,7 +40,7 @@
 //! | message | gain |
 //! |---|---|
 //! | hello | None: its key decides its index. A new incarnation replaces only its own connection. |
-//! | proof of a key | None: a false one ends the handshake, and none ranks below the chain's key. |
+//! | proof of a key | None: a false proof ends the handshake, and a process without a proof loses to one that proves the chain's key. |
 //! | ping | It counts as reachable while it does nothing else. |
 //! | one-way message, request | What the channel's service grants. At most 128 requests and 64 MiB wait. |
 //! | answer, declined request | It is matched only with requests to the same connection. Callers verify it. |

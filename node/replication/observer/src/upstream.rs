@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cairn_api_types::SourceState;
 use cairn_base::{backoff::Backoff, clock::Stopwatch, terminal::harmless};
 use cairn_chain::{
-    fetch::{BlockSource, Fetch},
+    fetch::{BlockSource, Fetch, MANY_BLOCKS},
     shell::{CertifiedHeader, highest_of_a_quorum},
 };
 use cairn_ledger::ids::{Height, PublicKey};
@@ -326,12 +326,14 @@ impl BlockSource for Upstream {
     }
 
     async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
+        // A repair has other validators to ask, so it gives up sooner than a step of a join.
+        let seconds = if matches!(request, Fetch::Blocks(_, MANY_BLOCKS)) { 10 } else { 20 };
         let request = match request {
             Fetch::Blocks(from, most) => Request::Blocks { from, most },
             Fetch::Header(height) => Request::CertifiedHeader(height),
             Fetch::Snapshot(request) => Request::Snapshot(request),
         };
-        self.ask_validator(peer, &request, Duration::from_secs(20)).await
+        self.ask_validator(peer, &request, Duration::from_secs(seconds)).await
     }
 
     fn name_of(&self, peer: Peer) -> String {

@@ -1,4 +1,4 @@
-//! Vector code for two computations of the ledger, where it is much faster than the libraries.
+//! Vector code for batches of signatures and for the state hash, where it is much faster than the libraries.
 //!
 //! The instructions are chosen at run time, and no compiler flag is needed. The results are those of
 //! `curve25519-dalek` and `blake3`, with which the tests compare. Nothing here runs in constant

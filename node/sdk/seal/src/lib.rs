@@ -1,4 +1,5 @@
-//! Salt, and fields that only named readers open. This crate has the formats of `docs/reference/sealing.md`, and
+//! Adds salt to transactions, and encrypts fields so that only named readers can open them.
+//! This crate has the formats of `docs/reference/sealing.md`, and
 //! makes no request.
 //!
 //! A writer builds its transaction in clear, and calls [`protect`] before it signs. That encrypts each field under

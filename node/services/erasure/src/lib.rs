@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `scan` | reads each block once, for erasures, refused copies and marks |
 //! | `catalog` | the erasures, and where the copies of their targets are |
-//! | `marks` | checks the marks that came from peers, and erases a repaired block before it is stored |
+//! | `marks` | checks peers' *marks*, which claim that a transaction was erased, and erases a repaired block before it is stored |
 //! | `work` | has the store and then the other holders purge the copies |
 //! | `retention` | declares the erasures that the periods of classes call for |
 //! | `plan`, `contents` | list the data that an erasure would remove, and its ground |

@@ -1,6 +1,6 @@
 //! Carries the proofs of moves between ledgers, in every validator.
 //!
-//! Proofs are pulled. Each node serves the notices of its own ledger, and a validator of the other ledger
+//! Proofs are pulled. Each node serves the *notices* of its own ledger, such as the lock of a move. A validator of the other ledger
 //! verifies them and writes to its own mempool. `cairn_moves` decides which transactions that takes.
 //!
 //! | module | does |

@@ -8,6 +8,7 @@ use std::{io, path::PathBuf};
 use cairn_ledger::{
     audit::AuditError,
     block::{BlockReference, Place},
+    chain::ChainFault,
     encoding::DecodeError,
     erasure::{FalseMark, Mark},
     genesis::GenesisError,
@@ -48,7 +49,7 @@ pub enum Error {
     #[error(transparent)]
     StoredMark(FalseMark),
     #[error("the certificate of block {height}: {source}")]
-    StoredCertificate { height: Height, source: CertificateError },
+    StoredCertificate { height: Height, source: ChainFault },
 
     /// `block` is the block that cannot be read or is invalid, if that is the cause.
     #[error("{name}: {fault}")]

@@ -14,7 +14,7 @@ use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header},
-    chain::parse_committed,
+    chain::{ChainFault, check_decided, parse_committed},
     federation::{Election, FederationTip},
     genesis::Genesis,
     ids::{Height, Position},
@@ -24,7 +24,6 @@ use cairn_ledger::{
     transaction::Parsed,
     trust::{Trust, TrustError},
     validator_set::ValidatorSet,
-    vote::CertificateError,
 };
 use cairn_store::{Store, StoreError};
 use parking_lot::RwLock;
@@ -79,7 +78,7 @@ enum Replay {
 pub enum SkipError {
     /// The known validators have not certified the block.
     #[error("block {0}: {1}")]
-    Undecided(Height, CertificateError),
+    Undecided(Height, ChainFault),
     /// The trust file contradicts the block.
     #[error(transparent)]
     Untrusted(#[from] TrustError),
@@ -354,8 +353,8 @@ impl History {
     ///
     /// # Errors
     /// The first check that fails.
-    pub fn verify(&self, block: &Block) -> Result<(), CertificateError> {
-        block.certificate.verify_header(&block.header, self.at(block.header.height))
+    pub fn verify(&self, block: &Block) -> Result<(), ChainFault> {
+        check_decided(&block.header, &block.certificate, self.at(block.header.height))
     }
 
     /// The validators that vote on the block at a height.

@@ -32,6 +32,7 @@ use cairn_chain::{
 use cairn_history::{History, SkipError};
 use cairn_ledger::{
     block::{Block, Header},
+    chain::check_parent,
     encoding::{DecodeError, Reader},
     ids::Height,
     validator_set::ValidatorSet,
@@ -432,7 +433,7 @@ async fn certified_pair(
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
     let is_current = [changed, height].contains(&history.tip().changed());
-    (is_current && next.parent == last.header.id()).then_some((last, next))
+    (is_current && check_parent(last.header.reference(), &next).is_ok()).then_some((last, next))
 }
 
 /// The certified headers that a peer has at the heights that the trust file names.

@@ -86,7 +86,8 @@ impl BranchCheck {
         }
     }
 
-    /// The header of a peer at a height, or its last one if that is lower.
+    /// The header of a peer at a height, or its last one if that is lower. Unlike [`BlockSource::header`] it also
+    /// asks without a connection, because a peer on another branch may refuse one.
     async fn certified(&self, peer: Peer, at_most: Height) -> Option<CertifiedHeader> {
         if at_most == Height(0) {
             return None;

@@ -31,6 +31,7 @@ impl PreparedBlock {
         voters: &Arc<ValidatorSet>,
     ) -> Result<Self, DecodeError> {
         let block = Block::decode(bytes, voters.founders())?;
+        // Decoding has checked that the certificate is for this header. The released `AuditError` has no `ChainFault`.
         let is_certified = block.certificate.verify_header(&block.header, voters).is_ok();
         let shares = cores.map(&block.body, |_, share| candidates(share, |_| None));
         let candidates = with_erased(&block, shares.into_iter().flatten().collect());

@@ -2,10 +2,10 @@
 //!
 //! A registration is a CREATE by the member key. It names its chain and the key that it replaces, so it
 //! takes effect once, and on one chain. In protocol 2 these two are in the metadata, and only the
-//! enrolment checks them. From protocol 3 on they are in `asset.data`, and a rule.
+//! admission checks them. From protocol 3 on they are in `asset.data`, and a rule.
 //!
 //! A recovery document is passed around before anybody has agreed to it. So its registrations are marked,
-//! and count in no other block: in protocol 2 by the enrolment, from protocol 3 on by a rule.
+//! and count in no other block: in protocol 2 by the admission, from protocol 3 on by a rule.
 
 use super::{Details, Federation};
 use crate::{

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use tokio_postgres::Config;
 
-/// The keys that this crate applies, each with its environment variable and its default.
+/// The keys that this module applies, each with its environment variable and its default.
 const OWN: [(&str, &str, &str); 9] = [
     ("host", "PGHOST", ""),
     ("hostaddr", "PGHOSTADDR", ""),
