@@ -58,7 +58,9 @@ class Release:
 
     def walk(self, module: tuple[str, ...], prefix: str) -> None:
         crate, item = self.defined[module]
-        for child in (crate["index"][str(it)] for it in item["inner"]["module"]["items"]):
+        for child in (
+            crate["index"][str(it)] for it in item["inner"]["module"]["items"]
+        ):
             target = child["inner"].get("use", child)
             entry = crate["paths"][str(target["id"])]
             key = (*entry["path"], entry["kind"])
@@ -88,13 +90,18 @@ class Writer:
         elif parts[0].startswith("cairn"):
             name = "::".join(parts)
         else:
-            name = FOREIGN.get("::".join(parts), f"{parts[0].removesuffix('_core')}::{parts[-1]}")
+            name = FOREIGN.get(
+                "::".join(parts), f"{parts[0].removesuffix('_core')}::{parts[-1]}"
+            )
         if not path["args"]:
             return name
         kind, given = variant(path["args"])
         if kind == "parenthesized":
             return f"{name}({', '.join(map(self.type, given['inputs']))}){self.output(given)}"
-        bound = [f"{it['name']} = {self.type(it['binding']['equality'])}" for it in given["constraints"]]
+        bound = [
+            f"{it['name']} = {self.type(it['binding']['equality'])}"
+            for it in given["constraints"]
+        ]
         return name + angled([*map(self.type, given["args"]), *bound])
 
     def type(self, value: Json) -> str:
@@ -112,7 +119,9 @@ class Writer:
             case "borrowed_ref", it:
                 lifetime = f"{it['lifetime']} " if it["lifetime"] else ""
                 target = self.type(it["type"])
-                return f"&{lifetime}{'mut ' * it['is_mutable']}" + (f"({target})" if "+" in target else target)
+                return f"&{lifetime}{'mut ' * it['is_mutable']}" + (
+                    f"({target})" if "+" in target else target
+                )
             case "slice", it:
                 return f"[{self.type(it)}]"
             case "array", it:
@@ -125,7 +134,7 @@ class Writer:
                 traits = [self.path(each["trait"]) for each in it["traits"]]
                 return "dyn " + " + ".join(filter(None, [*traits, it["lifetime"]]))
             case "trait_bound", it:
-                return "?" * (it["modifier"] == "maybe") + self.path(it["trait"])
+                return "?" * bool(it["modifier"] == "maybe") + self.path(it["trait"])
             case "use", it:
                 return f"use<{', '.join(map(self.type, it))}>"
             case "function_pointer", {"sig": it}:
@@ -148,32 +157,70 @@ class Writer:
             if kind == "const":
                 parameters.append(f"const {name}: {self.type(it['type'])}")
             elif not it.get("is_synthetic"):
-                parameters.append(f"{name}: {self.bounds(it['bounds'])}" if it.get("bounds") else name)
-        predicates = [it["bound_predicate"] for scope in scopes for it in scope["where_predicates"]]
-        where = ", ".join(f"{self.type(it['type'])}: {self.bounds(it['bounds'])}" for it in predicates)
-        return angled(sorted(parameters, key=lambda it: it[0] != "'")), where and f" where {where}"
+                parameters.append(
+                    f"{name}: {self.bounds(it['bounds'])}" if it.get("bounds") else name
+                )
+        predicates = [
+            it["bound_predicate"]
+            for scope in scopes
+            for it in scope["where_predicates"]
+        ]
+        where = ", ".join(
+            f"{self.type(it['type'])}: {self.bounds(it['bounds'])}" for it in predicates
+        )
+        return angled(
+            sorted(parameters, key=lambda it: it[0] != "'")
+        ), where and f" where {where}"
 
     def call(self, path: str, function: Json, *outer: Json) -> str:
         """A function with the same signature that calls this one."""
-        signature, (parameters, where) = function["sig"], self.generics(*outer, function["generics"])
-        inputs, output = [self.type(it) for _, it in signature["inputs"]], self.output(signature)
-        if inputs and signature["inputs"][0][0] == "self" and re.match("&[^']", inputs[0]):
+        signature, (parameters, where) = (
+            function["sig"],
+            self.generics(*outer, function["generics"]),
+        )
+        inputs, output = (
+            [self.type(it) for _, it in signature["inputs"]],
+            self.output(signature),
+        )
+        if (
+            inputs
+            and signature["inputs"][0][0] == "self"
+            and re.match("&[^']", inputs[0])
+        ):
             # Only a method lends the lifetime of its first argument to its result.
-            inputs[0], output = "&'own " + inputs[0][1:], re.sub("&(?!')", "&'own ", output).replace("'_", "'own")
+            inputs[0], output = (
+                "&'own " + inputs[0][1:],
+                re.sub("&(?!')", "&'own ", output).replace("'_", "'own"),
+            )
             parameters = angled([*filter(None, ["'own", parameters[1:-1]])])
         names = [f"a{at}" for at in range(len(inputs))]
-        declared = ", ".join(f"{name}: {it}" for name, it in zip(names, inputs, strict=True))
+        declared = ", ".join(
+            f"{name}: {it}" for name, it in zip(names, inputs, strict=True)
+        )
         const = "const " * function["header"]["is_const"]
         return f"{const}fn f{parameters}({declared}){output}{where} {{ {path}({', '.join(names)}) }}"
 
     def arm(self, path: str, item: Json) -> str:
         """Matches a struct or a variant, and names the types of its fields."""
         shape = variant(variant(item["inner"])[1]["kind"])[1] or []
-        numbers = shape if isinstance(shape, list) else shape["fields"] + [None] * shape["has_stripped_fields"]
+        numbers = (
+            shape
+            if isinstance(shape, list)
+            else shape["fields"] + [None] * shape["has_stripped_fields"]
+        )
         fields = self.items(numbers)
         rest = [".."] * (None in numbers or "non_exhaustive" in item["attrs"])
-        pattern = ", ".join([f"{'r#' * (it['name'] in KEYWORDS)}{it['name']}: a{at}" for at, it in enumerate(fields)] + rest)
-        types = [f"is::<{self.type(it['inner']['struct_field'])}>(a{at}); " for at, it in enumerate(fields)]
+        pattern = ", ".join(
+            [
+                f"{'r#' * (it['name'] in KEYWORDS)}{it['name']}: a{at}"
+                for at, it in enumerate(fields)
+            ]
+            + rest
+        )
+        types = [
+            f"is::<{self.type(it['inner']['struct_field'])}>(a{at}); "
+            for at, it in enumerate(fields)
+        ]
         return f"{path} {{ {pattern} }} => {{ {''.join(types)}}}"
 
     def impls(self, impls: list[Json]) -> Iterator[str]:
@@ -184,13 +231,21 @@ class Writer:
             self.self_type = self.type(impl["for"])
             if not impl["trait"]:
                 for item in self.items(impl["items"]):
-                    yield from self.uses(f"<{self.self_type}>::{item['name']}", item, impl["generics"])
+                    yield from self.uses(
+                        f"<{self.self_type}>::{item['name']}", item, impl["generics"]
+                    )
             elif all("lifetime" in it["kind"] for it in impl["generics"]["params"]):
                 name = self.path(impl["trait"])
-                if name.split("::")[-1] not in UNSTABLE_TRAITS and not name.startswith("utoipa"):
+                if name.split("::")[-1] not in UNSTABLE_TRAITS and not name.startswith(
+                    "utoipa"
+                ):
                     traits.setdefault(self.self_type, []).append(name)
         for name, bounds in traits.items():
-            yield re.sub(r"'\w+", "'static", f"fn f() where {name}: {' + '.join(sorted(bounds))} {{}}")
+            yield re.sub(
+                r"'\w+",
+                "'static",
+                f"fn f() where {name}: {' + '.join(sorted(bounds))} {{}}",
+            )
 
     def implementation(self, path: str, trait: Json) -> Iterator[str]:
         """Implements a trait with its required methods, and with all."""
@@ -198,13 +253,23 @@ class Writer:
         for item in self.items(trait["items"]):
             kind, function = variant(item["inner"])
             if kind == "assoc_type":
-                methods.append((f"type {item['name']}{self.generics(function['generics'])[0]} = ();", False))
+                methods.append(
+                    (
+                        f"type {item['name']}{self.generics(function['generics'])[0]} = ();",
+                        False,
+                    )
+                )
                 continue
             parameters, where = self.generics(function["generics"])
-            inputs = ", ".join(f"{name}: {self.type(it)}" for name, it in function["sig"]["inputs"])
+            inputs = ", ".join(
+                f"{name}: {self.type(it)}" for name, it in function["sig"]["inputs"]
+            )
             text = f"fn {item['name']}{parameters}({inputs}){self.output(function['sig'])}{where} {{ loop {{}} }}"
             methods.append((text, function["has_body"]))
-        for chosen in ([it for it, has_body in methods if not has_body], [it for it, _ in methods]):
+        for chosen in (
+            [it for it, has_body in methods if not has_body],
+            [it for it, _ in methods],
+        ):
             yield f"#[derive(Clone, Copy, Debug)] struct Own; impl {path} for Own {{ {' '.join(chosen)} }}"
 
     def uses(self, path: str, item: Json, *outer: Json) -> Iterator[str]:
@@ -217,14 +282,19 @@ class Writer:
             yield from self.implementation(path, inner)
         else:
             parameters, where = self.generics(inner["generics"])
-            self.self_type = path + angled([it["name"] for it in inner["generics"]["params"]])
+            self.self_type = path + angled(
+                [it["name"] for it in inner["generics"]["params"]]
+            )
             if kind == "type_alias":
                 yield f"fn f{parameters}(it: &{self.self_type}) {{ is::<{self.type(inner['type'])}>(it) }}"
                 return
             if kind == "struct":
                 arms = [self.arm(path, item)]
             else:
-                arms = [self.arm(f"{path}::{it['name']}", it) for it in self.items(inner["variants"])]
+                arms = [
+                    self.arm(f"{path}::{it['name']}", it)
+                    for it in self.items(inner["variants"])
+                ]
                 arms += ["_ => {}"] * ("non_exhaustive" in item["attrs"])
             yield f"fn f{parameters}(it: &{self.self_type}){where} {{ match it {{ {' '.join(arms)} }} }}"
             yield from self.impls(self.items(inner["impls"]))
@@ -232,21 +302,56 @@ class Writer:
 
 def document(checkout: Path) -> dict[str, Json]:
     """Rustdoc's JSON of the client, and of Cairn's crates that it depends on."""
-    tree = ["cargo", "tree", "--locked", "--package=cairn-client", "--edges=normal", "--prefix=none"]
-    packages = set(re.findall(r"^cairn-\S+", subprocess.check_output(tree, cwd=checkout, text=True), re.MULTILINE))
-    flags = {"RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --cap-lints=allow"}
-    command = ["cargo", "doc", "--quiet", "--locked", "--no-deps", "--target-dir=target"]
-    subprocess.run(command + [f"--package={it}" for it in packages], cwd=checkout, env=os.environ | flags, check=True)
-    return {it.stem: json.loads(it.read_text()) for it in (checkout / "target/doc").glob("*.json")}
+    tree = [
+        "cargo",
+        "tree",
+        "--locked",
+        "--package=cairn-client",
+        "--edges=normal",
+        "--prefix=none",
+    ]
+    packages = set(
+        re.findall(
+            r"^cairn-\S+",
+            subprocess.check_output(tree, cwd=checkout, text=True),
+            re.MULTILINE,
+        )
+    )
+    flags = {
+        "RUSTC_BOOTSTRAP": "1",
+        "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --cap-lints=allow",
+    }
+    command = [
+        "cargo",
+        "doc",
+        "--quiet",
+        "--locked",
+        "--no-deps",
+        "--target-dir=target",
+    ]
+    subprocess.run(
+        command + [f"--package={it}" for it in packages],
+        cwd=checkout,
+        env=os.environ | flags,
+        check=True,
+    )
+    return {
+        it.stem: json.loads(it.read_text())
+        for it in (checkout / "target/doc").glob("*.json")
+    }
 
 
 def main() -> None:
     release = Release(document(Path(sys.argv[1])))
-    print("// Generated by generate.py. A line that does not compile is a break of this release: do not edit it.")
+    print(
+        "// Generated by generate.py. A line that does not compile is a break of this release: do not edit it."
+    )
     for key, paths in sorted(release.paths.items()):
         crate, item = release.defined[key]
         shortest, *others = sorted(paths, key=len)
-        lines = [f"use {it};" for it in others] + [*Writer(release, crate).uses(shortest, item)]
+        lines = [f"use {it};" for it in others] + [
+            *Writer(release, crate).uses(shortest, item)
+        ]
         for line in dict.fromkeys(lines):
             print(f"const _: () = {{ {line} }};")
 
