@@ -22,9 +22,12 @@ struct Ballast(PathBuf);
 
 impl Ballast {
     fn of(world: &TikvFederation, store: &str) -> Self {
-        let path = world.folder(store).join("ballast");
+        // Against its capacity TiKV counts its engines, and any file in the folder of its snapshots.
+        let folder = world.folder(store).join("snap");
+        std::fs::create_dir_all(&folder).unwrap();
+        let path = folder.join("ballast");
         let file = File::create(&path).unwrap();
-        // Allocated blocks, not a sparse file: TiKV counts blocks.
+        // Allocated blocks, not a sparse file: the stand-in counts blocks.
         fallocate(&file, FallocateFlags::empty(), 0, BALLAST_BYTES).unwrap();
         Self(path)
     }
@@ -34,6 +37,17 @@ impl Drop for Ballast {
     fn drop(&mut self) {
         let _ = remove_file(&self.0);
     }
+}
+
+/// TiKV measures its disk once a minute, and the stand-in five times a second.
+fn await_measurement() {
+    if is_real_tikv() {
+        std::thread::sleep(std::time::Duration::from_secs(60));
+    }
+}
+
+fn is_real_tikv() -> bool {
+    std::env::var_os("CAIRN_TIKV_SERVERS").is_some()
 }
 
 #[test]
@@ -53,8 +67,13 @@ fn a_full_disk_is_reported_and_loses_nothing() {
     ] {
         let before: Vec<_> = federation.nodes.iter().map(|node| node.logged().len()).collect();
         let ballast: Vec<_> = full.iter().map(|store| Ballast::of(&world, store)).collect();
+        await_measurement();
         if full == [follower] {
             // Two of three stores have space, among them the leader.
+            further(&load, 10);
+        } else if full == [&*leader] && is_real_tikv() {
+            // Unlike the stand-in, TiKV hands the lead to a store with space.
+            until("another store leads", || (leading_store(servers) != leader).then_some(()));
             further(&load, 10);
         } else {
             until(&format!("the full disk of {by_whom} is named"), || {
@@ -67,6 +86,7 @@ fn a_full_disk_is_reported_and_loses_nothing() {
             until("what is stored is read", || node.has(&early).then_some(()));
         }
         drop(ballast);
+        await_measurement();
         further(&load, 10);
     }
     let mut acknowledged = load.stop();

@@ -31,9 +31,12 @@ async fn one_store_keeps_its_guarantees() {
     scans_are_as_documented(&client).await;
     large_transactions_end(&client).await;
     what_raft_cannot_carry_is_refused(&client).await;
-    async_commit_is_refused(&client).await;
     one_phase_commits_lose_no_update(&client).await;
-    raw_calls_are_refused(&servers.pd).await;
+    // TiKV serves both. The stand-in refuses them, so that no test can depend on them.
+    if std::env::var_os("CAIRN_TIKV_SERVERS").is_none() {
+        async_commit_is_refused(&client).await;
+        raw_calls_are_refused(&servers.pd).await;
+    }
 }
 
 async fn absent_keys_are_absent(client: &TransactionClient) {
