@@ -6,6 +6,7 @@
 //! factor 8 in one of the two accept different sets of crafted signatures; validators that mixed
 //! such libraries would disagree about blocks.
 
+mod external;
 mod key_cache;
 #[cfg(test)]
 mod tests;
@@ -21,7 +22,8 @@ use curve25519_dalek::{
 };
 use sha2::{Digest, Sha512};
 
-use self::key_cache::decode_key;
+pub use self::external::SignError;
+use self::{external::External, key_cache::decode_key};
 use crate::ids::PublicKey;
 
 /// Maximum number of claims that one batch equation covers. Larger batches are not faster.
@@ -206,8 +208,12 @@ impl<Key: Borrow<SigningKey>> Sign for Key {
     }
 
     fn sign_deterministically(&self, message: &[u8]) -> [u8; 64] {
-        let SigningKey { key, .. } = self.borrow();
-        ed25519_dalek::Signer::sign(key, message).to_bytes()
+        match self.borrow() {
+            SigningKey { key, external: None, .. } => {
+                ed25519_dalek::Signer::sign(key, message).to_bytes()
+            }
+            external => external.sign(message),
+        }
     }
 }
 
@@ -216,35 +222,43 @@ pub struct SigningKey {
     key: ed25519_dalek::SigningKey,
     /// Changes all signatures; see [`SigningKey::with_entropy`].
     entropy: Option<[u8; 32]>,
+    /// If it is there, it signs, and `key` is only a secret that was derived from it.
+    external: Option<External>,
 }
 
 impl SigningKey {
     /// The key of a 32-byte seed (RFC 8032).
     pub fn from_seed(seed: [u8; 32]) -> Self {
-        Self { key: ed25519_dalek::SigningKey::from_bytes(&seed), entropy: None }
+        Self { key: ed25519_dalek::SigningKey::from_bytes(&seed), entropy: None, external: None }
     }
 
-    /// The 32-byte seed, which must be kept secret.
+    /// The 32-byte seed, which must be kept secret. For an [external](Self::external) key it is a secret that cannot
+    /// sign for that key.
     pub fn seed(&self) -> [u8; 32] {
         self.key.to_bytes()
     }
 
     /// The public key.
     pub fn public(&self) -> PublicKey {
-        PublicKey(self.key.verifying_key().to_bytes())
+        self.external
+            .as_ref()
+            .map_or(PublicKey(self.key.verifying_key().to_bytes()), |it| it.public)
     }
 
     /// The same key, whose signatures also depend on `entropy`. A transaction's id covers its
     /// signatures, so with other entropy the same content becomes another transaction.
     #[must_use]
     pub fn with_entropy(&self, entropy: [u8; 32]) -> Self {
-        Self { key: self.key.clone(), entropy: Some(entropy) }
+        Self { key: self.key.clone(), entropy: Some(entropy), external: self.external.clone() }
     }
 
     /// Signs a message. The same message always gives the same signature, unless the entropy
-    /// differs.
+    /// differs. If an external signer fails, the signature is invalid; [`Self::try_sign`] says why.
     pub fn sign(&self, message: &[u8]) -> [u8; 64] {
         use ed25519_dalek::Signer;
+        if let Some(external) = &self.external {
+            return external.sign(message).unwrap_or([0; 64]);
+        }
         let Some(entropy) = &self.entropy else { return self.key.sign(message).to_bytes() };
         // RFC 8032 derives the nonce from the key and the message. The entropy is added to both, so
         // a nonce is secret and never used for two messages, whatever the entropy is.

@@ -15,7 +15,7 @@ use crate::{
     ids::{Hash, OutputReference, PublicKey},
     json::{self, JsonError, Spelling, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
-    signature::{self, Claim, SigningKey},
+    signature::{self, Claim, SignError, SigningKey},
 };
 
 /// Why a text is not a prepared transaction.
@@ -129,16 +129,20 @@ impl Prepared {
     /// Signs every input whose condition names one of these keys. Returns how many signatures it has
     /// added.
     pub fn sign(&mut self, keys: &[&SigningKey]) -> usize {
+        self.try_sign(keys).unwrap_or(0)
+    }
+
+    /// The same, with the error of an [external](SigningKey::external) signer.
+    pub fn try_sign(&mut self, keys: &[&SigningKey]) -> Result<usize, SignError> {
         let (messages, mut added) = (self.messages(), 0);
         for (input, message) in self.inputs.iter_mut().zip(messages) {
             let named = input.condition.keys();
             for key in keys.iter().filter(|key| named.contains(&key.public())) {
-                added += usize::from(
-                    input.signatures.insert(key.public(), key.sign(&message)).is_none(),
-                );
+                let signature = key.try_sign(&message)?;
+                added += usize::from(input.signatures.insert(key.public(), signature).is_none());
             }
         }
-        added
+        Ok(added)
     }
 
     /// Adds the signatures of another copy.
