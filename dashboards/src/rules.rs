@@ -117,6 +117,29 @@ pub struct AlertTest {
     pub fires: &'static [ExpectedAlert],
 }
 
+impl AlertTest {
+    /// A test with one value a minute. [`Self::fires_at`] or [`Self::silent_at`] completes it.
+    const fn new(why: &'static str) -> Self {
+        Self { why, step: "1m", series: &[], at: "", fires: &[] }
+    }
+
+    const fn step(self, step: &'static str) -> Self {
+        Self { step, ..self }
+    }
+
+    const fn series(self, series: &'static [(&'static str, &'static str)]) -> Self {
+        Self { series, ..self }
+    }
+
+    const fn fires_at(self, at: &'static str, fires: &'static [ExpectedAlert]) -> Self {
+        Self { at, fires, ..self }
+    }
+
+    const fn silent_at(self, at: &'static str) -> Self {
+        self.fires_at(at, &[])
+    }
+}
+
 /// An alert that must fire.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedAlert {
@@ -124,6 +147,16 @@ pub struct ExpectedAlert {
     pub labels: &'static [(&'static str, &'static str)],
     /// Its value, as formatted in the annotations.
     pub value: &'static str,
+}
+
+/// An alert for the whole cluster.
+const fn cluster(value: &'static str) -> ExpectedAlert {
+    ExpectedAlert { labels: &[], value }
+}
+
+/// An alert for the validator `alice`.
+const fn alice(value: &'static str) -> ExpectedAlert {
+    ExpectedAlert { labels: &[("cairndb_io_validator", "alice")], value }
 }
 
 /// A unit test of a recording rule.

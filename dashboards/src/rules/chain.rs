@@ -1,11 +1,6 @@
 //! Alerts for a cluster as a whole: quorum, progress, fault tolerance, double signing.
 
-use super::{Alert, AlertTest, ExpectedAlert, Severity};
-
-/// An alert for the whole cluster.
-pub(super) const fn cluster(value: &'static str) -> ExpectedAlert {
-    ExpectedAlert { labels: &[], value }
-}
+use super::{Alert, AlertTest, Severity, cluster};
 
 pub(super) const ALERTS: &[Alert] = &[
     NO_VALIDATORS,
@@ -33,40 +28,28 @@ const NO_VALIDATORS: Alert = Alert {
     summary: "No validator of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} responds",
     description: "Prometheus reads the metrics of no validator: none runs, or none can be reached. Clients can neither write nor read.",
     tests: &[
-        AlertTest {
-            why: "all four are down",
-            step: "1m",
-            series: &[
+        AlertTest::new("all four are down")
+            .series(&[
                 ("up{alice}", "1+0x5 0+0x20"),
                 ("up{bob}", "1+0x5 0+0x20"),
                 ("cairn_build_info{alice}", "1+0x5 stale"),
                 ("cairn_build_info{bob}", "1+0x5 stale"),
-            ],
-            at: "15m",
-            fires: &[cluster("2")],
-        },
-        AlertTest {
-            why: "one of four responds",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("15m", &[cluster("2")]),
+        AlertTest::new("one of four responds")
+            .series(&[
                 ("up{alice}", "1+0x5 0+0x20"),
                 ("up{bob}", "1+0x25"),
                 ("cairn_build_info{bob}", "1+0x25"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "only an observer is left",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("only an observer is left")
+            .series(&[
                 ("up{alice}", "0+0x30"),
                 ("up{audit, cairndb_io_observer=\"true\"}", "1+0x30"),
                 ("cairn_build_info{audit, cairndb_io_observer=\"true\"}", "1+0x30"),
-            ],
-            at: "25m",
-            fires: &[ExpectedAlert { labels: &[], value: "1" }],
-        },
+            ])
+            .fires_at("25m", &[cluster("1")]),
     ],
 };
 
@@ -83,45 +66,33 @@ const NO_QUORUM: Alert = Alert {
     summary: "Validators of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} see no quorum",
     description: "No validator can reach more than two thirds of the voting power; the best connected one lacks {{ $value }}. Until they are connected again nothing is decided: clients cannot write, reads continue.",
     tests: &[
-        AlertTest {
-            why: "two of four are down",
-            step: "1m",
-            series: &[
+        AlertTest::new("two of four are down")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power{bob}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "4+0x4 2+0x16"),
                 ("cairn_voting_power_reachable{bob}", "4+0x4 2+0x16"),
                 ("cairn_quorum_margin{alice}", "1+0x4 -1+0x16"),
                 ("cairn_quorum_margin{bob}", "1+0x4 -1+0x16"),
-            ],
-            at: "10m",
-            fires: &[cluster("2")],
-        },
-        AlertTest {
-            why: "one is disconnected, and the others have a quorum of the voting power",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("10m", &[cluster("2")]),
+        AlertTest::new("one is disconnected, and the others have a quorum of the voting power")
+            .series(&[
                 ("cairn_voting_power{alice}", "9+0x20"),
                 ("cairn_voting_power{bob}", "9+0x20"),
                 ("cairn_voting_power_reachable{alice}", "1+0x20"),
                 ("cairn_voting_power_reachable{bob}", "8+0x20"),
                 ("cairn_quorum_margin{alice}", "-1+0x20"),
                 ("cairn_quorum_margin{bob}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("10m"),
+        AlertTest::new("during the foundation")
+            .series(&[
                 ("cairn_voting_power{alice}", "0+0x20"),
                 ("cairn_voting_power_reachable{alice}", "0+0x20"),
                 ("cairn_quorum_margin{alice}", "-1+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
+            ])
+            .silent_at("15m"),
     ],
 };
 
@@ -141,57 +112,41 @@ const NO_LEADER: Alert = Alert {
     summary: "The log of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has no leader",
     description: "Validators with {{ $value }} of the voting power are connected, and none of them sees a leader of the log, which protocols 1 and 2 need: new transactions are not ordered, clients cannot write.",
     tests: &[
-        AlertTest {
-            why: "a quorum without a leader",
-            step: "1m",
-            series: &[
+        AlertTest::new("a quorum without a leader")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "3+0x20"),
                 ("cairn_quorum_margin{alice}", "0+0x20"),
                 ("cairn_order_has_leader{alice}", "1+0x4 0+0x16"),
                 ("cairn_order_has_leader{bob}", "1+0x4 0+0x16"),
-            ],
-            at: "10m",
-            fires: &[cluster("3")],
-        },
-        AlertTest {
-            why: "protocol 3 decides without a leader",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("10m", &[cluster("3")]),
+        AlertTest::new("protocol 3 decides without a leader")
+            .series(&[
                 ("cairn_protocol{alice}", "3+0x20"),
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "4+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "one validator lost its log and sees no leader; the others see one",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("10m"),
+        AlertTest::new("one validator lost its log and sees no leader; the others see one")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "4+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "0+0x20"),
                 ("cairn_order_has_leader{bob}", "1+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "no quorum, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("10m"),
+        AlertTest::new("no quorum, for which there is another alert")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "2+0x20"),
                 ("cairn_quorum_margin{alice}", "-1+0x20"),
                 ("cairn_order_has_leader{alice}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .silent_at("10m"),
     ],
 };
 
@@ -215,40 +170,32 @@ const QUORUM_AT_RISK: Alert = Alert {
     summary: "One more loss stops {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
     description: "Voting power of {{ $value }} is missing. The remaining validators are a quorum only if none of them fails: after one more loss, nothing is decided.",
     tests: &[
-        AlertTest {
-            why: "one of four is down",
-            step: "1m",
-            series: &[
+        AlertTest::new("one of four is down")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power{bob}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "3+0x20"),
                 ("cairn_voting_power_reachable{bob}", "3+0x20"),
                 ("cairn_quorum_margin{alice}", "0+0x20"),
                 ("cairn_quorum_margin{bob}", "0+0x20"),
-            ],
-            at: "15m",
-            fires: &[cluster("1")],
-        },
-        AlertTest {
-            why: "one of four is connected and does not vote, which only its own metrics show",
-            step: "1m",
-            series: &[
-                ("cairn_voting_power{alice}", "4+0x20"),
-                ("cairn_voting_power{bob}", "4+0x20"),
-                ("cairn_voting_power_reachable{alice}", "3+0x20"),
-                ("cairn_voting_power_reachable{bob}", "4+0x20"),
-                ("cairn_quorum_margin{alice}", "0+0x20"),
-                ("cairn_quorum_margin{bob}", "1+0x20"),
-                ("cairn_voting{alice}", "0+0x20"),
-                ("cairn_voting{bob}", "1+0x20"),
-            ],
-            at: "15m",
-            fires: &[cluster("1")],
-        },
-        AlertTest {
-            why: "only the connection between two of four is down",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("15m", &[cluster("1")]),
+        AlertTest::new(
+            "one of four is connected and does not vote, which only its own metrics show",
+        )
+        .series(&[
+            ("cairn_voting_power{alice}", "4+0x20"),
+            ("cairn_voting_power{bob}", "4+0x20"),
+            ("cairn_voting_power_reachable{alice}", "3+0x20"),
+            ("cairn_voting_power_reachable{bob}", "4+0x20"),
+            ("cairn_quorum_margin{alice}", "0+0x20"),
+            ("cairn_quorum_margin{bob}", "1+0x20"),
+            ("cairn_voting{alice}", "0+0x20"),
+            ("cairn_voting{bob}", "1+0x20"),
+        ])
+        .fires_at("15m", &[cluster("1")]),
+        AlertTest::new("only the connection between two of four is down")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x20"),
                 ("cairn_voting_power{bob}", "4+0x20"),
                 ("cairn_voting_power_reachable{alice}", "3+0x20"),
@@ -257,14 +204,10 @@ const QUORUM_AT_RISK: Alert = Alert {
                 ("cairn_quorum_margin{bob}", "1+0x20"),
                 ("cairn_voting{alice}", "1+0x20"),
                 ("cairn_voting{bob}", "1+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "one of seven does not vote",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("one of seven does not vote")
+            .series(&[
                 ("cairn_voting_power{alice}", "7+0x20"),
                 ("cairn_voting_power{bob}", "7+0x20"),
                 ("cairn_voting_power_reachable{alice}", "6+0x20"),
@@ -273,46 +216,32 @@ const QUORUM_AT_RISK: Alert = Alert {
                 ("cairn_quorum_margin{bob}", "2+0x20"),
                 ("cairn_voting{alice}", "0+0x20"),
                 ("cairn_voting{bob}", "1+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "three validators never tolerate a fault",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("three validators never tolerate a fault")
+            .series(&[
                 ("cairn_voting_power{alice}", "3+0x20"),
                 ("cairn_voting_power_reachable{alice}", "3+0x20"),
                 ("cairn_quorum_margin{alice}", "0+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "one of seven is down, and another one may fail",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("one of seven is down, and another one may fail")
+            .series(&[
                 ("cairn_voting_power{alice}", "7+0x20"),
                 ("cairn_voting_power_reachable{alice}", "6+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a rolling update",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("a rolling update")
+            .series(&[
                 ("cairn_voting_power{alice}", "4+0x30"),
                 (
                     "cairn_voting_power_reachable{alice}",
                     "3 3 4 3 3 4 3 3 4 3 3 4 3 3 4 3 3 4 3 3 4",
                 ),
                 ("cairn_quorum_margin{alice}", "0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1"),
-            ],
-            at: "19m",
-            fires: &[],
-        },
+            ])
+            .silent_at("19m"),
     ],
 };
 
@@ -335,90 +264,64 @@ const CHAIN_STALLED: Alert = Alert {
     summary: "The chain of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is stalled",
     description: "{{ $value }} transactions are pending, there is a quorum, and no block was decided for five minutes: clients cannot write.",
     tests: &[
-        AlertTest {
-            why: "transactions are pending, and nothing is decided",
-            step: "1m",
-            series: &[
+        AlertTest::new("transactions are pending, and nothing is decided")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "7+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "1+0x20"),
                 ("cairn_height{alice}", "40+1x4 44+0x20"),
                 ("cairn_height{bob}", "40+1x4 44+0x20"),
-            ],
-            at: "12m",
-            fires: &[cluster("7")],
-        },
-        AlertTest {
-            why: "nothing is decided in protocol 3, which needs no leader",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("12m", &[cluster("7")]),
+        AlertTest::new("nothing is decided in protocol 3, which needs no leader")
+            .series(&[
                 ("cairn_protocol{alice}", "3+0x20"),
                 ("cairn_pending_transactions{alice}", "7+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "0+0x20"),
                 ("cairn_height{alice}", "44+0x20"),
-            ],
-            at: "12m",
-            fires: &[cluster("7")],
-        },
-        AlertTest {
-            why: "an idle chain",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("12m", &[cluster("7")]),
+        AlertTest::new("an idle chain")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "0+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "1+0x20"),
                 ("cairn_height{alice}", "44+0x20"),
-            ],
-            at: "12m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "the store is unreachable, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("12m"),
+        AlertTest::new("the store is unreachable, for which there is another alert")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "7+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "0+0x20"),
                 ("cairn_order_has_leader{alice}", "1+0x20"),
                 ("cairn_height{alice}", "44+0x20"),
-            ],
-            at: "12m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "the log has no leader before protocol 3, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("12m"),
+        AlertTest::new("the log has no leader before protocol 3, for which there is another alert")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "7+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "0+0x20"),
                 ("cairn_height{alice}", "44+0x20"),
-            ],
-            at: "12m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "under load, and blocks are decided",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("12m"),
+        AlertTest::new("under load, and blocks are decided")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "700+0x20"),
                 ("cairn_quorum_margin{alice}", "1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
                 ("cairn_order_has_leader{alice}", "1+0x20"),
                 ("cairn_height{alice}", "44+60x20"),
-            ],
-            at: "12m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "transactions are pending only at a disconnected validator",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("12m"),
+        AlertTest::new("transactions are pending only at a disconnected validator")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "7+0x20"),
                 ("cairn_quorum_margin{alice}", "-1+0x20"),
                 ("cairn_store_reachable{alice}", "1+0x20"),
@@ -428,10 +331,8 @@ const CHAIN_STALLED: Alert = Alert {
                 ("cairn_order_has_leader{bob}", "1+0x20"),
                 ("cairn_height{alice}", "44+0x20"),
                 ("cairn_height{bob}", "44+0x20"),
-            ],
-            at: "12m",
-            fires: &[],
-        },
+            ])
+            .silent_at("12m"),
     ],
 };
 
@@ -449,36 +350,24 @@ const ROUNDS_HIGH: Alert = Alert {
     summary: "Blocks of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} take {{ $value | humanize }} rounds",
     description: "Validators often reject the first proposal of a block, or receive it too late. Validators that are down do not explain all of it. Commits are slow.",
     tests: &[
-        AlertTest {
-            why: "every other block takes three rounds",
-            step: "1m",
-            series: &[
+        AlertTest::new("every other block takes three rounds")
+            .series(&[
                 ("cairn_rounds_sum{alice}", "0+20x60"),
                 ("cairn_rounds_count{alice}", "0+10x60"),
-            ],
-            at: "40m",
-            fires: &[cluster("2")],
-        },
-        AlertTest {
-            why: "one proposer of four is down",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("40m", &[cluster("2")]),
+        AlertTest::new("one proposer of four is down")
+            .series(&[
                 ("cairn_rounds_sum{alice}", "0+50x60"),
                 ("cairn_rounds_count{alice}", "0+40x60"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "too few blocks for an average",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("40m"),
+        AlertTest::new("too few blocks for an average")
+            .series(&[
                 ("cairn_rounds_sum{alice}", "0+2x60"),
                 ("cairn_rounds_count{alice}", "0+1x60"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
+            ])
+            .silent_at("40m"),
     ],
 };
 
@@ -494,43 +383,31 @@ const VOTE_LATENCY_HIGH: Alert = Alert {
     summary: "Voting in {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} takes {{ $value | humanizeDuration }}",
     description: "One block in ten takes that long or longer from its proposal to its decision: the network, the disks or the CPUs are slow. Commits are slow.",
     tests: &[
-        AlertTest {
-            why: "most decisions take two seconds",
-            step: "1m",
-            series: &[
+        AlertTest::new("most decisions take two seconds")
+            .series(&[
                 ("cairn_decision_seconds_bucket{alice, le=\"0.5\"}", "0+2x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"1.0\"}", "0+2x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"2.5\"}", "0+10x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"+Inf\"}", "0+10x60"),
                 ("cairn_decision_seconds_count{alice}", "0+10x60"),
-            ],
-            at: "40m",
-            fires: &[cluster("2.312s")],
-        },
-        AlertTest {
-            why: "a few slow blocks of an idle chain",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("40m", &[cluster("2.312s")]),
+        AlertTest::new("a few slow blocks of an idle chain")
+            .series(&[
                 ("cairn_decision_seconds_bucket{alice, le=\"1.0\"}", "0+0x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"2.5\"}", "0+1x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"+Inf\"}", "0+1x60"),
                 ("cairn_decision_seconds_count{alice}", "0+1x60"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "validators on several continents",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("40m"),
+        AlertTest::new("validators on several continents")
+            .series(&[
                 ("cairn_decision_seconds_bucket{alice, le=\"0.5\"}", "0+2x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"1.0\"}", "0+10x60"),
                 ("cairn_decision_seconds_bucket{alice, le=\"+Inf\"}", "0+10x60"),
                 ("cairn_decision_seconds_count{alice}", "0+10x60"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
+            ])
+            .silent_at("40m"),
     ],
 };
 
@@ -547,26 +424,14 @@ const DOUBLE_SIGN: Alert = Alert {
     summary: "A validator of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} signed two conflicting messages",
     description: "Validators hold the proof that a key signed two different votes or proposals where one is allowed: a key was copied, a volume was restored, or a member is malicious. The ledger is correct while less than a third of the voting power does so.",
     tests: &[
-        AlertTest {
-            why: "the first piece of evidence",
-            step: "1m",
-            series: &[("cairn_evidence_total{alice, kind=\"votes\"}", "_x10 1+0x10")],
-            at: "11m",
-            fires: &[cluster("1")],
-        },
-        AlertTest {
-            why: "another one, hours later",
-            step: "1m",
-            series: &[("cairn_evidence_total{alice, kind=\"votes\"}", "1+0x120 2+0x30")],
-            at: "125m",
-            fires: &[cluster("1.0169491525423728")],
-        },
-        AlertTest {
-            why: "evidence from hours ago",
-            step: "1m",
-            series: &[("cairn_evidence_total{alice, kind=\"votes\"}", "_x10 1+0x240")],
-            at: "200m",
-            fires: &[],
-        },
+        AlertTest::new("the first piece of evidence")
+            .series(&[("cairn_evidence_total{alice, kind=\"votes\"}", "_x10 1+0x10")])
+            .fires_at("11m", &[cluster("1")]),
+        AlertTest::new("another one, hours later")
+            .series(&[("cairn_evidence_total{alice, kind=\"votes\"}", "1+0x120 2+0x30")])
+            .fires_at("125m", &[cluster("1.0169491525423728")]),
+        AlertTest::new("evidence from hours ago")
+            .series(&[("cairn_evidence_total{alice, kind=\"votes\"}", "_x10 1+0x240")])
+            .silent_at("200m"),
     ],
 };

@@ -1,6 +1,6 @@
 //! Alerts for links to other ledgers and shards. They never fire for clusters without links.
 
-use super::{Alert, AlertTest, ExpectedAlert, Severity, store::alice};
+use super::{Alert, AlertTest, ExpectedAlert, Severity, alice};
 
 pub(super) const ALERTS: &[Alert] = &[FROZEN, MOVES_STUCK, UNCHECKED, NOT_ELECTED];
 
@@ -17,20 +17,12 @@ const FROZEN: Alert = Alert {
     summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is frozen",
     description: "The other ledger had a recovery or a fork. No shares move over the link until the members have compared both ledgers and reopened it.",
     tests: &[
-        AlertTest {
-            why: "the other ledger was restored",
-            step: "1m",
-            series: &[("cairn_link_frozen{alice, link=\"partners\"}", "0+0x5 1+0x40")],
-            at: "40m",
-            fires: &[partners("1")],
-        },
-        AlertTest {
-            why: "it was reopened",
-            step: "1m",
-            series: &[("cairn_link_frozen{alice, link=\"partners\"}", "1+0x5 0+0x40")],
-            at: "40m",
-            fires: &[],
-        },
+        AlertTest::new("the other ledger was restored")
+            .series(&[("cairn_link_frozen{alice, link=\"partners\"}", "0+0x5 1+0x40")])
+            .fires_at("40m", &[partners("1")]),
+        AlertTest::new("it was reopened")
+            .series(&[("cairn_link_frozen{alice, link=\"partners\"}", "1+0x5 0+0x40")])
+            .silent_at("40m"),
     ],
 };
 
@@ -43,23 +35,15 @@ const MOVES_STUCK: Alert = Alert {
     summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has moves that do not end",
     description: "Their shares stay locked until the other ledger proves an arrival or an expiry. Usually it has no quorum, or one ledger cannot reach the other.",
     tests: &[
-        AlertTest {
-            why: "the other ledger is down",
-            step: "1m",
-            series: &[("cairn_link_oldest_move_seconds{alice, link=\"partners\"}", "900+0x45")],
-            at: "40m",
-            fires: &[partners("900")],
-        },
-        AlertTest {
-            why: "one validator lags",
-            step: "1m",
-            series: &[
+        AlertTest::new("the other ledger is down")
+            .series(&[("cairn_link_oldest_move_seconds{alice, link=\"partners\"}", "900+0x45")])
+            .fires_at("40m", &[partners("900")]),
+        AlertTest::new("one validator lags")
+            .series(&[
                 ("cairn_link_oldest_move_seconds{alice, link=\"partners\"}", "900+0x45"),
                 ("cairn_link_oldest_move_seconds{bob, link=\"partners\"}", "0+0x45"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
+            ])
+            .silent_at("40m"),
     ],
 };
 
@@ -72,26 +56,18 @@ const UNCHECKED: Alert = Alert {
     summary: "The link {{ $labels.link }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} does not follow the other ledger",
     description: "No validator has seen the other ledger for ten minutes. Nothing arrives from it, and the link may trust validators that have left.",
     tests: &[
-        AlertTest {
-            why: "an API key was revoked",
-            step: "1m",
-            series: &[
+        AlertTest::new("an API key was revoked")
+            .series(&[
                 ("cairn_link_unchecked_seconds{alice, link=\"partners\"}", "900+0x45"),
                 ("cairn_link_open{alice, link=\"partners\"}", "1+0x45"),
-            ],
-            at: "40m",
-            fires: &[partners("900")],
-        },
-        AlertTest {
-            why: "the link is closed",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("40m", &[partners("900")]),
+        AlertTest::new("the link is closed")
+            .series(&[
                 ("cairn_link_unchecked_seconds{alice, link=\"partners\"}", "900+0x45"),
                 ("cairn_link_open{alice, link=\"partners\"}", "0+0x45"),
-            ],
-            at: "40m",
-            fires: &[],
-        },
+            ])
+            .silent_at("40m"),
     ],
 };
 
@@ -104,19 +80,11 @@ const NOT_ELECTED: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} lacks a link that it is configured with",
     description: "Its file of links is invalid, or a link of it cannot be elected. Its status has the reason.",
     tests: &[
-        AlertTest {
-            why: "the chain id is wrong",
-            step: "1m",
-            series: &[("cairn_links_file_problem{alice}", "1+0x45")],
-            at: "40m",
-            fires: &[alice("1")],
-        },
-        AlertTest {
-            why: "a new shard starts",
-            step: "1m",
-            series: &[("cairn_links_file_problem{alice}", "0+0x35 1+0x10")],
-            at: "40m",
-            fires: &[],
-        },
+        AlertTest::new("the chain id is wrong")
+            .series(&[("cairn_links_file_problem{alice}", "1+0x45")])
+            .fires_at("40m", &[alice("1")]),
+        AlertTest::new("a new shard starts")
+            .series(&[("cairn_links_file_problem{alice}", "0+0x35 1+0x10")])
+            .silent_at("40m"),
     ],
 };

@@ -14,23 +14,18 @@ const OBSERVER_DOWN: Alert = Alert {
     summary: "The observer {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is down",
     description: "Prometheus cannot scrape it. Its readers and its sinks get nothing; the validators are not affected.",
     tests: &[
-        AlertTest {
-            why: "it has crashed",
-            step: "1m",
-            series: &[("up{audit, cairndb_io_observer=\"true\"}", "1 0+0x20")],
-            at: "10m",
-            fires: &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "0" }],
-        },
-        AlertTest {
-            why: "a validator is down",
-            step: "1m",
-            series: &[
+        AlertTest::new("it has crashed")
+            .series(&[("up{audit, cairndb_io_observer=\"true\"}", "1 0+0x20")])
+            .fires_at(
+                "10m",
+                &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "0" }],
+            ),
+        AlertTest::new("a validator is down")
+            .series(&[
                 ("up{audit, cairndb_io_observer=\"true\"}", "1+0x20"),
                 ("up{alice}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .silent_at("10m"),
     ],
 };
 
@@ -46,28 +41,20 @@ const OBSERVER_BEHIND: Alert = Alert {
     summary: "The observer {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is behind",
     description: "It has not been current for {{ $value | humanizeDuration }}, and does not catch up. It refuses reads, unless stale ones are allowed, and its sinks are behind too.",
     tests: &[
-        AlertTest {
-            why: "it reaches no validator",
-            step: "1m",
-            series: &[
+        AlertTest::new("it reaches no validator")
+            .series(&[
                 ("cairn_observer{audit}", "1+0x30"),
                 ("cairn_observer_staleness_seconds{audit}", "0+60x30"),
-            ],
-            at: "20m",
-            fires: &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "20m 0s" }],
-        },
-        AlertTest {
-            why: "a new observer that catches up",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("20m", &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "20m 0s" }]),
+        AlertTest::new("a new observer that catches up")
+            .series(&[
                 ("cairn_observer{audit}", "1+0x30"),
                 ("cairn_observer_staleness_seconds{audit}", "0+60x30"),
                 ("cairn_height{audit}", "0+1000x30"),
                 ("cairn_best_peer_height{audit}", "90000+10x30"),
-            ],
-            at: "20m",
-            fires: &[],
-        },
+            ])
+            .silent_at("20m"),
     ],
 };
 
@@ -85,30 +72,18 @@ const SOURCE_LYING: Alert = Alert {
     summary: "An observer or a sink of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} got an invalid block",
     description: "It used another source, and stored nothing of that block. The source is damaged, is on another branch, or lies.",
     tests: &[
-        AlertTest {
-            why: "the first lie to an observer",
-            step: "1m",
-            series: &[("cairn_observer_source_lies_total{audit, validator=\"bob\"}", "_x5 1+0x9")],
-            at: "10m",
-            fires: &[ExpectedAlert { labels: &[("validator", "bob")], value: "1" }],
-        },
-        AlertTest {
-            why: "a lie to a sink",
-            step: "1m",
-            series: &[("cairn_sink_source_faults_total{audit, sink=\"postgres\", fault=\"invalid\"}", "0+0x60 2+0x20")],
-            at: "70m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "2" }],
-        },
-        AlertTest {
-            why: "an old lie, and a source that is down",
-            step: "1m",
-            series: &[
+        AlertTest::new("the first lie to an observer")
+            .series(&[("cairn_observer_source_lies_total{audit, validator=\"bob\"}", "_x5 1+0x9")])
+            .fires_at("10m", &[ExpectedAlert { labels: &[("validator", "bob")], value: "1" }]),
+        AlertTest::new("a lie to a sink")
+            .series(&[("cairn_sink_source_faults_total{audit, sink=\"postgres\", fault=\"invalid\"}", "0+0x60 2+0x20")])
+            .fires_at("70m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "2" }]),
+        AlertTest::new("an old lie, and a source that is down")
+            .series(&[
                 ("cairn_observer_source_lies_total{audit, validator=\"bob\"}", "1+0x80"),
                 ("cairn_sink_source_faults_total{audit, sink=\"postgres\", fault=\"unreachable\"}", "0+5x80"),
-            ],
-            at: "70m",
-            fires: &[],
-        },
+            ])
+            .silent_at("70m"),
     ],
 };
 
@@ -121,19 +96,14 @@ const READ_DISAGREEMENT: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} and a validator disagree on a certified read",
     description: "That signature was not used. One of the two has a damaged index or another version, or lies.",
     tests: &[
-        AlertTest {
-            why: "two signatures for another result",
-            step: "1m",
-            series: &[("cairn_read_disagreements_total{audit}", "0+0x60 2+0x20")],
-            at: "70m",
-            fires: &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "2" }],
-        },
-        AlertTest {
-            why: "last week",
-            step: "1m",
-            series: &[("cairn_read_disagreements_total{audit}", "2+0x80")],
-            at: "70m",
-            fires: &[],
-        },
+        AlertTest::new("two signatures for another result")
+            .series(&[("cairn_read_disagreements_total{audit}", "0+0x60 2+0x20")])
+            .fires_at(
+                "70m",
+                &[ExpectedAlert { labels: &[("cairndb_io_validator", "audit")], value: "2" }],
+            ),
+        AlertTest::new("last week")
+            .series(&[("cairn_read_disagreements_total{audit}", "2+0x80")])
+            .silent_at("70m"),
     ],
 };

@@ -1,7 +1,7 @@
 //! Alerts for faults that a chain of protocol 3 works around: a log that orders nothing, and validators
 //! that are passed over.
 
-use super::{Alert, AlertTest, ExpectedAlert, Severity, chain::cluster};
+use super::{Alert, AlertTest, ExpectedAlert, Severity, cluster};
 
 pub(super) const ALERTS: &[Alert] =
     &[LOG_UNAVAILABLE, LOG_BYPASSED, LEADER_DEPOSED, PROPOSER_PASSED_OVER];
@@ -22,52 +22,36 @@ const LOG_UNAVAILABLE: Alert = Alert {
     summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} decides blocks without its log",
     description: "No validator sees a leader of the log. Clients can write: batches go directly to all validators, and each proposer chooses their order.",
     tests: &[
-        AlertTest {
-            why: "a quorum without a leader",
-            step: "1m",
-            series: &[
+        AlertTest::new("a quorum without a leader")
+            .series(&[
                 ("cairn_protocol{alice}", "3+0x30"),
                 ("cairn_quorum_margin{alice}", "0+0x30"),
                 ("cairn_order_absent{alice}", "0+0x30"),
                 ("cairn_order_has_leader{alice}", "1+0x4 0+0x26"),
-            ],
-            at: "25m",
-            fires: &[cluster("0")],
-        },
-        AlertTest {
-            why: "there is no log",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("25m", &[cluster("0")]),
+        AlertTest::new("there is no log")
+            .series(&[
                 ("cairn_protocol{alice}", "3+0x30"),
                 ("cairn_quorum_margin{alice}", "1+0x30"),
                 ("cairn_order_absent{alice}", "1+0x30"),
                 ("cairn_order_has_leader{alice}", "0+0x30"),
-            ],
-            at: "25m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "protocol 2, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("25m"),
+        AlertTest::new("protocol 2, for which there is another alert")
+            .series(&[
                 ("cairn_protocol{alice}", "2+0x30"),
                 ("cairn_quorum_margin{alice}", "1+0x30"),
                 ("cairn_order_has_leader{alice}", "0+0x30"),
-            ],
-            at: "25m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "no quorum, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("25m"),
+        AlertTest::new("no quorum, for which there is another alert")
+            .series(&[
                 ("cairn_protocol{alice}", "3+0x30"),
                 ("cairn_quorum_margin{alice}", "-1+0x30"),
                 ("cairn_order_has_leader{alice}", "0+0x30"),
-            ],
-            at: "25m",
-            fires: &[],
-        },
+            ])
+            .silent_at("25m"),
     ],
 };
 
@@ -87,50 +71,34 @@ const LOG_BYPASSED: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the batches of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} bypass the log",
     description: "The log has a leader, and orders almost no batch in time. Clients can write. If the log is slow or busy, let proposers wait longer for it with log_wait_ms (spec.logWait on Kubernetes). If the members are too far apart for a log, the order direct is the remedy.",
     tests: &[
-        AlertTest {
-            why: "the log is late for nineteen batches of twenty",
-            step: "1m",
-            series: &[
+        AlertTest::new("the log is late for nineteen batches of twenty")
+            .series(&[
                 ("cairn_batches_total{alice, path=\"direct\"}", "0+95x60"),
                 ("cairn_batches_total{alice, path=\"log\"}", "0+5x60"),
                 ("cairn_order_has_leader{alice}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[cluster("95%")],
-        },
-        AlertTest {
-            why: "the log is late only at one distant member",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("50m", &[cluster("95%")]),
+        AlertTest::new("the log is late only at one distant member")
+            .series(&[
                 ("cairn_batches_total{alice, path=\"direct\"}", "0+100x60"),
                 ("cairn_order_has_leader{alice}", "1+0x60"),
                 ("cairn_batches_total{bob, path=\"direct\"}", "0+25x60"),
                 ("cairn_batches_total{bob, path=\"log\"}", "0+75x60"),
                 ("cairn_order_has_leader{bob}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "there is no log, or it has no leader",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("50m"),
+        AlertTest::new("there is no log, or it has no leader")
+            .series(&[
                 ("cairn_batches_total{alice, path=\"direct\"}", "0+100x60"),
                 ("cairn_order_has_leader{alice}", "0+0x60"),
-            ],
-            at: "50m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "too few batches for a share",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("50m"),
+        AlertTest::new("too few batches for a share")
+            .series(&[
                 ("cairn_batches_total{alice, path=\"direct\"}", "0+1x60"),
                 ("cairn_order_has_leader{alice}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[],
-        },
+            ])
+            .silent_at("50m"),
     ],
 };
 
@@ -144,23 +112,15 @@ const LEADER_DEPOSED: Alert = Alert {
     summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is deposed as leader again and again",
     description: "It takes the lead of the log and does not order the batches of the others, who then replace it. Clients can write. Its disk or its line is too slow, or it is malicious.",
     tests: &[
-        AlertTest {
-            why: "deposed every twenty minutes",
-            step: "1m",
-            series: &[(
+        AlertTest::new("deposed every twenty minutes")
+            .series(&[(
                 "cairn_order_deposed{alice, validator=\"dave\"}",
                 "1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14 1+0x4 0+0x14",
-            )],
-            at: "70m",
-            fires: &[DAVE],
-        },
-        AlertTest {
-            why: "deposed once",
-            step: "1m",
-            series: &[("cairn_order_deposed{alice, validator=\"dave\"}", "1+0x20 0+0x60")],
-            at: "61m",
-            fires: &[],
-        },
+            )])
+            .fires_at("70m", &[DAVE]),
+        AlertTest::new("deposed once")
+            .series(&[("cairn_order_deposed{alice, validator=\"dave\"}", "1+0x20 0+0x60")])
+            .silent_at("61m"),
     ],
 };
 
@@ -186,10 +146,8 @@ const PROPOSER_PASSED_OVER: Alert = Alert {
     summary: "{{ $labels.validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} keeps failing as proposer",
     description: "It is connected, and its proposals are late or rejected, so the others take its turns. Clients can write. Its line, its disk or its CPU is too slow, or its clock is off.",
     tests: &[
-        AlertTest {
-            why: "a connected peer fails each turn that it gets",
-            step: "1m",
-            series: &[
+        AlertTest::new("a connected peer fails each turn that it gets")
+            .series(&[
                 ("cairn_proposer_passed_over{alice, validator=\"bob\"}", "0+0x60"),
                 ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "1+0x60"),
                 ("cairn_peer_round_trip_seconds{alice, validator=\"bob\"}", "0.01+0x60"),
@@ -197,59 +155,41 @@ const PROPOSER_PASSED_OVER: Alert = Alert {
                 ("cairn_certificates_total{alice}", "0+100x60"),
                 ("cairn_validators{alice}", "4+0x60"),
                 ("cairn_quorum{alice}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[DAVE],
-        },
-        AlertTest {
-            why: "only the failing validator is scraped",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("50m", &[DAVE]),
+        AlertTest::new("only the failing validator is scraped")
+            .series(&[
                 ("cairn_proposer_passed_over{dave, validator=\"dave\"}", "1+0x60"),
                 ("cairn_certificates_total{dave}", "0+100x60"),
                 ("cairn_validators{dave}", "4+0x60"),
                 ("cairn_quorum{dave}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[DAVE],
-        },
-        AlertTest {
-            why: "it was restarted under load, and the chain has been quiet since",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("50m", &[DAVE]),
+        AlertTest::new("it was restarted under load, and the chain has been quiet since")
+            .series(&[
                 ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "0 1+0x60"),
                 ("cairn_peer_round_trip_seconds{alice, validator=\"dave\"}", "0.01+0x60"),
                 ("cairn_certificates_total{alice}", "0 5000+1x60"),
                 ("cairn_validators{alice}", "4+0x60"),
                 ("cairn_quorum{alice}", "1+0x60"),
-            ],
-            at: "45m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it is down, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("45m"),
+        AlertTest::new("it is down, for which there is another alert")
+            .series(&[
                 ("cairn_proposer_passed_over{alice, validator=\"dave\"}", "1+0x60"),
                 ("cairn_certificates_total{alice}", "0+100x60"),
                 ("cairn_validators{alice}", "4+0x60"),
                 ("cairn_quorum{alice}", "1+0x60"),
-            ],
-            at: "50m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it does not vote, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("50m"),
+        AlertTest::new("it does not vote, for which there is another alert")
+            .series(&[
                 ("cairn_proposer_passed_over{dave, validator=\"dave\"}", "1+0x60"),
                 ("cairn_certificates_total{dave}", "0+100x60"),
                 ("cairn_validators{dave}", "4+0x60"),
                 ("cairn_quorum{dave}", "1+0x60"),
                 ("cairn_voting{dave}", "0+0x60"),
-            ],
-            at: "50m",
-            fires: &[],
-        },
+            ])
+            .silent_at("50m"),
     ],
 };

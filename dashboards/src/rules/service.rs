@@ -5,7 +5,7 @@
 //! shows that the errors matter, the short one that they continue. At a burn rate of 14.4, 2 % of the budget
 //! is used within an hour; at 6, 5 % within six hours; at 3, 10 % within a day; at 1, 10 % within three days.
 
-use super::{Alert, AlertTest, ExpectedAlert, Recording, RecordingTest, Severity};
+use super::{Alert, AlertTest, Recording, RecordingTest, Severity, cluster};
 
 const WINDOWS: [&str; 7] = ["5m", "30m", "1h", "2h", "6h", "1d", "3d"];
 
@@ -103,11 +103,6 @@ const SLOW: &[RecordingTest] = &[
     },
 ];
 
-/// An alert for the whole cluster.
-const fn cluster(value: &'static str) -> ExpectedAlert {
-    ExpectedAlert { labels: &[], value }
-}
-
 pub(super) const ALERTS: &[Alert] = &[
     WRITE_ERRORS_BURN_FAST,
     WRITE_ERRORS_BURN_SLOW,
@@ -134,57 +129,37 @@ const WRITE_ERRORS_BURN_FAST: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the writes to {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail",
     description: "Requests with transactions are answered with a 5xx. At this rate, the allowance for 30 days (one in a thousand) is used up within days. A retry may succeed.",
     tests: &[
-        AlertTest {
-            why: "one in ten for an hour",
-            step: "1m",
-            series: &[
+        AlertTest::new("one in ten for an hour")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+90x90"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+10x90"),
-            ],
-            at: "75m",
-            fires: &[cluster("10%")],
-        },
-        AlertTest {
-            why: "it has ended, as the short window shows",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("75m", &[cluster("10%")]),
+        AlertTest::new("it has ended, as the short window shows")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+90x90"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+10x30 300+0x60"),
-            ],
-            at: "75m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "half of four requests",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("75m"),
+        AlertTest::new("half of four requests")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+0x50 1+0x4 2+0x30"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+0x50 1+0x4 2+0x30"),
-            ],
-            at: "58m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a high burn rate with only five errors",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("58m"),
+        AlertTest::new("a high burn rate with only five errors")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+3x90"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+0x60 1+1x4 5+0x20"),
-            ],
-            at: "67m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "errors of clients",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("67m"),
+        AlertTest::new("errors of clients")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+10x90"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"400\"}", "0+90x90"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"429\"}", "0+90x90"),
-            ],
-            at: "75m",
-            fires: &[],
-        },
+            ])
+            .silent_at("75m"),
     ],
 };
 
@@ -206,20 +181,16 @@ const WRITE_ERRORS_BURN_SLOW: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the writes to {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} have failed for hours",
     description: "More than the allowed one in a thousand requests with transactions are answered with a 5xx. Few clients notice it, and it does not end without intervention.",
     tests: &[
-        AlertTest {
-            why: "four of a thousand for a day",
-            step: "10m",
-            series: &[
+        AlertTest::new("four of a thousand for a day")
+            .step("10m")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+4980x160"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+20x160"),
-            ],
-            at: "26h",
-            fires: &[cluster("0.4%")],
-        },
-        AlertTest {
-            why: "four errors among few requests",
-            step: "10m",
-            series: &[
+            ])
+            .fires_at("26h", &[cluster("0.4%")]),
+        AlertTest::new("four errors among few requests")
+            .step("10m")
+            .series(&[
                 (
                     "cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}",
                     "0+1x160",
@@ -228,20 +199,15 @@ const WRITE_ERRORS_BURN_SLOW: Alert = Alert {
                     "cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}",
                     "0+0x140 1+1x3 4+0x20",
                 ),
-            ],
-            at: "26h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "four of ten thousand",
-            step: "10m",
-            series: &[
+            ])
+            .silent_at("26h"),
+        AlertTest::new("four of ten thousand")
+            .step("10m")
+            .series(&[
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"202\"}", "0+4998x160"),
                 ("cairn_http_requests_total{alice, route=\"v2/transactions\", status=\"503\"}", "0+2x160"),
-            ],
-            at: "26h",
-            fires: &[],
-        },
+            ])
+            .silent_at("26h"),
     ],
 };
 
@@ -261,36 +227,24 @@ const COMMIT_LATENCY_BURN_FAST: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the commits of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} take longer than a second",
     description: "Every client that writes is affected. At this rate, the allowance for 30 days (five of a hundred) is used up within days.",
     tests: &[
-        AlertTest {
-            why: "nine of ten",
-            step: "1m",
-            series: &[
+        AlertTest::new("nine of ten")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+1x90"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+10x90"),
-            ],
-            at: "75m",
-            fires: &[cluster("90%")],
-        },
-        AlertTest {
-            why: "a proposer that is down delays one block in four",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("75m", &[cluster("90%")]),
+        AlertTest::new("a proposer that is down delays one block in four")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+75x90"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+100x90"),
-            ],
-            at: "75m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "too few commits",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("75m"),
+        AlertTest::new("too few commits")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+0x90"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+1x90"),
-            ],
-            at: "75m",
-            fires: &[],
-        },
+            ])
+            .silent_at("75m"),
     ],
 };
 
@@ -310,35 +264,26 @@ const COMMIT_LATENCY_BURN_SLOW: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the commits of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} have taken longer than a second for hours",
     description: "That is more than the allowed five of a hundred, and it does not end without intervention.",
     tests: &[
-        AlertTest {
-            why: "a quarter for a day",
-            step: "10m",
-            series: &[
+        AlertTest::new("a quarter for a day")
+            .step("10m")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+75x160"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+100x160"),
-            ],
-            at: "26h",
-            fires: &[cluster("25%")],
-        },
-        AlertTest {
-            why: "too few commits for a day",
-            step: "10m",
-            series: &[
+            ])
+            .fires_at("26h", &[cluster("25%")]),
+        AlertTest::new("too few commits for a day")
+            .step("10m")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+0x160"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+0x100 1+1x60"),
-            ],
-            at: "26h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "three of a hundred",
-            step: "10m",
-            series: &[
+            ])
+            .silent_at("26h"),
+        AlertTest::new("three of a hundred")
+            .step("10m")
+            .series(&[
                 ("cairn_commit_latency_seconds_bucket{alice, le=\"1.0\"}", "0+97x160"),
                 ("cairn_commit_latency_seconds_count{alice}", "0+100x160"),
-            ],
-            at: "26h",
-            fires: &[],
-        },
+            ])
+            .silent_at("26h"),
     ],
 };

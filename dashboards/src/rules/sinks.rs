@@ -25,30 +25,18 @@ const SINK_STOPPED: Alert = Alert {
     summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has stopped",
     description: "Its database, stream or receiver gets nothing until a person removes the cause. The ledger keeps all that it lacks.",
     tests: &[
-        AlertTest {
-            why: "inside a node, after a restore",
-            step: "1m",
-            series: &[("cairn_sink_stopped{audit, sink=\"postgres\"}", "0 1+0x20")],
-            at: "10m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }],
-        },
-        AlertTest {
-            why: "its own process has ended",
-            step: "1m",
-            series: &[("up{, cairndb_io_sink=\"postgres\"}", "1 0+0x20")],
-            at: "10m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }],
-        },
-        AlertTest {
-            why: "a restart",
-            step: "1m",
-            series: &[
+        AlertTest::new("inside a node, after a restore")
+            .series(&[("cairn_sink_stopped{audit, sink=\"postgres\"}", "0 1+0x20")])
+            .fires_at("10m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }]),
+        AlertTest::new("its own process has ended")
+            .series(&[("up{, cairndb_io_sink=\"postgres\"}", "1 0+0x20")])
+            .fires_at("10m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }]),
+        AlertTest::new("a restart")
+            .series(&[
                 ("cairn_sink_stopped{audit, sink=\"postgres\"}", "0+0x20"),
                 ("up{, cairndb_io_sink=\"postgres\"}", "1+0x7 0 0 0 1+0x9"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .silent_at("10m"),
     ],
 };
 
@@ -67,30 +55,18 @@ const SINK_BEHIND: Alert = Alert {
     summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is behind",
     description: "It lacks a block that is {{ $value | humanizeDuration }} old, and does not catch up. Readers of its target see an earlier state.",
     tests: &[
-        AlertTest {
-            why: "it gains no block",
-            step: "1m",
-            series: &[("cairn_sink_behind_seconds{audit, sink=\"postgres\"}", "0+60x40")],
-            at: "30m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "30m 0s" }],
-        },
-        AlertTest {
-            why: "a first load that catches up",
-            step: "1m",
-            series: &[("cairn_sink_behind_seconds{audit, sink=\"postgres\"}", "90000-900x40")],
-            at: "30m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it fails, for which there is another alert",
-            step: "1m",
-            series: &[
+        AlertTest::new("it gains no block")
+            .series(&[("cairn_sink_behind_seconds{audit, sink=\"postgres\"}", "0+60x40")])
+            .fires_at("30m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "30m 0s" }]),
+        AlertTest::new("a first load that catches up")
+            .series(&[("cairn_sink_behind_seconds{audit, sink=\"postgres\"}", "90000-900x40")])
+            .silent_at("30m"),
+        AlertTest::new("it fails, for which there is another alert")
+            .series(&[
                 ("cairn_sink_behind_seconds{audit, sink=\"postgres\"}", "0+60x40"),
                 ("cairn_sink_failing{audit, sink=\"postgres\"}", "1+0x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
+            ])
+            .silent_at("30m"),
     ],
 };
 
@@ -103,20 +79,12 @@ const SINK_FAILING: Alert = Alert {
     summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} keeps failing",
     description: "It cannot read the ledger or write to its target. It retries, and continues without a gap when the cause is gone.",
     tests: &[
-        AlertTest {
-            why: "the database is down",
-            step: "1m",
-            series: &[("cairn_sink_failing{audit, sink=\"postgres\"}", "0 1+0x20")],
-            at: "15m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }],
-        },
-        AlertTest {
-            why: "a failover of the database",
-            step: "1m",
-            series: &[("cairn_sink_failing{audit, sink=\"postgres\"}", "0+0x12 1 1 1 0")],
-            at: "15m",
-            fires: &[],
-        },
+        AlertTest::new("the database is down")
+            .series(&[("cairn_sink_failing{audit, sink=\"postgres\"}", "0 1+0x20")])
+            .fires_at("15m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "1" }]),
+        AlertTest::new("a failover of the database")
+            .series(&[("cairn_sink_failing{audit, sink=\"postgres\"}", "0+0x12 1 1 1 0")])
+            .silent_at("15m"),
     ],
 };
 
@@ -129,20 +97,12 @@ const SINK_DEAD_LETTERS: Alert = Alert {
     summary: "The sink {{ $labels.sink }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has dead letters",
     description: "The receiver of a webhook has rejected {{ $value }} events. It lacks them until a person sends them again.",
     tests: &[
-        AlertTest {
-            why: "two wait",
-            step: "1m",
-            series: &[("cairn_sink_dead_letters{audit, sink=\"webhook.shop\"}", "0 2+0x20")],
-            at: "10m",
-            fires: &[ExpectedAlert { labels: &[("sink", "webhook.shop")], value: "2" }],
-        },
-        AlertTest {
-            why: "they were sent again",
-            step: "1m",
-            series: &[("cairn_sink_dead_letters{audit, sink=\"webhook.shop\"}", "2+0x7 0+0x9")],
-            at: "10m",
-            fires: &[],
-        },
+        AlertTest::new("two wait")
+            .series(&[("cairn_sink_dead_letters{audit, sink=\"webhook.shop\"}", "0 2+0x20")])
+            .fires_at("10m", &[ExpectedAlert { labels: &[("sink", "webhook.shop")], value: "2" }]),
+        AlertTest::new("they were sent again")
+            .series(&[("cairn_sink_dead_letters{audit, sink=\"webhook.shop\"}", "2+0x7 0+0x9")])
+            .silent_at("10m"),
     ],
 };
 
@@ -155,26 +115,18 @@ const OUTBOX_WAITING: Alert = Alert {
     summary: "A row of the outbox of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not settled",
     description: "It has waited for {{ $value | humanizeDuration }}. The application shows its work as pending meanwhile.",
     tests: &[
-        AlertTest {
-            why: "the ledger has no quorum",
-            step: "1m",
-            series: &[(
+        AlertTest::new("the ledger has no quorum")
+            .series(&[(
                 "cairn_sink_pending_oldest_seconds{audit, sink=\"postgres\", kind=\"outbox\"}",
                 "0+60x20",
-            )],
-            at: "15m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "15m 0s" }],
-        },
-        AlertTest {
-            why: "refused rows wait for their deadlines",
-            step: "1m",
-            series: &[(
+            )])
+            .fires_at("15m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "15m 0s" }]),
+        AlertTest::new("refused rows wait for their deadlines")
+            .series(&[(
                 "cairn_sink_pending_oldest_seconds{audit, sink=\"postgres\", kind=\"outbox\"}",
                 "300+0x20",
-            )],
-            at: "15m",
-            fires: &[],
-        },
+            )])
+            .silent_at("15m"),
     ],
 };
 
@@ -187,20 +139,14 @@ const PREPARED_TRANSACTION_WAITING: Alert = Alert {
     summary: "A prepared transaction waits for the ledger {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
     description: "It has waited for {{ $value | humanizeDuration }}. It keeps its locks in PostgreSQL, and holds up VACUUM in its database.",
     tests: &[
-        AlertTest {
-            why: "the ledger has no quorum",
-            step: "1m",
-            series: &[(
+        AlertTest::new("the ledger has no quorum")
+            .series(&[(
                 "cairn_sink_pending_oldest_seconds{audit, sink=\"postgres\", kind=\"prepared\"}",
                 "0+60x20",
-            )],
-            at: "5m",
-            fires: &[ExpectedAlert { labels: &[("sink", "postgres")], value: "5m 0s" }],
-        },
-        AlertTest {
-            why: "each ends at its deadline",
-            step: "1m",
-            series: &[
+            )])
+            .fires_at("5m", &[ExpectedAlert { labels: &[("sink", "postgres")], value: "5m 0s" }]),
+        AlertTest::new("each ends at its deadline")
+            .series(&[
                 (
                     "cairn_sink_pending_oldest_seconds{audit, sink=\"postgres\", kind=\"prepared\"}",
                     "31+0x20",
@@ -209,9 +155,7 @@ const PREPARED_TRANSACTION_WAITING: Alert = Alert {
                     "cairn_sink_pending_oldest_seconds{audit, sink=\"postgres\", kind=\"outbox\"}",
                     "200+0x20",
                 ),
-            ],
-            at: "5m",
-            fires: &[],
-        },
+            ])
+            .silent_at("5m"),
     ],
 };

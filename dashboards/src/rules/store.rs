@@ -1,11 +1,6 @@
 //! Alerts for TiKV. They never fire for clusters that do not use it.
 
-use super::{Alert, AlertTest, ExpectedAlert, Severity};
-
-/// An alert for the validator `alice`.
-pub(super) const fn alice(value: &'static str) -> ExpectedAlert {
-    ExpectedAlert { labels: &[("cairndb_io_validator", "alice")], value }
-}
+use super::{Alert, AlertTest, Severity, alice};
 
 pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_ERRORS];
 
@@ -21,36 +16,24 @@ const STORE_UNREACHABLE: Alert = Alert {
     summary: "TiKV does not respond to {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
     description: "The validator can neither read nor write its state: reads get STORE_UNAVAILABLE, and its vote is missing. Validators that share this TiKV fail together, and then clients cannot write. It continues automatically when TiKV responds.",
     tests: &[
-        AlertTest {
-            why: "PD is unreachable",
-            step: "1m",
-            series: &[
+        AlertTest::new("PD is unreachable")
+            .series(&[
                 ("cairn_store_reachable{alice}", "1+0x4 0+0x20"),
                 ("cairn_validators{alice}", "4+0x25"),
-            ],
-            at: "15m",
-            fires: &[alice("0")],
-        },
-        AlertTest {
-            why: "a leader election in TiKV",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("15m", &[alice("0")]),
+        AlertTest::new("a leader election in TiKV")
+            .series(&[
                 ("cairn_store_reachable{alice}", "1+0x4 0 1+0x20"),
                 ("cairn_validators{alice}", "4+0x25"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation, without a store",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("during the foundation, without a store")
+            .series(&[
                 ("cairn_store_reachable{alice}", "0+0x20"),
                 ("cairn_validators{alice}", "0+0x20"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
+            ])
+            .silent_at("15m"),
     ],
 };
 
@@ -63,20 +46,12 @@ const STORE_DAMAGED: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged rows in TiKV",
     description: "{{ $value | humanize }} rows within an hour. The validator never served them and restores them from certified blocks. But another program writes to the keys of the ledger, or TiKV lost data.",
     tests: &[
-        AlertTest {
-            why: "the scrub found two",
-            step: "1m",
-            series: &[("cairn_store_damaged_rows_total{alice}", "0+0x60 2+0x60")],
-            at: "70m",
-            fires: &[alice("2")],
-        },
-        AlertTest {
-            why: "two were found last week",
-            step: "1m",
-            series: &[("cairn_store_damaged_rows_total{alice}", "2+0x120")],
-            at: "70m",
-            fires: &[],
-        },
+        AlertTest::new("the scrub found two")
+            .series(&[("cairn_store_damaged_rows_total{alice}", "0+0x60 2+0x60")])
+            .fires_at("70m", &[alice("2")]),
+        AlertTest::new("two were found last week")
+            .series(&[("cairn_store_damaged_rows_total{alice}", "2+0x120")])
+            .silent_at("70m"),
     ],
 };
 
@@ -93,38 +68,26 @@ const TIKV_ERRORS: Alert = Alert {
     summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail",
     description: "The validator retries them, which slows commits and reads. TiKV or the network to it has a problem.",
     tests: &[
-        AlertTest {
-            why: "one in ten",
-            step: "1m",
-            series: &[
+        AlertTest::new("one in ten")
+            .series(&[
                 ("cairn_tikv_call_seconds_count{alice, kind=\"get\", outcome=\"yes\"}", "0+90x40"),
                 ("cairn_tikv_call_seconds_count{alice, kind=\"get\", outcome=\"unreachable\"}", "0+10x40"),
                 ("cairn_store_reachable{alice}", "1+0x40"),
-            ],
-            at: "30m",
-            fires: &[alice("10%")],
-        },
-        AlertTest {
-            why: "one in a hundred, and calls that TiKV refused because of a conflict",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("30m", &[alice("10%")]),
+        AlertTest::new("one in a hundred, and calls that TiKV refused because of a conflict")
+            .series(&[
                 ("cairn_tikv_call_seconds_count{alice, kind=\"get\", outcome=\"yes\"}", "0+80x40"),
                 ("cairn_tikv_call_seconds_count{alice, kind=\"insert\", outcome=\"refused\"}", "0+19x40"),
                 ("cairn_tikv_call_seconds_count{alice, kind=\"get\", outcome=\"unreachable\"}", "0+1x40"),
                 ("cairn_store_reachable{alice}", "1+0x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it is unreachable, for which there is another alert",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("30m"),
+        AlertTest::new("it is unreachable, for which there is another alert")
+            .series(&[
                 ("cairn_tikv_call_seconds_count{alice, kind=\"get\", outcome=\"unreachable\"}", "0+10x40"),
                 ("cairn_store_reachable{alice}", "0+0x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
+            ])
+            .silent_at("30m"),
     ],
 };

@@ -1,11 +1,6 @@
 //! Alerts for single validators: availability, votes, lag, mempool, clock.
 
-use super::{Alert, AlertTest, ExpectedAlert, Recording, RecordingTest, Severity};
-
-/// An alert for the validator `alice`.
-const fn alice(value: &'static str) -> ExpectedAlert {
-    ExpectedAlert { labels: &[("cairndb_io_validator", "alice")], value }
-}
+use super::{Alert, AlertTest, Recording, RecordingTest, Severity, alice};
 
 /// The lag of each validator, recorded because an alert uses its change over time.
 pub(super) fn recordings() -> Vec<Recording> {
@@ -76,48 +71,28 @@ const VALIDATOR_DOWN: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} does not respond",
     description: "Other validators of the federation respond. This one does not run, or Prometheus cannot reach it. The ledger continues without it while there is a quorum.",
     tests: &[
-        AlertTest {
-            why: "one of two is down",
-            step: "1m",
-            series: &[("up{alice}", "1+0x4 0+0x20"), ("up{bob}", "1+0x25")],
-            at: "15m",
-            fires: &[alice("0")],
-        },
-        AlertTest {
-            why: "all are down, for which there is another alert",
-            step: "1m",
-            series: &[("up{alice}", "0+0x20"), ("up{bob}", "0+0x20")],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "restarted within two minutes",
-            step: "1m",
-            series: &[("up{alice}", "1+0x4 0 0 1+0x20"), ("up{bob}", "1+0x25")],
-            at: "12m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a pod was moved and has another address",
-            step: "1m",
-            series: &[
+        AlertTest::new("one of two is down")
+            .series(&[("up{alice}", "1+0x4 0+0x20"), ("up{bob}", "1+0x25")])
+            .fires_at("15m", &[alice("0")]),
+        AlertTest::new("all are down, for which there is another alert")
+            .series(&[("up{alice}", "0+0x20"), ("up{bob}", "0+0x20")])
+            .silent_at("15m"),
+        AlertTest::new("restarted within two minutes")
+            .series(&[("up{alice}", "1+0x4 0 0 1+0x20"), ("up{bob}", "1+0x25")])
+            .silent_at("12m"),
+        AlertTest::new("a pod was moved and has another address")
+            .series(&[
                 ("up{alice, pod=\"old\"}", "0+0x20"),
                 ("up{alice, pod=\"new\"}", "1+0x20"),
                 ("up{bob}", "1+0x25"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "an observer is down",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("15m"),
+        AlertTest::new("an observer is down")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("up{audit, cairndb_io_observer=\"true\"}", "0+0x30"),
-            ],
-            at: "25m",
-            fires: &[],
-        },
+            ])
+            .silent_at("25m"),
     ],
 };
 
@@ -130,26 +105,20 @@ const VALIDATOR_RESTARTING: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} restarts repeatedly",
     description: "Its process restarted {{ $value | humanize }} times within an hour. Its exit code has the reason.",
     tests: &[
-        AlertTest {
-            why: "every few minutes",
-            step: "5m",
-            series: &[(
+        AlertTest::new("every few minutes")
+            .step("5m")
+            .series(&[(
                 "process_start_time_seconds{alice}",
                 "100 100 200 300 300 400 500 500 600 600",
-            )],
-            at: "45m",
-            fires: &[alice("5")],
-        },
-        AlertTest {
-            why: "an update, and a drained node",
-            step: "5m",
-            series: &[(
+            )])
+            .fires_at("45m", &[alice("5")]),
+        AlertTest::new("an update, and a drained node")
+            .step("5m")
+            .series(&[(
                 "process_start_time_seconds{alice}",
                 "100 100 100 300 300 300 500 500 500 500",
-            )],
-            at: "45m",
-            fires: &[],
-        },
+            )])
+            .silent_at("45m"),
     ],
 };
 
@@ -171,10 +140,8 @@ const PEERS_MISSING: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not connected to {{ $value }} others",
     description: "Prometheus sees no validator that is down: the network between them fails, or a member elsewhere is down. Each missing validator counts as lost.",
     tests: &[
-        AlertTest {
-            why: "one of three is disconnected, and the alert names it",
-            step: "1m",
-            series: &[
+        AlertTest::new("one of three is disconnected, and the alert names it")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("up{bob}", "1+0x30"),
                 ("up{carol}", "1+0x30"),
@@ -184,55 +151,37 @@ const PEERS_MISSING: Alert = Alert {
                 ("cairn_peers_connected{alice}", "2+0x4 0+0x25"),
                 ("cairn_peers_connected{bob}", "2+0x4 1+0x25"),
                 ("cairn_peers_connected{carol}", "2+0x4 1+0x25"),
-            ],
-            at: "20m",
-            fires: &[alice("2")],
-        },
-        AlertTest {
-            why: "a validator that Prometheus does not scrape is down",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("20m", &[alice("2")]),
+        AlertTest::new("a validator that Prometheus does not scrape is down")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("cairn_validators{alice}", "4+0x30"),
                 ("cairn_peers_connected{alice}", "2+0x30"),
-            ],
-            at: "20m",
-            fires: &[alice("1")],
-        },
-        AlertTest {
-            why: "one is down, and no other validator is connected to it",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("20m", &[alice("1")]),
+        AlertTest::new("one is down, and no other validator is connected to it")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("up{bob}", "0+0x30"),
                 ("cairn_validators{alice}", "2+0x30"),
                 ("cairn_peers_connected{alice}", "0+0x30"),
-            ],
-            at: "20m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("20m"),
+        AlertTest::new("during the foundation")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("cairn_validators{alice}", "0+0x30"),
                 ("cairn_peers_connected{alice}", "0+0x30"),
-            ],
-            at: "20m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a federation of one",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("20m"),
+        AlertTest::new("a federation of one")
+            .series(&[
                 ("up{alice}", "1+0x30"),
                 ("cairn_validators{alice}", "1+0x30"),
                 ("cairn_peers_connected{alice}", "0+0x30"),
-            ],
-            at: "20m",
-            fires: &[],
-        },
+            ])
+            .silent_at("20m"),
     ],
 };
 
@@ -248,30 +197,18 @@ const VALIDATOR_NOT_VOTING: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} does not vote",
     description: "It follows the chain and signs nothing: its voting power is missing. Its /status has the reason.",
     tests: &[
-        AlertTest {
-            why: "a volume was lost, and with it the key",
-            step: "1m",
-            series: &[("cairn_voting{alice}", "0+0x30"), ("cairn_validators{alice}", "4+0x30")],
-            at: "15m",
-            fires: &[alice("0")],
-        },
-        AlertTest {
-            why: "it catches up after a restart",
-            step: "1m",
-            series: &[
+        AlertTest::new("a volume was lost, and with it the key")
+            .series(&[("cairn_voting{alice}", "0+0x30"), ("cairn_validators{alice}", "4+0x30")])
+            .fires_at("15m", &[alice("0")]),
+        AlertTest::new("it catches up after a restart")
+            .series(&[
                 ("cairn_voting{alice}", "0+0x5 1+0x30"),
                 ("cairn_validators{alice}", "4+0x30"),
-            ],
-            at: "15m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation",
-            step: "1m",
-            series: &[("cairn_voting{alice}", "0+0x30"), ("cairn_validators{alice}", "0+0x30")],
-            at: "15m",
-            fires: &[],
-        },
+            ])
+            .silent_at("15m"),
+        AlertTest::new("during the foundation")
+            .series(&[("cairn_voting{alice}", "0+0x30"), ("cairn_validators{alice}", "0+0x30")])
+            .silent_at("15m"),
     ],
 };
 
@@ -290,56 +227,40 @@ const VALIDATOR_LAGGING: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is {{ $value }} blocks behind",
     description: "It is connected to the others and does not catch up: its disk, its CPU or its network is too slow. Its reads are outdated, and its votes arrive too late to count.",
     tests: &[
-        AlertTest {
-            why: "it falls behind",
-            step: "1m",
-            series: &[
+        AlertTest::new("it falls behind")
+            .series(&[
                 ("cairn_height{alice}", "1000+30x40"),
                 ("cairn_best_peer_height{alice}", "1000+60x40"),
                 ("cairn_height{bob}", "1000+60x40"),
                 ("cairn_best_peer_height{bob}", "1000+60x40"),
                 ("cairn_quorum_margin{alice}", "1+0x40"),
-            ],
-            at: "30m",
-            fires: &[alice("900")],
-        },
-        AlertTest {
-            why: "it catches up after a restart",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("30m", &[alice("900")]),
+        AlertTest::new("it catches up after a restart")
+            .series(&[
                 ("cairn_height{alice}", "0+200x40"),
                 ("cairn_best_peer_height{alice}", "100000+60x40"),
                 ("cairn_height{bob}", "100000+60x40"),
                 ("cairn_best_peer_height{bob}", "100000+60x40"),
                 ("cairn_quorum_margin{alice}", "1+0x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it is disconnected",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("30m"),
+        AlertTest::new("it is disconnected")
+            .series(&[
                 ("cairn_height{alice}", "1000+0x40"),
                 ("cairn_best_peer_height{alice}", "1000+0x40"),
                 ("cairn_height{bob}", "1000+60x40"),
                 ("cairn_best_peer_height{bob}", "1000+60x40"),
                 ("cairn_quorum_margin{alice}", "-1+0x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "an observer is behind",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("30m"),
+        AlertTest::new("an observer is behind")
+            .series(&[
                 ("cairn_height{alice}", "900+60x30"),
                 ("cairn_height{audit}", "5+0x30"),
                 ("cairn_observer{audit}", "1+0x30"),
-            ],
-            at: "25m",
-            fires: &[],
-        },
+            ])
+            .silent_at("25m"),
     ],
 };
 
@@ -355,34 +276,18 @@ const SEARCH_BEHIND: Alert = Alert {
     summary: "The search index of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is more than 15 minutes behind",
     description: "{{ $value }} blocks that are older than that are missing in its search index: /api/v1/assets, /api/v1/metadata and filters do not find their content. Nothing else is affected.",
     tests: &[
-        AlertTest {
-            why: "the index does not progress",
-            step: "1m",
-            series: &[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "100+0x60")],
-            at: "40m",
-            fires: &[alice("250")],
-        },
-        AlertTest {
-            why: "the validator keeps no index",
-            step: "1m",
-            series: &[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "0+0x60"), ("cairn_search_off{alice}", "1+0x60")],
-            at: "40m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a minute behind under load",
-            step: "1m",
-            series: &[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "90+10x60")],
-            at: "40m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "idle",
-            step: "1m",
-            series: &[("cairn_height{alice}", "100+0x60"), ("cairn_search_height{alice}", "100+0x60")],
-            at: "40m",
-            fires: &[],
-        },
+        AlertTest::new("the index does not progress")
+            .series(&[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "100+0x60")])
+            .fires_at("40m", &[alice("250")]),
+        AlertTest::new("the validator keeps no index")
+            .series(&[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "0+0x60"), ("cairn_search_off{alice}", "1+0x60")])
+            .silent_at("40m"),
+        AlertTest::new("a minute behind under load")
+            .series(&[("cairn_height{alice}", "100+10x60"), ("cairn_search_height{alice}", "90+10x60")])
+            .silent_at("40m"),
+        AlertTest::new("idle")
+            .series(&[("cairn_height{alice}", "100+0x60"), ("cairn_search_height{alice}", "100+0x60")])
+            .silent_at("40m"),
     ],
 };
 
@@ -398,52 +303,36 @@ const PENDING_FULL: Alert = Alert {
     summary: "The mempool of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is {{ $value | humanizePercentage }} full",
     description: "More transactions arrive than are decided. When the mempool is full, clients get POOL_FULL (503) and must retry.",
     tests: &[
-        AlertTest {
-            why: "by number",
-            step: "1m",
-            series: &[
+        AlertTest::new("by number")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "45000+0x20"),
                 ("cairn_pending_transactions_max{alice}", "50000+0x20"),
                 ("cairn_pending_bytes{alice}", "1000000+0x20"),
                 ("cairn_pending_bytes_max{alice}", "67108864+0x20"),
-            ],
-            at: "10m",
-            fires: &[alice("90%")],
-        },
-        AlertTest {
-            why: "by size",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("10m", &[alice("90%")]),
+        AlertTest::new("by size")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "1000+0x20"),
                 ("cairn_pending_transactions_max{alice}", "50000+0x20"),
                 ("cairn_pending_bytes{alice}", "60397977+0x20"),
                 ("cairn_pending_bytes_max{alice}", "67108864+0x20"),
-            ],
-            at: "10m",
-            fires: &[alice("90%")],
-        },
-        AlertTest {
-            why: "a burst",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("10m", &[alice("90%")]),
+        AlertTest::new("a burst")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "0 45000 47000 100+0x20"),
                 ("cairn_pending_transactions_max{alice}", "50000+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation, without a mempool",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("10m"),
+        AlertTest::new("during the foundation, without a mempool")
+            .series(&[
                 ("cairn_pending_transactions{alice}", "0+0x20"),
                 ("cairn_pending_transactions_max{alice}", "0+0x20"),
                 ("cairn_pending_bytes{alice}", "0+0x20"),
                 ("cairn_pending_bytes_max{alice}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .silent_at("10m"),
     ],
 };
 
@@ -456,20 +345,12 @@ const DUPLICATE_VALIDATOR: Alert = Alert {
     summary: "Two processes run as {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
     description: "They have the same key, or one runs on a copy of the other's data. Both have stopped signing, so that they cannot sign two different things: the voting power of this validator is missing until one of them is stopped.",
     tests: &[
-        AlertTest {
-            why: "a copy of its volume was started on another machine",
-            step: "1m",
-            series: &[("cairn_duplicate_identity{alice}", "0+0x5 1+0x10")],
-            at: "6m",
-            fires: &[alice("1")],
-        },
-        AlertTest {
-            why: "the other process was stopped",
-            step: "1m",
-            series: &[("cairn_duplicate_identity{alice}", "0+0x5 1+0x5 0+0x10")],
-            at: "15m",
-            fires: &[],
-        },
+        AlertTest::new("a copy of its volume was started on another machine")
+            .series(&[("cairn_duplicate_identity{alice}", "0+0x5 1+0x10")])
+            .fires_at("6m", &[alice("1")]),
+        AlertTest::new("the other process was stopped")
+            .series(&[("cairn_duplicate_identity{alice}", "0+0x5 1+0x5 0+0x10")])
+            .silent_at("15m"),
     ],
 };
 
@@ -485,37 +366,21 @@ const CLOCK_OFF: Alert = Alert {
     summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is off by {{ $value | humanizeDuration }}",
     description: "That is the difference to the median of the clocks of its peers; a negative one means that this clock is behind. The times of the blocks that it proposes are wrong, and others may reject its proposals.",
     tests: &[
-        AlertTest {
-            why: "an hour ahead",
-            step: "1m",
-            series: &[
+        AlertTest::new("an hour ahead")
+            .series(&[
                 ("cairn_clock_offset_seconds{alice}", "3600+0x20"),
                 ("cairn_clock_offset_seconds{bob}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[alice("1h 0m 0s")],
-        },
-        AlertTest {
-            why: "a few seconds behind",
-            step: "1m",
-            series: &[("cairn_clock_offset_seconds{alice}", "-2.5+0x20")],
-            at: "10m",
-            fires: &[alice("-2.5s")],
-        },
-        AlertTest {
-            why: "a paused virtual machine whose clock was corrected",
-            step: "1m",
-            series: &[("cairn_clock_offset_seconds{alice}", "0 -40 -40 0+0x20")],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "within a second",
-            step: "1m",
-            series: &[("cairn_clock_offset_seconds{alice}", "0.8+0x20")],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .fires_at("10m", &[alice("1h 0m 0s")]),
+        AlertTest::new("a few seconds behind")
+            .series(&[("cairn_clock_offset_seconds{alice}", "-2.5+0x20")])
+            .fires_at("10m", &[alice("-2.5s")]),
+        AlertTest::new("a paused virtual machine whose clock was corrected")
+            .series(&[("cairn_clock_offset_seconds{alice}", "0 -40 -40 0+0x20")])
+            .silent_at("10m"),
+        AlertTest::new("within a second")
+            .series(&[("cairn_clock_offset_seconds{alice}", "0.8+0x20")])
+            .silent_at("10m"),
     ],
 };
 
@@ -532,26 +397,14 @@ const LOG_RECOVERED: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fetched its copy of the ordered log again",
     description: "Entries that it had acknowledged were gone or damaged. It has them again and nothing is lost, but its disk loses data that it confirmed, or older data was restored.",
     tests: &[
-        AlertTest {
-            why: "detected at a start",
-            step: "1m",
-            series: &[("cairn_log_recoveries_total{alice}", "_x10 1+0x10")],
-            at: "11m",
-            fires: &[alice("1")],
-        },
-        AlertTest {
-            why: "detected while it runs",
-            step: "1m",
-            series: &[("cairn_log_recoveries_total{alice}", "0+0x70 1+0x60")],
-            at: "75m",
-            fires: &[alice("1.0169491525423728")],
-        },
-        AlertTest {
-            why: "hours ago",
-            step: "1m",
-            series: &[("cairn_log_recoveries_total{alice}", "_x10 1+0x240")],
-            at: "200m",
-            fires: &[],
-        },
+        AlertTest::new("detected at a start")
+            .series(&[("cairn_log_recoveries_total{alice}", "_x10 1+0x10")])
+            .fires_at("11m", &[alice("1")]),
+        AlertTest::new("detected while it runs")
+            .series(&[("cairn_log_recoveries_total{alice}", "0+0x70 1+0x60")])
+            .fires_at("75m", &[alice("1.0169491525423728")]),
+        AlertTest::new("hours ago")
+            .series(&[("cairn_log_recoveries_total{alice}", "_x10 1+0x240")])
+            .silent_at("200m"),
     ],
 };

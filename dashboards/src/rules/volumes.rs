@@ -1,11 +1,6 @@
 //! Alerts for the resources of a validator: disk, file descriptors, certificate, signer.
 
-use super::{Alert, AlertTest, ExpectedAlert, Severity};
-
-/// An alert for the validator `alice`.
-const fn alice(value: &'static str) -> ExpectedAlert {
-    ExpectedAlert { labels: &[("cairndb_io_validator", "alice")], value }
-}
+use super::{Alert, AlertTest, Severity, alice};
 
 pub(super) const ALERTS: &[Alert] = &[
     DISK_SLOW,
@@ -30,43 +25,31 @@ const DISK_SLOW: Alert = Alert {
     summary: "The disk of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is slow",
     description: "One in a hundred writes takes {{ $value | humanizeDuration }} or longer until it is durable. The validator signs and stores nothing before that: its votes and proposals are late, and while it leads the log, the log is.",
     tests: &[
-        AlertTest {
-            why: "one in ten takes a second",
-            step: "1m",
-            series: &[
+        AlertTest::new("one in ten takes a second")
+            .series(&[
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"0.01\"}", "0+90x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"0.5\"}", "0+90x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"1.0\"}", "0+100x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"+Inf\"}", "0+100x40"),
                 ("cairn_fsync_seconds_count{alice, class=\"journal\"}", "0+100x40"),
-            ],
-            at: "30m",
-            fires: &[alice("950ms")],
-        },
-        AlertTest {
-            why: "all within ten milliseconds",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("30m", &[alice("950ms")]),
+        AlertTest::new("all within ten milliseconds")
+            .series(&[
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"0.01\"}", "0+100x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"journal\", le=\"+Inf\"}", "0+100x40"),
                 ("cairn_fsync_seconds_count{alice, class=\"journal\"}", "0+100x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "one slow write among few",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("30m"),
+        AlertTest::new("one slow write among few")
+            .series(&[
                 ("cairn_fsync_seconds_bucket{alice, class=\"raft\", le=\"0.01\"}", "0+2x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"raft\", le=\"0.5\"}", "0+2x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"raft\", le=\"1.0\"}", "0+3x40"),
                 ("cairn_fsync_seconds_bucket{alice, class=\"raft\", le=\"+Inf\"}", "0+3x40"),
                 ("cairn_fsync_seconds_count{alice, class=\"raft\"}", "0+3x40"),
-            ],
-            at: "30m",
-            fires: &[],
-        },
+            ])
+            .silent_at("30m"),
     ],
 };
 
@@ -85,46 +68,34 @@ const DISK_FILLING: Alert = Alert {
     summary: "The volume of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is full within three days",
     description: "{{ $value | humanizePercentage }} of it is free. At the rate of the last six hours it is full within three days. A validator with a full volume takes no transactions.",
     tests: &[
-        AlertTest {
-            why: "a gigabyte an hour, of forty",
-            step: "10m",
-            series: &[
+        AlertTest::new("a gigabyte an hour, of forty")
+            .step("10m")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "48000000000-166666667x60"),
                 ("cairn_data_size_bytes{alice}", "100000000000+0x60"),
-            ],
-            at: "9h",
-            fires: &[alice("39%")],
-        },
-        AlertTest {
-            why: "it is almost full, for which there is another alert",
-            step: "10m",
-            series: &[
+            ])
+            .fires_at("9h", &[alice("39%")]),
+        AlertTest::new("it is almost full, for which there is another alert")
+            .step("10m")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "18000000000-166666667x60"),
                 ("cairn_data_size_bytes{alice}", "100000000000+0x60"),
-            ],
-            at: "9h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "a month is left",
-            step: "10m",
-            series: &[
+            ])
+            .silent_at("9h"),
+        AlertTest::new("a month is left")
+            .step("10m")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "48000000000-10000000x60"),
                 ("cairn_data_size_bytes{alice}", "100000000000+0x60"),
-            ],
-            at: "9h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "files that are allocated at a start",
-            step: "10m",
-            series: &[
+            ])
+            .silent_at("9h"),
+        AlertTest::new("files that are allocated at a start")
+            .step("10m")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "48000000000 40000000000 39000000000+0x60"),
                 ("cairn_data_size_bytes{alice}", "100000000000+0x60"),
-            ],
-            at: "3h",
-            fires: &[],
-        },
+            ])
+            .silent_at("3h"),
     ],
 };
 
@@ -140,36 +111,24 @@ const DISK_ALMOST_FULL: Alert = Alert {
     summary: "The volume of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has {{ $value | humanizePercentage }} left",
     description: "A validator with a full volume takes no transactions and serves reads. While others write it can end (exit code 14), and its voting power is missing until there is space. Volumes of the same size fill at the same time: then clients cannot write.",
     tests: &[
-        AlertTest {
-            why: "five of a hundred gigabytes",
-            step: "1m",
-            series: &[
+        AlertTest::new("five of a hundred gigabytes")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "5e9+0x20"),
                 ("cairn_data_size_bytes{alice}", "100e9+0x20"),
-            ],
-            at: "10m",
-            fires: &[alice("5%")],
-        },
-        AlertTest {
-            why: "400 of 5000 gigabytes",
-            step: "1m",
-            series: &[
+            ])
+            .fires_at("10m", &[alice("5%")]),
+        AlertTest::new("400 of 5000 gigabytes")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "400e9+0x20"),
                 ("cairn_data_size_bytes{alice}", "5000e9+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "during the foundation, before the size is known",
-            step: "1m",
-            series: &[
+            ])
+            .silent_at("10m"),
+        AlertTest::new("during the foundation, before the size is known")
+            .series(&[
                 ("cairn_data_free_bytes{alice}", "0+0x20"),
                 ("cairn_data_size_bytes{alice}", "0+0x20"),
-            ],
-            at: "10m",
-            fires: &[],
-        },
+            ])
+            .silent_at("10m"),
     ],
 };
 
@@ -186,20 +145,12 @@ const STORE_REPAIRED: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} replaced damaged data",
     description: "{{ $value | humanize }} blocks and files within an hour were damaged on its volume, and were replaced. Nothing is lost, but a disk that damages data will do so again.",
     tests: &[
-        AlertTest {
-            why: "detected at a start",
-            step: "1m",
-            series: &[("cairn_store_repaired_total{alice}", "_x10 3+0x10")],
-            at: "11m",
-            fires: &[alice("3")],
-        },
-        AlertTest {
-            why: "hours ago",
-            step: "1m",
-            series: &[("cairn_store_repaired_total{alice}", "_x10 3+0x240")],
-            at: "200m",
-            fires: &[],
-        },
+        AlertTest::new("detected at a start")
+            .series(&[("cairn_store_repaired_total{alice}", "_x10 3+0x10")])
+            .fires_at("11m", &[alice("3")]),
+        AlertTest::new("hours ago")
+            .series(&[("cairn_store_repaired_total{alice}", "_x10 3+0x240")])
+            .silent_at("200m"),
     ],
 };
 
@@ -216,20 +167,12 @@ const FDS_RUNNING_OUT: Alert = Alert {
     summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has {{ $value | humanizePercentage }} of its file descriptors open",
     description: "At the limit, the validator can open neither connections nor files. A file that cannot be opened ends the process.",
     tests: &[
-        AlertTest {
-            why: "almost all",
-            step: "1m",
-            series: &[("process_open_fds{alice}", "1000+0x30"), ("process_max_fds{alice}", "1024+0x30")],
-            at: "20m",
-            fires: &[alice("97.66%")],
-        },
-        AlertTest {
-            why: "a quarter",
-            step: "1m",
-            series: &[("process_open_fds{alice}", "16000+0x30"), ("process_max_fds{alice}", "65536+0x30")],
-            at: "20m",
-            fires: &[],
-        },
+        AlertTest::new("almost all")
+            .series(&[("process_open_fds{alice}", "1000+0x30"), ("process_max_fds{alice}", "1024+0x30")])
+            .fires_at("20m", &[alice("97.66%")]),
+        AlertTest::new("a quarter")
+            .series(&[("process_open_fds{alice}", "16000+0x30"), ("process_max_fds{alice}", "65536+0x30")])
+            .silent_at("20m"),
     ],
 };
 
@@ -249,37 +192,25 @@ const CERTIFICATE_EXPIRING: Alert = Alert {
     summary: "The API certificate of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} expires in {{ $value | humanizeDuration }}",
     description: "It was not renewed in time. After it expires, clients that check certificates cannot connect to this validator. Connections between validators need no certificate.",
     tests: &[
-        AlertTest {
-            why: "it expires in ten days and is not renewed",
-            step: "1h",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "864000+0x40")],
-            at: "24h",
-            fires: &[alice("9d 0h 0m 0s")],
-        },
-        AlertTest {
-            why: "it expires in three weeks",
-            step: "1h",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "1814400+0x40")],
-            at: "24h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "it is valid for a week and is renewed",
-            step: "1h",
-            series: &[(
+        AlertTest::new("it expires in ten days and is not renewed")
+            .step("1h")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "864000+0x40")])
+            .fires_at("24h", &[alice("9d 0h 0m 0s")]),
+        AlertTest::new("it expires in three weeks")
+            .step("1h")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "1814400+0x40")])
+            .silent_at("24h"),
+        AlertTest::new("it is valid for a week and is renewed")
+            .step("1h")
+            .series(&[(
                 "cairn_tls_certificate_expiry_seconds{alice}",
                 "604800+0x119 1036800+0x119 1468800+0x119",
-            )],
-            at: "300h",
-            fires: &[],
-        },
-        AlertTest {
-            why: "plain HTTP",
-            step: "1h",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "0+0x40")],
-            at: "24h",
-            fires: &[],
-        },
+            )])
+            .silent_at("300h"),
+        AlertTest::new("plain HTTP")
+            .step("1h")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "0+0x40")])
+            .silent_at("24h"),
     ],
 };
 
@@ -292,34 +223,18 @@ const CERTIFICATE_ALMOST_EXPIRED: Alert = Alert {
     summary: "The API certificate of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} expires within hours, or has expired",
     description: "Clients that check certificates cannot connect to this validator after it expires, in {{ $value | humanizeDuration }}.",
     tests: &[
-        AlertTest {
-            why: "an hour is left",
-            step: "1m",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "4200+0x60")],
-            at: "10m",
-            fires: &[alice("1h 0m 0s")],
-        },
-        AlertTest {
-            why: "it has expired",
-            step: "1m",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "60+0x60")],
-            at: "11m",
-            fires: &[alice("-10m 0s")],
-        },
-        AlertTest {
-            why: "a day is left",
-            step: "1m",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "86400+0x60")],
-            at: "10m",
-            fires: &[],
-        },
-        AlertTest {
-            why: "plain HTTP",
-            step: "1m",
-            series: &[("cairn_tls_certificate_expiry_seconds{alice}", "0+0x60")],
-            at: "10m",
-            fires: &[],
-        },
+        AlertTest::new("an hour is left")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "4200+0x60")])
+            .fires_at("10m", &[alice("1h 0m 0s")]),
+        AlertTest::new("it has expired")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "60+0x60")])
+            .fires_at("11m", &[alice("-10m 0s")]),
+        AlertTest::new("a day is left")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "86400+0x60")])
+            .silent_at("10m"),
+        AlertTest::new("plain HTTP")
+            .series(&[("cairn_tls_certificate_expiry_seconds{alice}", "0+0x60")])
+            .silent_at("10m"),
     ],
 };
 
@@ -332,19 +247,11 @@ const SIGNER_FAILING: Alert = Alert {
     summary: "The signer of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fails",
     description: "The validator still votes on blocks, but signs nothing with its member key. After 30 days its peers refuse new connections.",
     tests: &[
-        AlertTest {
-            why: "it stays away",
-            step: "1m",
-            series: &[("cairn_signer_failing{alice}", "1+0x30")],
-            at: "20m",
-            fires: &[alice("")],
-        },
-        AlertTest {
-            why: "it has just failed",
-            step: "1m",
-            series: &[("cairn_signer_failing{alice}", "0+0x15 1+0x15")],
-            at: "20m",
-            fires: &[],
-        },
+        AlertTest::new("it stays away")
+            .series(&[("cairn_signer_failing{alice}", "1+0x30")])
+            .fires_at("20m", &[alice("")]),
+        AlertTest::new("it has just failed")
+            .series(&[("cairn_signer_failing{alice}", "0+0x15 1+0x15")])
+            .silent_at("20m"),
     ],
 };
