@@ -5,14 +5,14 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{Child, ChildStdout, Command, Stdio},
+    process::{ChildStdout, Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, bail};
 use serde_json::Value;
 
-use crate::{cluster::Cluster, federation::PORT_API};
+use crate::{cluster::Cluster, cluster::KillOnDrop, federation::PORT_API};
 
 /// The port of a validator's status and metrics.
 const PORT_ADMIN: u16 = 9986;
@@ -123,7 +123,7 @@ fn get(agent: &ureq::Agent, url: &str) -> anyhow::Result<String> {
 /// to the admin port.
 struct PortForward {
     ports: [u16; 2],
-    child: Child,
+    _child: KillOnDrop,
     /// Kept open: kubectl writes a line for each connection, and exits if it cannot.
     output: BufReader<ChildStdout>,
 }
@@ -138,7 +138,8 @@ impl PortForward {
             .spawn()
             .context("starting kubectl")?;
         let output = child.stdout.take().context("it has no output")?;
-        let mut forward = Self { ports: [0; 2], child, output: BufReader::new(output) };
+        let mut forward =
+            Self { ports: [0; 2], _child: KillOnDrop(child), output: BufReader::new(output) };
         for port in &mut forward.ports {
             // Forwarding from 127.0.0.1:43211 -> 9984
             let mut line = String::new();
@@ -150,12 +151,5 @@ impl PortForward {
             *port = at.parse().with_context(|| line.clone())?;
         }
         Ok(forward)
-    }
-}
-
-impl Drop for PortForward {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -59,6 +59,13 @@ impl Client {
         Self::with(url, clients, |_, settings| settings).expect("the URL of a Service is valid")
     }
 
+    /// Starts, and waits for the first commits.
+    pub(crate) fn committing(url: &str, clients: usize) -> anyhow::Result<Self> {
+        let client = Self::start(url, clients);
+        client.wait_for_commits(20, crate::scenario::TIMEOUT)?;
+        Ok(client)
+    }
+
     /// Starts clients of the API at `https://host:port` that trust only these root certificates
     /// (PEM). Every second client opens a new connection for each request.
     pub(crate) fn trusting(url: &str, clients: usize, authority: &str) -> anyhow::Result<Self> {

@@ -75,10 +75,20 @@ impl Cluster {
     }
 }
 
+/// A process that is killed when the value is dropped.
+pub(crate) struct KillOnDrop(pub(crate) Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 /// A running `kubectl proxy`: the API server forwards requests to pods and Services.
 pub(crate) struct Proxy {
     address: String,
-    child: Child,
+    _child: KillOnDrop,
 }
 
 impl Proxy {
@@ -91,7 +101,7 @@ impl Proxy {
             .context("starting kubectl")?;
         let output = child.stdout.take().context("it has no output")?;
         // From here on, dropping it ends the child.
-        let mut proxy = Self { address: String::new(), child };
+        let mut proxy = Self { address: String::new(), _child: KillOnDrop(child) };
         // Starting to serve on 127.0.0.1:43211
         let mut line = String::new();
         BufReader::new(output).read_line(&mut line)?;
@@ -112,13 +122,6 @@ impl Proxy {
         format!(
             "http://{address}/api/v1/namespaces/{namespace}/{kind}/{scheme}:{name}:{port}/proxy"
         )
-    }
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

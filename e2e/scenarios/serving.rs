@@ -2,20 +2,20 @@
 
 use std::{
     io::Read,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, ensure};
 
-use crate::{client::Client, federation::Federation, scenario::Scenario};
+use crate::{client::Client, cluster::KillOnDrop, federation::Federation, scenario::Scenario};
 
 /// A quorum that was lost for long enough to be reported has paused the clients for at least this time.
 const OUTAGE_MIN: Duration = Duration::from_secs(2);
 
 /// Records every status of a ledger.
 pub(crate) struct StatusWatch {
-    kubectl: Child,
+    kubectl: KillOnDrop,
     since: Instant,
 }
 
@@ -48,16 +48,17 @@ impl Federation {
             r#"jsonpath={.status.quorum} {.status.conditions[?(@.type=="Ready")].reason}{"\n"}"#;
         let mut kubectl = Command::new("kubectl");
         kubectl.args(["-n", &scenario.namespace, "get", "bcc", &self.name, "--watch", "-o", line]);
-        Ok(StatusWatch { kubectl: kubectl.stdout(Stdio::piped()).spawn()?, since: Instant::now() })
+        let kubectl = KillOnDrop(kubectl.stdout(Stdio::piped()).spawn()?);
+        Ok(StatusWatch { kubectl, since: Instant::now() })
     }
 }
 
 impl StatusWatch {
     /// Fails if the ledger was `Ready` with too few votes, or had `NoQuorum` although the clients never paused.
     pub(crate) fn was_true(mut self, scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
-        self.kubectl.kill()?;
+        self.kubectl.0.kill()?;
         let mut text = String::new();
-        self.kubectl.stdout.take().context("no output")?.read_to_string(&mut text)?;
+        self.kubectl.0.stdout.take().context("no output")?.read_to_string(&mut text)?;
         let mut lines: Vec<_> = text.lines().collect();
         lines.dedup();
         scenario.print(format!("the status was: {}", lines.join(", ")));
@@ -72,13 +73,5 @@ impl StatusWatch {
             }
         }
         Ok(())
-    }
-}
-
-impl Drop for StatusWatch {
-    fn drop(&mut self) {
-        // It has ended already if the status was checked.
-        let _ = self.kubectl.kill();
-        let _ = self.kubectl.wait();
     }
 }

@@ -39,8 +39,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     ensure!(schema(scenario)? != present, "the earlier CRD is the present one");
 
     let federation = Federation::of_four(scenario, json!({}))?;
-    let client = Client::start(&federation.service(scenario)?, 4);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 4)?;
     let rollout = Rollout::begin(scenario, &federation)?;
     let volumes = volumes(scenario)?;
 

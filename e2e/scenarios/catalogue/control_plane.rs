@@ -9,15 +9,14 @@ use serde_json::json;
 use crate::{
     client::Client,
     nodes::{break_node, federation_on, pod_runs, three_nodes},
-    scenario::{Scenario, TIMEOUT},
+    scenario::Scenario,
 };
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let nodes = three_nodes(scenario)?;
     let federation = federation_on(scenario, &nodes)?;
     let before = pod_runs(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 8);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 8)?;
 
     for service in ["kube-apiserver", "etcd"] {
         let since = Instant::now();

@@ -23,8 +23,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let nodes = three_nodes(scenario)?;
     let federation = federation_on(scenario, &nodes)?;
     let before = identities(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 8);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 8)?;
 
     let [first, _, third] = &nodes;
     scenario.print(format!("{third} has two of four validators: it cannot be drained"));

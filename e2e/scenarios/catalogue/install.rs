@@ -4,7 +4,7 @@
 use std::{
     net::{Ipv4Addr, TcpListener},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Instant,
 };
 
@@ -12,8 +12,9 @@ use anyhow::Context;
 
 use crate::{
     client::Client,
+    cluster::KillOnDrop,
     federation::{Federation, PORT_API},
-    scenario::{Scenario, TIMEOUT, Unsupported, run_program},
+    scenario::{Scenario, Unsupported, run_program},
 };
 
 /// The port of the event streams.
@@ -32,8 +33,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     federation.wait_for(scenario, "Ready", "True")?;
     scenario.print(format!("from `helm install` to Ready: {:.1} s", begun.elapsed().as_secs_f64()));
     let service = federation.service(scenario)?;
-    let client = Client::start(&service, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&service, 2)?;
     let driven = drive(scenario, &service);
     scenario.check(&federation, client)?;
     driven
@@ -74,7 +74,7 @@ fn root() -> PathBuf {
 /// A running `kubectl port-forward`.
 struct PortForward {
     address: Ipv4Addr,
-    child: Child,
+    _child: KillOnDrop,
 }
 
 impl PortForward {
@@ -89,18 +89,11 @@ impl PortForward {
             .stderr(Stdio::null())
             .spawn()
             .context("starting kubectl")?;
-        let forward = Self { address, child };
+        let forward = Self { address, _child: KillOnDrop(child) };
         scenario.until("the port is forwarded", || {
             Ok(ureq::get(format!("http://{address}:{PORT_API}/")).call().map(drop)?)
         })?;
         Ok(forward)
-    }
-}
-
-impl Drop for PortForward {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -15,8 +15,7 @@ use crate::{
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let federation = Federation::of_four(scenario, json!({}))?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     if federation.volumes_grow(scenario)? {
         pause_and_grow(scenario, &federation)?;
     }
@@ -25,13 +24,11 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let mut longest = client.stop_and_add_to(&mut seen);
 
     suspend_and_resume(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     longest = longest.max(client.stop_and_add_to(&mut seen));
 
     delete_and_make_again(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     foreign_volume(scenario, &federation, &client)?;
     longest = longest.max(client.stop_and_add_to(&mut seen));
     scenario.check_record(&federation, &seen, longest)?;

@@ -21,8 +21,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let four = validators(&["alice", "bob", "carol", "dave"]);
     let spec = json!({ "validators": four });
     let mut federation = Federation::of_four(scenario, spec)?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     let before = federation.run(scenario, "bob")?;
     let status = federation.watch_status(scenario)?;
 

@@ -22,8 +22,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let federation = federation_on(scenario, &nodes)?;
     let before = identities(scenario, &federation)?;
     let pods = uids(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 8);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 8)?;
 
     let [first, _, third] = &nodes;
     one_validator(scenario, &federation, &client, first)?;

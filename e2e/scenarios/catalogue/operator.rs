@@ -23,8 +23,7 @@ const TAKEN_OVER: Duration = Duration::from_secs(30);
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     exactly_one_leads(scenario)?;
     let federation = made_while_the_operator_dies(scenario)?;
-    let client = Client::start(&federation.service(scenario)?, 4);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 4)?;
     let upgraded = Upgraded::to_the_next(scenario, &federation)?;
     if federation.volumes_grow(scenario)? {
         volumes_grow_while_the_operator_dies(scenario, &federation)?;

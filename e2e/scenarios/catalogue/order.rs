@@ -15,8 +15,7 @@ use crate::{
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let federation = Federation::of_four(scenario, json!({}))?;
-    let client = Client::start(&federation.service(scenario)?, 4);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 4)?;
 
     change(scenario, &federation, &client, "Direct")?;
     for validator in &federation.validators {

@@ -23,8 +23,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     publish_genesis(scenario, &[of_north.clone(), of_south.clone()].concat())?;
     north.wait_for(scenario, "Ready", "True")?;
     south.wait_for(scenario, "Ready", "True")?;
-    let client = Client::start(&south.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&south.service(scenario)?, 2)?;
 
     scenario.print("--- north wants a third validator, south does not");
     run_validators(scenario, &mut north, &["alice", "bob", "erin"])?;

@@ -20,8 +20,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let nodes = three_nodes(scenario)?;
     let federation = federation_on(scenario, &nodes)?;
     let before = pod_runs(scenario, &federation)?;
-    let client = Client::start(&federation.service(scenario)?, 8);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 8)?;
 
     let [first, second, third] = &nodes;
     let all = Partition { scenario, federation: &federation, client: &client };

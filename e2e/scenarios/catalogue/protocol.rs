@@ -21,8 +21,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let mut federation = Federation::of_four(scenario, spec)?;
     let status = federation.status(scenario, "alice")?;
     ensure!(status["protocol"].is_null(), "this is not the released program: {status}");
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
 
     scenario.print("--- this program and protocol 3, in one edit");
     let mut rollout = Rollout::begin(scenario, &federation)?;

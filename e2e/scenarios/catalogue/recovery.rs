@@ -19,8 +19,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let (carol, dave) = (member_key(scenario, "carol")?, member_key(scenario, "dave")?);
     let validators = json!([{ "name": "alice" }, { "name": "bob" }, carol, dave]);
     let federation = Federation::of_four(scenario, json!({ "validators": validators }))?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     let refused = scenario.plugin(&["recover", &federation.name, "--yes"]);
     let refused = refused.err().map(|error| error.to_string()).unwrap_or_default();
     ensure!(refused.contains("sees a quorum"), "a healthy chain was recovered: {refused}");

@@ -20,8 +20,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let spec = json!({ "storage": { "data": { "storageClassName": "sized" } } });
     let federation = Federation::of_four(scenario, spec)?;
     // Each client keeps its connection, so some are likely to have one to the validator that fails.
-    let client = Client::start(&federation.service(scenario)?, 4);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 4)?;
     with_a_full_disk(scenario, &federation, &client)?;
 
     scenario.print("--- alice is cut off from the other validators");

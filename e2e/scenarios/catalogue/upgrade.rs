@@ -14,8 +14,7 @@ use crate::{
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     // The shortest timeout, because this scenario waits for halted updates.
     let federation = Federation::of_four(scenario, json!({ "update": { "timeoutSeconds": 30 } }))?;
-    let client = Client::start(&federation.service(scenario)?, 4);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 4)?;
     let images = Images::of(scenario, &federation)?;
     let next = an_image_that_comes_late(scenario, &federation, &client, &images)?;
     an_image_that_cannot_start(scenario, &federation, &client, &images, &next)?;

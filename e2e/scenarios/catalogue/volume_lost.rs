@@ -17,8 +17,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let validators = json!([{ "name": "alice" }, { "name": "bob" }, { "name": "carol" }, dave]);
     let spec = json!({ "chain": { "protocol": 1 }, "validators": validators });
     let federation = Federation::of_four(scenario, spec)?;
-    let client = Client::start(&federation.service(scenario)?, 2);
-    client.wait_for_commits(20, TIMEOUT)?;
+    let client = Client::committing(&federation.service(scenario)?, 2)?;
     with_the_member_key_elsewhere(scenario, &federation, &client)?;
     with_all_keys(scenario, &federation, &client)?;
     scenario.check(&federation, client)
