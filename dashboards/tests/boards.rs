@@ -1,7 +1,7 @@
 //! Tests of the generated dashboards: the files are up to date, and their content is complete.
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-use std::{collections::BTreeSet, env, fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use cairn_dashboards::boards;
 use serde_json::Value;
@@ -14,15 +14,7 @@ fn the_dashboard_files_are_up_to_date() {
     for folder in FOLDERS {
         for board in boards::all() {
             let path = root().join(folder).join(format!("{}.json", board.uid));
-            if env::var_os("UPDATE_GOLDENFILES").is_some() {
-                fs::create_dir_all(path.parent().unwrap()).unwrap();
-                fs::write(&path, board.json()).unwrap();
-            }
-            assert!(
-                fs::read_to_string(&path).unwrap_or_default() == board.json(),
-                "{folder}/{}.json is stale: `make dashboards` writes it",
-                board.uid
-            );
+            cairn_testing::assert_golden(&path, &board.json());
         }
         let files = fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().path());
         let json = files.filter(|path| path.extension().is_some_and(|end| end == "json"));

@@ -1,6 +1,6 @@
 //! docs/reference/metrics.md is up to date, and other documents name only existing metrics.
 
-use std::{collections::BTreeSet, env, fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use cairn_metrics::{Described, document};
 
@@ -40,13 +40,7 @@ fn text() -> String {
 #[test]
 fn the_metrics_reference_is_up_to_date() {
     let path = root().join("docs/reference/metrics.md");
-    if env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(&path, text()).unwrap();
-    }
-    assert!(
-        fs::read_to_string(&path).unwrap_or_default() == text(),
-        "docs/reference/metrics.md is stale: make dashboards"
-    );
+    cairn_testing::assert_golden(&path, &text());
 }
 
 /// The words of a text that look like names of metrics.

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env, fs,
+    fs,
     path::PathBuf,
 };
 
@@ -46,15 +46,7 @@ fn the_rule_files_are_up_to_date() {
         ),
     ];
     for (file, expected) in files {
-        if env::var_os("UPDATE_GOLDENFILES").is_some() {
-            let path = root().join(file);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(&path, &expected).unwrap();
-        }
-        assert!(
-            read(file) == expected,
-            "{file} is stale: UPDATE_GOLDENFILES=1, then read the difference"
-        );
+        cairn_testing::assert_golden(&root().join(file), &expected);
     }
 }
 

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "only tests")]
 
-use std::{env, fmt::Write, fs, path::PathBuf};
+use std::{fmt::Write, path::PathBuf};
 
 use cairn_operator::crd::{self, definition};
 use serde_json::Value;
@@ -17,13 +17,7 @@ fn the_crd_files_are_up_to_date() {
             let file =
                 format!("{folder}/cairndb.io_{}.yaml", plain(&crd["spec"]["names"]["plural"]));
             let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..").join(&file);
-            if env::var_os("UPDATE_GOLDENFILES").is_some() {
-                fs::write(&path, definition::yaml(&crd)).unwrap();
-            }
-            assert!(
-                fs::read_to_string(&path).unwrap_or_default() == definition::yaml(&crd),
-                "{file} is stale: make crds"
-            );
+            cairn_testing::assert_golden(&path, &definition::yaml(&crd));
         }
     }
 }
@@ -155,13 +149,7 @@ fn section(crd: &Value) -> String {
 #[test]
 fn the_reference_lists_every_field() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/crd.md");
-    if env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(&path, page()).unwrap();
-    }
-    assert!(
-        fs::read_to_string(&path).unwrap_or_default() == page(),
-        "docs/reference/crd.md is stale: run this test with UPDATE_GOLDENFILES=1"
-    );
+    cairn_testing::assert_golden(&path, &page());
 }
 
 #[test]

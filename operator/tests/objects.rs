@@ -4,10 +4,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use cairn_ledger::{
-    genesis::{Genesis, Validator},
-    signature::SigningKey,
-};
+use cairn_ledger::genesis::Genesis;
 use cairn_operator::{
     check::Checked,
     crd::BlockchainCluster,
@@ -16,6 +13,7 @@ use cairn_operator::{
     objects::{MissingVotes, config, stateful_set, surroundings, template_hash},
     render::{manifests, parse, render},
 };
+use cairn_testing::chain::validator;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -51,13 +49,8 @@ fn founders(protocol: u16) -> Genesis {
 }
 
 fn genesis_of(protocol: u16, names: &[&str]) -> Genesis {
-    let key = |seed: u8| SigningKey::from_seed([seed; 32]).public();
-    let validators = (1_u8..).zip(names.iter().copied()).map(|(seed, name)| Validator {
-        name: name.into(),
-        consensus_key: key(seed),
-        member_key: key(seed + 100),
-        power: 1,
-    });
+    let validators =
+        (1_u8..).zip(names.iter().copied()).map(|(seed, name)| validator(name, seed, 1));
     Genesis::of_protocol(protocol, "demo".into(), [7; 16], validators.collect()).unwrap()
 }
 
@@ -71,15 +64,7 @@ fn manifests_are_the_golden_files() {
     for (name, founded) in CLUSTERS {
         let text = render(&cluster(name), founded.then(earlier), IMAGE).unwrap();
         let golden = path(&format!("{name}.golden"));
-        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-            fs::write(&golden, &text).unwrap();
-        }
-        let expected = fs::read_to_string(&golden).unwrap_or_default();
-        let differs = text.lines().zip(expected.lines()).find(|(a, b)| a != b);
-        assert!(
-            text == expected,
-            "{name}.golden is stale, at {differs:?}: UPDATE_GOLDENFILES=1 writes it"
-        );
+        cairn_testing::assert_golden(golden.as_ref(), &text);
     }
 }
 

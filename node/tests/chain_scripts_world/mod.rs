@@ -4,9 +4,8 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
 use cairn_ledger::{
     block::{Header, Tip},
-    genesis::{Genesis, Validator},
+    genesis::Genesis,
     ids::{BlockId, Hash, Height, Position},
-    signature::SigningKey,
     vote::{Certificate, VoteKind, proposal_sign_bytes, vote_sign_bytes},
 };
 use cairn_mesh::Peer;
@@ -17,6 +16,7 @@ use cairn_node::chain::{
         self, Evidence, Message, RoundCertificateKind, SeenVotes, SignedProposal, SignedVote,
     },
 };
+use cairn_testing::chain::{self, key};
 
 type Slot = (SignedKind, Height, u32);
 
@@ -35,21 +35,8 @@ pub(crate) struct World {
     signed: BTreeMap<Slot, (Signed, bool)>,
 }
 
-fn key(index: Peer) -> SigningKey {
-    let mut seed = [7; 32];
-    seed[..2].copy_from_slice(&index.to_be_bytes());
-    SigningKey::from_seed(seed)
-}
-
 fn genesis(count: u16) -> Arc<Genesis> {
-    let validator = |index: u16| Validator {
-        name: format!("v{index:03}"),
-        consensus_key: key(index).public(),
-        member_key: key(index + 1000).public(),
-        power: 1,
-    };
-    let validators = (0..count).map(validator).collect();
-    Arc::new(Genesis::new("test".to_owned(), [1; 16], validators).unwrap())
+    Arc::new(chain::genesis(&vec![1; count.into()]))
 }
 
 /// Runs the commands of a script.
@@ -175,20 +162,8 @@ impl World {
         };
         let mut salt = [0; 32];
         salt[..name.len()].copy_from_slice(name.as_bytes());
-        let mut header = Header {
-            chain: tip.chain,
-            height: tip.height.next(),
-            parent: tip.block,
-            time_ms: tip.time_ms + 1,
-            proposer: proposer.unwrap_or(self.proposer(0)),
-            order_from: tip.order,
-            order_to: Position(tip.order.0 + 1),
-            transactions: 1,
-            committed: 1,
-            outcomes_root: Hash(salt),
-            state_root: tip.state_root,
-            federation: None,
-        };
+        let mut header = chain::header_on(&tip, proposer.unwrap_or(self.proposer(0)), 0);
+        header.outcomes_root = Hash(salt);
         match wrong {
             None => (),
             Some("chain") => header.chain.0[0] ^= 1,

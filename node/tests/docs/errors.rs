@@ -1,6 +1,6 @@
 //! `docs/reference/errors.md` is generated from the lists of codes.
 
-use std::{collections::BTreeMap, env, fmt::Write, fs};
+use std::{collections::BTreeMap, fmt::Write};
 
 use cairn_ledger::refusal::RecordedRefusal;
 use cairn_node::{
@@ -89,11 +89,5 @@ fn page() -> String {
 #[test]
 fn the_page_lists_every_code() {
     let path = root().join("docs/reference/errors.md");
-    if env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(&path, page()).expect("the page is writable");
-    }
-    assert!(
-        fs::read_to_string(&path).unwrap_or_default() == page(),
-        "docs/reference/errors.md is stale: UPDATE_GOLDENFILES=1 writes it"
-    );
+    cairn_testing::assert_golden(&path, &page());
 }

@@ -1,7 +1,5 @@
 //! A validator moves to another address.
 
-use std::fs;
-
 use super::{
     client::Client,
     commands::{Shell, text},
@@ -51,9 +49,9 @@ fn a_new_address_reaches_the_others_by_an_election() {
     }
     let node = &mut federation.nodes[3];
     node.stop();
-    let config = fs::read_to_string(node.config()).unwrap();
-    let config = config.replace(&format!(":{}\"", node.mesh), &format!(":{address}\""));
-    fs::write(node.config(), config).unwrap();
+    node.edit_config(|config| {
+        config.replace(&format!(":{}\"", node.mesh), &format!(":{address}\""))
+    });
     node.mesh = address;
     node.start_and_serve();
     // One of them has followed the election, and the other has read it from its blocks.

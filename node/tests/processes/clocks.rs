@@ -107,9 +107,7 @@ fn wrong_clocks_never_stop_the_chain() {
                 .all(|(node, own)| reports_offset(node, own, &offsets))
                 .then_some(())
         });
-        for node in &federation.nodes {
-            acknowledged.push(node.commits());
-        }
+        acknowledged.extend(federation.each_commits());
         let ahead = last_block_ahead(&federation.nodes[0]);
         assert!(!is_right || (-60_000..2000).contains(&ahead), "{which}: {ahead} ms ahead");
     }

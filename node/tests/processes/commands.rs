@@ -8,7 +8,7 @@ use std::{
 };
 
 use cairn_ledger::{ids::TransactionId, signature::SigningKey};
-use cairn_testing::closed_address;
+use cairn_testing::{KillOnDrop, closed_address};
 use serde_json::Value;
 
 use super::{
@@ -490,7 +490,7 @@ fn a_ca_file_and_an_api_key_give_access_to_a_closed_validator() {
 
 /// A running `cairn watch` and its lines.
 struct WatchProcess {
-    child: std::process::Child,
+    _child: KillOnDrop,
     lines: std::sync::mpsc::Receiver<String>,
 }
 
@@ -508,7 +508,7 @@ impl WatchProcess {
                 }
             }
         });
-        Self { child, lines }
+        Self { _child: KillOnDrop(child), lines }
     }
 
     /// Waits until these transactions were printed in this order, perhaps with others between.
@@ -523,13 +523,6 @@ impl WatchProcess {
             (found == wanted).then_some(())
         });
         reported
-    }
-}
-
-impl Drop for WatchProcess {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

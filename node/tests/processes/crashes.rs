@@ -17,7 +17,7 @@ pub(super) fn further(load: &Load, by: usize) {
 }
 
 /// Waits for a random time.
-fn random_pause() {
+pub(super) fn random_pause() {
     let [byte] = clock::random::<1>();
     std::thread::sleep(Duration::from_millis(u64::from(byte)));
 }
@@ -71,9 +71,7 @@ fn kills_in_quick_succession_lose_nothing() {
     federation.start_all();
     further(&load, 20);
     let mut acknowledged = load.stop();
-    for node in &federation.nodes {
-        acknowledged.push(node.commits());
-    }
+    acknowledged.extend(federation.each_commits());
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();
 }
@@ -112,9 +110,7 @@ fn validators_killed_at_once_continue_their_chain() {
         }
         acknowledged.extend(load.stop());
         federation.start_all();
-        for node in &federation.nodes {
-            acknowledged.push(node.commits());
-        }
+        acknowledged.extend(federation.each_commits());
         federation.agrees_on(&acknowledged);
     }
     federation.nothing_alarming();
@@ -138,9 +134,7 @@ fn a_validator_that_lost_its_disk_follows_and_does_not_sign() {
     let mut acknowledged = load.stop();
     // Enough blocks for the validator to sign one, if it did sign.
     for _ in 0..5 {
-        for node in &federation.nodes {
-            acknowledged.push(node.commits());
-        }
+        acknowledged.extend(federation.each_commits());
     }
     federation.agrees_on(&acknowledged);
 
@@ -224,9 +218,7 @@ fn a_paused_validator_catches_up() {
         further(&load, 10);
     }
     let mut acknowledged = load.stop();
-    for node in &federation.nodes {
-        acknowledged.push(node.commits());
-    }
+    acknowledged.extend(federation.each_commits());
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();
 }

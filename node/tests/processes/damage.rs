@@ -11,9 +11,11 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
+use cairn_testing::Random;
 
 use super::{
     client::Load,
+    crashes::further,
     federation::{Federation, until},
 };
 
@@ -55,23 +57,6 @@ impl Damage {
     }
 }
 
-/// A random generator with a seed, to repeat a run as far as processes allow.
-struct DamageRng(u64);
-
-impl DamageRng {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end.max(1)
-    }
-
-    fn pick<T: Clone>(&mut self, all: &[T]) -> T {
-        all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
-    }
-}
-
 /// The result of a round.
 struct Result {
     file: String,
@@ -84,16 +69,8 @@ struct Result {
 }
 
 fn files_below(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let path = entry.path();
-        if path.is_dir() {
-            found.extend(files_below(&path));
-        } else if path.metadata().is_ok_and(|file| file.len() > 0) {
-            found.push(path);
-        }
-    }
-    found.sort();
+    let mut found = cairn_testing::files_below(directory);
+    found.retain(|path| path.metadata().is_ok_and(|file| file.len() > 0));
     found
 }
 
@@ -124,7 +101,7 @@ fn copy_directory(from: &Path, to: &Path) {
     }
 }
 
-fn apply(damage: Damage, data: &Path, file: &Path, earlier: &Path, dice: &mut DamageRng) {
+fn apply(damage: Damage, data: &Path, file: &Path, earlier: &Path, dice: &mut Random) {
     let path = data.join(file);
     let length = path.metadata().map_or(0, |file| file.len());
     let near_the_end = length.saturating_sub(1 + dice.below(NEAR_THE_END.min(length)));
@@ -157,13 +134,7 @@ fn apply(damage: Damage, data: &Path, file: &Path, earlier: &Path, dice: &mut Da
     }
 }
 
-/// Waits until the clients have this many more transactions acknowledged.
-fn further(load: &Load, by: usize) {
-    let goal = load.seen.count() + by;
-    until("the clients get further", || (load.seen.count() >= goal).then_some(()));
-}
-
-fn round(federation: &mut Federation, load: &Load, dice: &mut DamageRng) -> Result {
+fn round(federation: &mut Federation, load: &Load, dice: &mut Random) -> Result {
     let victim = usize::try_from(dice.below(4)).unwrap();
     let data = federation.nodes[victim].data();
     let earlier = federation.scratch.0.join("earlier");
@@ -250,7 +221,7 @@ fn a_validator_with_a_damaged_file_votes_or_reports_that_it_does_not() {
     let seed = std::env::var("CAIRN_DAMAGE_SEED").ok();
     let seed = seed.map_or(SEED, |text| text.parse().unwrap());
     eprintln!("CAIRN_DAMAGE_SEED={seed}");
-    let mut dice = DamageRng(seed);
+    let mut dice = Random::new(seed);
     let mut results: Vec<Result> = Vec::new();
     while results.len() < rounds {
         let mut federation = Federation::start("damage", 4);

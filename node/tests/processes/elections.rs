@@ -56,8 +56,7 @@ fn a_change_that_others_do_not_want_stays_open_and_holds_up_no_other() {
     let all = format!("{three}[validator-3]\n");
 
     for node in &federation.nodes {
-        let text = fs::read_to_string(node.config()).unwrap();
-        fs::write(node.config(), format!("federation.members = 'members.toml'\n{text}")).unwrap();
+        node.edit_config(|text| format!("federation.members = 'members.toml'\n{text}"));
         write_members(node, &all);
     }
     federation.start_all();

@@ -21,6 +21,7 @@ use cairn_ledger::{
     ids::TransactionId,
 };
 use cairn_node::keys;
+pub(crate) use cairn_testing::Scratch;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
@@ -87,28 +88,6 @@ fn range_of_ports() -> (u16, File) {
     free.next().expect("at most five test programs run")
 }
 
-/// A temporary directory, removed when dropped.
-pub(crate) struct Scratch(pub PathBuf);
-
-impl Scratch {
-    pub(crate) fn new(test: &str) -> Self {
-        // Tests that run at the same time may use the same name.
-        static NEXT: AtomicU16 = AtomicU16::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("cairn-processes-{test}-{}-{number}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        let _ = fs::remove_dir_all(&path);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 /// One validator, running or not.
 pub(crate) struct Node {
     pub(crate) name: String,
@@ -135,6 +114,11 @@ impl Node {
 
     pub(crate) fn config(&self) -> PathBuf {
         self.directory.join("cairn.toml")
+    }
+
+    /// Rewrites the configuration file.
+    pub(crate) fn edit_config(&self, edit: impl FnOnce(String) -> String) {
+        fs::write(self.config(), edit(fs::read_to_string(self.config()).unwrap())).unwrap();
     }
 
     fn log(&self) -> PathBuf {
@@ -403,9 +387,7 @@ impl Federation {
         let first = fs::read_to_string(nodes[0].config()).unwrap();
         let base_port = first.split("127.0.0.1:").nth(1).unwrap().split('"').next().unwrap();
         for node in &nodes {
-            let text = fs::read_to_string(node.config()).unwrap();
-            let text = with_ports_of(&nodes, &text, base_port.parse().unwrap());
-            fs::write(node.config(), text).unwrap();
+            node.edit_config(|text| with_ports_of(&nodes, &text, base_port.parse().unwrap()));
         }
         Self { nodes, genesis, scratch }
     }
@@ -459,6 +441,11 @@ impl Federation {
             let name = &self.genesis.validators()[said].name;
             self.nodes.iter().position(|node| node.name == *name)
         })
+    }
+
+    /// Commits one transaction at each validator.
+    pub(crate) fn each_commits(&self) -> Vec<TransactionId> {
+        self.nodes.iter().map(Node::commits).collect()
     }
 
     /// Waits until all have the same height, and checks that their chains are identical, byte for

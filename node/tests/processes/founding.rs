@@ -317,8 +317,7 @@ fn a_validator_with_a_new_volume_follows_and_does_not_sign() {
     let file = founders.genesis_file();
     let node = &founders.nodes[3];
     let kept = node.directory.join("member.key");
-    let text = fs::read_to_string(node.config()).unwrap();
-    fs::write(node.config(), text.replace("data/keys/member.key", "member.key")).unwrap();
+    node.edit_config(|text| text.replace("data/keys/member.key", "member.key"));
     keys::write_new(&kept, &keys::generate()).unwrap();
     founders.nodes.iter_mut().for_each(Node::start);
     let identities: Vec<_> = founders.nodes.iter_mut().map(wait_until_founding).collect();

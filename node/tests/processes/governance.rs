@@ -32,8 +32,7 @@ fn found(protocol: u16, test: &str, validators: usize, founders: usize) -> Feder
 
 fn configure(federation: &Federation, line: &str) {
     for node in &federation.nodes {
-        let text = fs::read_to_string(node.config()).unwrap();
-        fs::write(node.config(), format!("{line}\n{text}")).unwrap();
+        node.edit_config(|text| format!("{line}\n{text}"));
     }
 }
 

@@ -190,8 +190,7 @@ fn the_order_changes_one_validator_at_a_time_while_clients_write() {
     for (from, to, path) in [("raft", "direct", DIRECTLY), ("direct", "raft", BY_LOG)] {
         for node in &mut federation.nodes {
             let [from, to] = [from, to].map(|order| format!("order = \"{order}\""));
-            let config = fs::read_to_string(node.config()).unwrap();
-            fs::write(node.config(), config.replace(&from, &to)).unwrap();
+            node.edit_config(|config| config.replace(&from, &to));
             assert!(node.stop().success());
             node.start_and_serve();
             node.votes_again();

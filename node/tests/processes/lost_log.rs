@@ -8,6 +8,7 @@ use cairn_ledger::ids::TransactionId;
 
 use super::{
     client::{Client, Load, asset_and_transfer},
+    crashes::further,
     federation::{Federation, Node, until},
 };
 
@@ -75,11 +76,6 @@ const LOSSES: [(&str, Loss); 8] = [
         fs::write(data.join("raft"), "").unwrap();
     }),
 ];
-
-fn further(load: &Load, by: usize) {
-    let goal = load.seen.count() + by;
-    until("the clients get further", || (load.seen.count() >= goal).then_some(()));
-}
 
 /// The number of times its log recovered from lost entries since its start.
 fn recoveries(node: &Node) -> Option<u64> {

@@ -51,8 +51,6 @@ mod partial_copies;
 mod payments;
 mod policies;
 mod pruning;
-#[path = "../sim/random.rs"]
-mod random;
 mod receipts;
 mod recovery;
 mod released;

@@ -65,9 +65,9 @@ fn changes_are_checked(receipt: &str, genesis: &cairn_verifier::Genesis) {
 fn validators_join_leave_and_lose_a_volume_while_clients_write() {
     let mut federation = Federation::found_of(1, "members", 5, 4, &super::backend());
     for node in &federation.nodes {
-        let text = fs::read_to_string(node.config()).unwrap();
-        let text = text.replace("[listen]", "federation.members = \"members.toml\"\n[listen]");
-        fs::write(node.config(), text).unwrap();
+        node.edit_config(|text| {
+            text.replace("[listen]", "federation.members = \"members.toml\"\n[listen]")
+        });
     }
     let fifth = &federation.nodes[4];
     let consensus_key = keys::read(&fifth.data().join("consensus.key")).unwrap().public();

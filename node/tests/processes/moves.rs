@@ -56,9 +56,7 @@ impl Ledger {
     fn start(name: &str, validators: usize) -> Self {
         let mut federation = Federation::found_changing(name, validators, validators);
         for node in &federation.nodes {
-            let settings = fs::read_to_string(node.config()).unwrap();
-            fs::write(node.config(), format!("federation.links = 'links.toml'\n{settings}"))
-                .unwrap();
+            node.edit_config(|settings| format!("federation.links = 'links.toml'\n{settings}"));
         }
         federation.start_all();
         let url = format!("http://127.0.0.1:{}", federation.nodes[0].api);

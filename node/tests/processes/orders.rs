@@ -6,8 +6,7 @@ use super::federation::{Backend, Federation, Node, free_ports};
 
 fn set_order(node: &Node, from: &str, to: &str) {
     let [from, to] = [from, to].map(|order| format!("order = \"{order}\""));
-    let config = fs::read_to_string(node.config()).unwrap();
-    fs::write(node.config(), config.replace(&from, &to)).unwrap();
+    node.edit_config(|config| config.replace(&from, &to));
 }
 
 /// The names in its data directory.

@@ -1,6 +1,6 @@
 //! The Rust library's outbox, with a real PostgreSQL. `e2e/sinks` tests the faults.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use cairn_base::clock;
 use cairn_client::{
@@ -8,19 +8,12 @@ use cairn_client::{
     outbox::{EntryState, OutboxError},
 };
 use cairn_sink::{DevSink, DevSql};
+use cairn_testing::KillOnDrop;
 use tokio_postgres::NoTls;
 
 use super::federation::{Federation, free_ports, until};
 
 include!("outbox/guide.rs");
-
-struct Sink(Child);
-
-impl Drop for Sink {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
 
 #[test]
 fn the_library_does_the_work_once_and_only_with_its_transaction() {
@@ -36,7 +29,7 @@ fn the_library_does_the_work_once_and_only_with_its_transaction() {
     let postgres = DevSql::start(vec![ledger], false).unwrap();
     let mut sink = Command::new(env!("CARGO_BIN_EXE_cairn"));
     sink.args(["sink", "postgres", "--url", client.url(), "--database", postgres.url()]);
-    let _sink = Sink(sink.stderr(Stdio::null()).spawn().unwrap());
+    let _sink = KillOnDrop(sink.stderr(Stdio::null()).spawn().unwrap());
 
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (session, socket) =

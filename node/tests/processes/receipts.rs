@@ -99,8 +99,7 @@ fn recover(federation: &mut Federation, shell: &Shell) {
 }
 
 fn configure(node: &Node, settings: &str) {
-    let text = fs::read_to_string(node.config()).unwrap();
-    fs::write(node.config(), text.replace("[listen]", &format!("{settings}\n[listen]"))).unwrap();
+    node.edit_config(|text| text.replace("[listen]", &format!("{settings}\n[listen]")));
 }
 
 #[test]

@@ -164,9 +164,9 @@ fn a_federation_comes_back_from_its_backup() {
         fs::create_dir(&draft).and_then(|()| fs::write(draft.join("moving"), "")).unwrap();
         fs::rename(node.data().join("store.json"), draft.join("store.json")).unwrap();
         assert_eq!(shell.value(&restore)["kept"], data.as_str());
-        let text = fs::read_to_string(node.config()).unwrap();
-        let text = text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]");
-        fs::write(node.config(), text).unwrap();
+        node.edit_config(|text| {
+            text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]")
+        });
     }
     for node in &mut federation.nodes {
         node.start();
@@ -365,9 +365,9 @@ fn automatic_validators_approve_only_what_they_would_propose() {
     let mut drill = Drill::start(3, "automatic");
     for node in &mut drill.federation.nodes[1..] {
         node.kill();
-        let text = fs::read_to_string(node.config()).unwrap();
-        let text = text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]");
-        fs::write(node.config(), text).unwrap();
+        node.edit_config(|text| {
+            text.replace("[listen]", "federation.recover = \"automatic\"\n[listen]")
+        });
         node.start_and_serve();
     }
     drill.replace(&[2, 3]);

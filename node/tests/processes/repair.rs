@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{
     client::{Client, Load, asset},
+    crashes::further,
     federation::{Federation, Node, until},
 };
 
@@ -21,11 +22,6 @@ fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
     let mut bytes = fs::read(path).unwrap();
     change(&mut bytes);
     fs::write(path, bytes).unwrap();
-}
-
-fn further(load: &Load, by: usize) {
-    let goal = load.seen.count() + by;
-    until("the clients get further", || (load.seen.count() >= goal).then_some(()));
 }
 
 /// The value of one of its metrics.

@@ -17,6 +17,7 @@ use std::{
 
 use cairn_base::clock::{self, Stopwatch};
 use cairn_ledger::signature::SigningKey;
+use cairn_testing::Random;
 use serde_json::Value;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client::client};
 
@@ -30,19 +31,6 @@ const BATCH: usize = 250;
 
 /// Longer than the keep-alive interval of a stream, 15 s.
 const READ_TIMEOUT: Duration = Duration::from_secs(40);
-
-/// A Splitmix64 generator: it chooses the last byte of each connection.
-struct StreamRng(u64);
-
-impl StreamRng {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % bound
-    }
-}
 
 fn from_environment(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).map_or(otherwise, |text| text.parse().expect("a number"))
@@ -172,7 +160,7 @@ struct ReceivedEvents {
 struct Reader {
     kind: StreamKind,
     ports: Vec<u16>,
-    dice: StreamRng,
+    dice: Random,
     /// Most bytes of one connection.
     most: u64,
     /// The last height, once no more transactions are sent; before that, the maximum.
@@ -264,7 +252,7 @@ fn readers_miss_nothing(name: &str, kind: StreamKind, wanted: usize, most: u64) 
     let ports = federation.ports();
     let end = Arc::new(AtomicU64::new(u64::MAX));
     let reader =
-        Reader { kind, ports: ports.clone(), dice: StreamRng(seed), most, end: Arc::clone(&end) };
+        Reader { kind, ports: ports.clone(), dice: Random::new(seed), most, end: Arc::clone(&end) };
     let reader = std::thread::spawn(move || reader.read_all());
     let made = Arc::new(AtomicUsize::new(0));
     let watch = Stopwatch::start();

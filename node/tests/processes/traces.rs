@@ -3,7 +3,6 @@
 
 use cairn_testing::collector::{Receiver, attribute, traces};
 use std::{
-    fs,
     io::{BufRead, BufReader},
     time::Duration,
 };
@@ -38,8 +37,7 @@ fn commit(
 }
 
 fn add_to(node: &Node, more: &str) {
-    let config = fs::read_to_string(node.config()).unwrap();
-    fs::write(node.config(), format!("{config}\n{more}\n")).unwrap();
+    node.edit_config(|config| format!("{config}\n{more}\n"));
 }
 
 /// Checks that the spans are in order and within the root span, and that their durations add up.

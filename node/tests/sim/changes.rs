@@ -150,7 +150,7 @@ impl Changes {
     fn elect(&mut self, kind: &'static str, validator: Validator, scene: &mut Scene<'_>) {
         let voters: Vec<_> = self.expected.values().cloned().collect();
         let voters = (scene.federation.genesis.chain(), &voters[..]);
-        let seed = scene.network.random.next().to_string();
+        let seed = scene.network.random.number().to_string();
         let change = Member { validator: validator.clone(), address: "host:1".to_owned() };
         let honest = self.expected.keys().filter(|it| scene.invariants.byzantine != Some(**it));
         let proposers = honest.take(1 + usize::from(self.protocol.counts_votes_by_change()));
@@ -216,7 +216,7 @@ impl Changes {
 
 pub(crate) fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
     let mut seed = [0; 32];
-    seed[..8].copy_from_slice(&scene.network.random.next().to_be_bytes());
+    seed[..8].copy_from_slice(&scene.network.random.number().to_be_bytes());
     let key = SigningKey::from_seed(seed);
     let public = key.public();
     node.keys.push(key);

@@ -1,8 +1,7 @@
 //! Wrong clocks: of which validators, by how much, and whether they are corrected in the end.
 
 use cairn_mesh::Peer;
-
-use crate::random::Random;
+use cairn_testing::Random;
 
 const HOUR_MS: i64 = 3_600_000;
 

@@ -16,11 +16,11 @@ use cairn_order::{
     Batch, Ordered,
     raft::recovery::{Answer, Recovery},
 };
+use cairn_testing::Random;
 
 use crate::{
     log::{LogBackend, between},
     plants::Planted,
-    random::Random,
 };
 
 /// A term and the candidate that received the vote.

@@ -24,12 +24,12 @@ use cairn_ledger::{
 use cairn_store::{
     Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, Stretch,
 };
+use cairn_testing::Random;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::{
     network::Faults,
-    random::Random,
     volume::{Death, Volume, luck},
 };
 

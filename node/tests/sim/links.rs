@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use cairn_mesh::Peer;
-
-use crate::random::Random;
+use cairn_testing::Random;
 
 /// The first seed with such faults.
 pub(crate) const DIRECT: u64 = 2_000_000;

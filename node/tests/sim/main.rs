@@ -27,7 +27,6 @@ mod node;
 mod observers;
 mod plants;
 mod proposals;
-mod random;
 mod recovery;
 mod roster;
 mod slots;

@@ -14,11 +14,11 @@ use cairn_ledger::{
 };
 use cairn_mesh::Peer;
 use cairn_order::Batch;
+use cairn_testing::Random;
 
 use crate::{
     clocks::ClockFaults,
     links::{DIRECT, LastingFaults},
-    random::Random,
     terms::TERMS,
     under_test::chain::{message::Message, reports::ReportResponse},
 };

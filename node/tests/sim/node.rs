@@ -329,7 +329,7 @@ impl Node {
         scene: &mut Scene<'_>,
     ) -> Chain<SimulatedHost> {
         let (tip, me) = (store.tip().0, self.index());
-        let power = Arc::new(Mutex::new(Power::new(scene.network.random.next(), tip.height)));
+        let power = Arc::new(Mutex::new(Power::new(scene.network.random.number(), tip.height)));
         let disk = Box::new(PoweredDisk { disk: self.disk.clone(), power: Arc::clone(&power) });
         let (journal, recovered) =
             Journal::open_on(disk, tip.chain, self.journal_key, tip.height).unwrap();

@@ -34,7 +34,7 @@ impl LyingMember {
         let (rules, random) = (record.rules(), &mut scene.network.random);
         let change =
             Member { validator: Validator { power: 0, ..own.clone() }, address: String::new() };
-        let (kind, seed) = (random.below(4), random.next());
+        let (kind, seed) = (random.below(4), random.number());
         let removal = |number: u64| {
             let voters = (record.set().chain(), record.set().validators());
             build::proposal(&change, &format!("{seed}-{number}"), voters, &member_key(liar))

@@ -24,14 +24,13 @@ use cairn_store::{
         fault_injection::{CallOutcome, FaultInjector, StoreCall},
     },
 };
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Random, Scratch, tikv::Servers};
 use cairn_tikv::{Client, Settings, Space, Write};
 
 use crate::{
     asked, first_failure,
     log::LogBackend,
     plants::Planted,
-    random::Random,
     slots::Slots,
     volume::{Death, InMemory, Volume},
     world,
@@ -57,20 +56,10 @@ struct Cluster {
     _scratch: Scratch,
 }
 
-/// A directory that is removed after its last user.
-struct Scratch(PathBuf);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 impl Cluster {
     fn start() -> Self {
-        let path = std::env::temp_dir().join(format!("cairn-sim-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        let (volumes, scratch) = (path.join("volumes"), Scratch(path));
+        let scratch = Scratch::new("sim");
+        let volumes = scratch.0.join("volumes");
         let servers = Servers::start(&scratch.0.join("servers"));
         let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
         let (failed, died) = Default::default();

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use cairn_ledger::genesis::Genesis;
 use cairn_mesh::Peer;
 use cairn_store::{Store, memory::MemoryStore};
-
-use crate::random::Random;
+use cairn_testing::Random;
 
 /// The point of a commit at which a process crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +52,7 @@ pub(crate) trait Volume: Send {
 
 /// The argument of [`Volume::inject_faults`], which plans faults with a probability in thousandths.
 pub(crate) fn luck(random: &mut Random, chance: u64) -> u64 {
-    if random.permille(chance) { random.next() } else { 0 }
+    if random.permille(chance) { random.number() } else { 0 }
 }
 
 /// Creates the storage of each validator of a run.

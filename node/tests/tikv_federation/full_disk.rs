@@ -8,8 +8,9 @@ use rustix::fs::{FallocateFlags, fallocate};
 use super::{
     admin::{TikvFederation, leading_store},
     client::Load,
+    crashes::further,
     federation::until,
-    outages::further,
+    outages::all_recover,
 };
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
@@ -89,12 +90,7 @@ fn a_full_disk_is_reported_and_loses_nothing() {
         await_measurement();
         further(&load, 10);
     }
-    let mut acknowledged = load.stop();
-    for node in &federation.nodes {
-        acknowledged.push(node.commits());
-        node.votes_again();
-    }
-    federation.agrees_on(&acknowledged);
+    all_recover(federation, load);
     federation.nothing_alarming();
     world.hand.log_is_whole();
 }

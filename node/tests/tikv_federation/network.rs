@@ -17,8 +17,8 @@ use cairn_testing::tikv::Servers;
 use super::{
     admin::{TikvFederation, leading_store},
     client::Load,
+    crashes::further,
     federation::{Node, until},
-    outages::further,
 };
 
 /// A user id that no account of a test machine should have.

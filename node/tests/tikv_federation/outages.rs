@@ -9,20 +9,19 @@ use cairn_tikv::{Client, Settings, Write};
 use super::{
     backend,
     client::Load,
+    crashes::further,
     federation::{Backend, Federation, Scratch, until},
     in_tikv,
 };
 
-/// Waits until the clients have this many more transactions acknowledged.
-pub(crate) fn further(load: &Load, by: usize) {
-    let goal = load.seen.count() + by;
-    until("the clients get further", || (load.seen.count() >= goal).then_some(()));
-}
-
-/// Waits for a random time.
-pub(crate) fn random_pause() {
-    let [byte] = cairn_base::clock::random::<1>();
-    std::thread::sleep(Duration::from_millis(u64::from(byte)));
+/// Stops the clients, and checks that each validator commits, votes and has what was acknowledged.
+pub(crate) fn all_recover(federation: &Federation, load: Load) {
+    let mut acknowledged = load.stop();
+    for node in &federation.nodes {
+        acknowledged.push(node.commits());
+        node.votes_again();
+    }
+    federation.agrees_on(&acknowledged);
 }
 
 /// A federation with its own TiKV servers, which the test may kill.
@@ -90,12 +89,7 @@ fn the_chain_waits_while_all_servers_are_down_and_continues() {
     }
     servers.revive();
     further(&load, 20);
-    let mut acknowledged = load.stop();
-    for node in &federation.nodes {
-        acknowledged.push(node.commits());
-        node.votes_again();
-    }
-    federation.agrees_on(&acknowledged);
+    all_recover(&federation, load);
     federation.nothing_alarming();
 }
 

@@ -9,8 +9,8 @@ use cairn_testing::tikv::Servers;
 use super::{
     admin::{TikvAdmin, TikvFederation, leading_store, pending_transactions},
     client::Load,
+    crashes::{further, random_pause},
     federation::{Federation, until},
-    outages::{further, random_pause},
 };
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];

@@ -7,9 +7,9 @@ use cairn_testing::tikv::Servers;
 use super::{
     admin::{TikvAdmin, leading_store},
     client::Load,
+    crashes::further,
     federation::{Federation, Scratch},
     in_tikv,
-    outages::further,
 };
 
 #[test]
@@ -39,8 +39,7 @@ fn a_federation_with_tls_and_a_keyspace_outlives_each_silent_pd() {
 
     let node = &mut federation.nodes[3];
     node.kill();
-    let config = fs::read_to_string(node.config()).unwrap();
-    fs::write(node.config(), config.replace("keyspace = 'other'", "")).unwrap();
+    node.edit_config(|config| config.replace("keyspace = 'other'", ""));
     let ended = node.fails();
     assert!(ended.code == Some(10) && ended.said.contains("set tikv.keyspace"), "{}", ended.said);
 }

@@ -22,8 +22,9 @@ use cairn_tikv::{Pair, Write};
 use super::{
     admin::{TikvAdmin, TikvFederation},
     client::{Client, Load, asset, id_of},
+    crashes::further,
     federation::{Federation, Node, until},
-    outages::further,
+    outages::all_recover,
     tampering::no_validator_signed_twice,
 };
 
@@ -281,11 +282,6 @@ fn a_changed_tip_ends_the_validator_and_a_restart_repairs_it() {
 
 /// Checks that all vote and have the acknowledged transactions.
 fn check_all(load: Load, federation: &Federation) {
-    let mut acknowledged = load.stop();
-    for node in &federation.nodes {
-        acknowledged.push(node.commits());
-        node.votes_again();
-    }
-    federation.agrees_on(&acknowledged);
+    all_recover(federation, load);
     no_validator_signed_twice(federation);
 }

@@ -8,8 +8,8 @@ use super::{
     admin::{TikvFederation, pending_transactions},
     archives::run,
     client::Load,
+    crashes::further,
     federation::{Federation, Node, until},
-    outages::further,
 };
 
 const JUNK: &[u8] = b"an administrator was here";
@@ -164,10 +164,5 @@ fn wait_until_idle(federation: &Federation) {
 
 /// Checks for double signing and panics only: the test causes other alarms itself.
 pub(crate) fn no_validator_signed_twice(federation: &Federation) {
-    for node in &federation.nodes {
-        assert!(!node.data().join("evidence.jsonl").exists(), "{} has evidence", node.name);
-        let log = node.logged();
-        let panics: Vec<_> = log.lines().filter(|line| line.contains("panicked")).collect();
-        assert!(panics.is_empty(), "{} said: {panics:?}", node.name);
-    }
+    federation.nothing_alarming_except(|line| !line.contains("panicked"));
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use serde_json::{Value, json};
 use tikv_client::{CheckLevel, TransactionOptions};
 
-use super::world::{Scratch, Writer, assert_all_there, connect, key, options, until, value};
+use super::world::{Writer, assert_all_there, connect, key, options, until, value};
 
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];
 

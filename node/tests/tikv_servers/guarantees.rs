@@ -1,9 +1,9 @@
 //! Guarantees of the stores, and the requests that they reject.
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use tikv_client::{BoundRange, Key, RawClient, TransactionClient, Value};
 
-use super::world::{Scratch, connect, options};
+use super::world::{connect, options};
 
 const MIB: usize = 1 << 20;
 

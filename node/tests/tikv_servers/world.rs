@@ -2,8 +2,6 @@
 //! records acknowledged keys.
 
 use std::{
-    fs,
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -26,23 +24,6 @@ const ATTEMPT: Duration = Duration::from_secs(3);
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// A temporary directory, removed when dropped.
-pub(crate) struct Scratch(pub(crate) PathBuf);
-
-impl Scratch {
-    pub(crate) fn new(test: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("cairn-tikv-{test}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        Self(path)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
 
 /// Two-phase commit, no panic on drop, no task that outlives the transaction.
 pub(crate) fn options() -> TransactionOptions {

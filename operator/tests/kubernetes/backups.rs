@@ -195,8 +195,7 @@ async fn a_deleted_backup_takes_its_own_blocks_with_it(objects: &Objects<'_>, cl
 async fn a_deleted_namespace_leaves_the_files_of_its_backups() {
     let environment = Environment::new("backup-namespace").await;
     let _operator = environment.operator();
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     environment.kubelet.allow_downtime();
     let objects = Objects(&environment.client, &environment.namespace);
     objects.back_up("demo", "last", 10).await;
@@ -228,8 +227,7 @@ async fn mistakes_in_backups_are_named() {
     }
     objects.create(kind, name, schedule(NEVER, bucket())).await.unwrap();
     objects.reason(kind, name, "ClusterMissing").await;
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     objects.patch(kind, name, json!({ "staleAfter": "2d" })).await;
     let status = objects.reason(kind, name, "ApplyRefused").await;
     assert!(status.to_string().contains("Europe/Atlantis"), "{status}");

@@ -2,7 +2,7 @@
 //! of `spec` and `sharding` in the schema of cairn-cluster, from the CRD; and the copies that charts
 //! carry. `UPDATE_GOLDENFILES=1` writes them.
 
-use std::{collections::BTreeMap, env, fmt::Write, fs};
+use std::{collections::BTreeMap, fmt::Write, fs};
 
 use serde_json::{Map, Value, json};
 
@@ -31,10 +31,7 @@ fn the_generated_files_of_the_charts_are_up_to_date() {
         .chain([("cairn-cluster", "values.schema.json", format!("{schema:#}\n"))])
         .map(|(chart, file, text)| (format!("{}/{file}", folder(chart)), text));
     for (path, text) in generated.chain(copies()) {
-        if env::var_os("UPDATE_GOLDENFILES").is_some() {
-            fs::write(&path, &text).unwrap();
-        }
-        stale.extend((fs::read_to_string(&path).unwrap_or_default() != text).then_some(path));
+        stale.extend((cairn_testing::golden(path.as_ref(), &text) != text).then_some(path));
     }
     assert!(stale.is_empty(), "{stale:#?} are stale: UPDATE_GOLDENFILES=1 writes them");
 }

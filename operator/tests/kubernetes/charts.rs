@@ -4,7 +4,7 @@
 mod releases;
 mod tikv;
 
-use std::{env, fs, path::PathBuf};
+use std::{fs, path::PathBuf};
 
 use serde_json::Value;
 
@@ -68,11 +68,7 @@ fn charts_render_the_golden_files() {
     for (golden, chart, values) in RENDERED {
         let rendered = render(shared(), chart, values).unwrap();
         let path = root().join(format!("operator/tests/charts/{golden}.yaml"));
-        if env::var_os("UPDATE_GOLDENFILES").is_some() {
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(&path, &rendered).unwrap();
-        }
-        if fs::read_to_string(&path).unwrap_or_default() != rendered {
+        if cairn_testing::golden(&path, &rendered) != rendered {
             stale.push(*golden);
         }
     }
@@ -220,6 +216,6 @@ pub(crate) fn folder(chart: &str) -> String {
     root().join("charts").join(chart).display().to_string()
 }
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }

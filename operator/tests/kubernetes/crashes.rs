@@ -45,8 +45,7 @@ impl Scenario {
             return;
         }
         let operator = environment.operator();
-        environment.apply("demo", four()).await;
-        environment.wait_until_settled("demo").await;
+        environment.settle("demo", four()).await;
         operator.stop().await;
         if self == Self::Readopt {
             environment.kubelet.allow_downtime();

@@ -111,6 +111,12 @@ impl Environment {
         .await;
     }
 
+    /// Applies a spec, and waits until the cluster has settled.
+    pub(crate) async fn settle(&self, name: &str, spec: Value) {
+        self.apply(name, spec).await;
+        self.wait_until_settled(name).await;
+    }
+
     /// Waits until a cluster is ready and has no pending change.
     pub(crate) async fn wait_until_settled(&self, name: &str) {
         self.wait_for(name, "the cluster is ready", |status| {

@@ -54,8 +54,7 @@ async fn an_idle_operator_writes_nothing() {
 async fn a_deletion_in_an_idle_cluster_is_repaired_at_once() {
     let environment = Environment::new("rest").await;
     let operator = environment.operator_with_interval(Duration::from_secs(3600), Arc::default());
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     let passes = |outcome| operator.metrics.passes.with_label_values(&[outcome]).get_sample_count();
     let mut last = (0, 0);
     until("it is idle", async || {

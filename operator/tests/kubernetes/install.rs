@@ -5,18 +5,19 @@
 use std::{
     collections::BTreeSet,
     env, fs,
-    path::PathBuf,
     process::{Command, Stdio},
 };
 
+use cairn_testing::KillOnDrop;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use serde_json::{Value, json};
 
 use crate::{
+    charts::root,
     environment::until,
     kubelet::{CLASS, Kubelet},
-    servers::{RunningProgram, Servers},
+    servers::Servers,
 };
 
 const ACCOUNT: &str = "system:serviceaccount:cairn-system:cairn-operator";
@@ -119,7 +120,7 @@ async fn owners_of_claims_change_with_the_right_to_delete(servers: &'static Serv
 }
 
 /// Runs the operator with the arguments and the account of the chart's Deployment.
-async fn run_operator(servers: &'static Servers, client: &kube::Client) -> RunningProgram {
+async fn run_operator(servers: &'static Servers, client: &kube::Client) -> KillOnDrop {
     let deployments: Api<Deployment> = Api::namespaced(client.clone(), "cairn-system");
     let deployment = deployments.get("cairn-operator").await.unwrap();
     let pod = deployment.spec.unwrap().template.spec.unwrap();
@@ -349,8 +350,4 @@ fn granted(servers: &'static Servers) -> BTreeSet<String> {
         }
     }
     granted
-}
-
-fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }

@@ -27,8 +27,7 @@ async fn a_leader_that_was_stopped_writes_nothing_when_it_continues() {
         answer => Err(format!("{answer:?}")),
     })
     .await;
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     assert_eq!(second.writes(), 0.0, "one that stands by writes nothing");
 
     // The pass that wrote the status may still write Events.

@@ -4,10 +4,7 @@
 
 use std::{fs, path::Path};
 
-use cairn_ledger::{
-    genesis::{Genesis, Validator},
-    signature::SigningKey,
-};
+use cairn_ledger::genesis::Genesis;
 use cairn_operator::{
     check::Checked,
     crd::BlockchainCluster,
@@ -15,6 +12,7 @@ use cairn_operator::{
     names::FIELD_MANAGER,
     render::manifests,
 };
+use cairn_testing::chain::validator;
 use kube::{
     Api, Client,
     api::{
@@ -91,13 +89,8 @@ async fn cluster(client: &Client, name: &str) -> (String, Vec<Manifest>) {
 }
 
 fn founders() -> Genesis {
-    let key = |seed: u8| SigningKey::from_seed([seed; 32]).public();
-    let validators = (1_u8..).zip(["alice", "bob", "carol"]).map(|(seed, name)| Validator {
-        name: name.into(),
-        consensus_key: key(seed),
-        member_key: key(seed + 100),
-        power: 1,
-    });
+    let validators =
+        (1_u8..).zip(["alice", "bob", "carol"]).map(|(seed, name)| validator(name, seed, 1));
     Genesis::of_protocol(2, "demo".into(), [7; 16], validators.collect()).unwrap()
 }
 

@@ -49,8 +49,7 @@ async fn the_operator_waits_for_its_crd_and_survives_an_outage_of_the_api_server
     })
     .await;
     assert_eq!(operator.metric("cairn_operator_crd_outdated ", "#"), Some(0.0));
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
 
     let image = json!({"repository": "registry.test/cairn", "tag": "2"});
     environment.apply("demo", four_with("image", image)).await;
@@ -85,8 +84,7 @@ async fn an_edit_is_seen_after_all_connections_went_silent() {
     fs::write(&kubeconfig, proxied).unwrap();
     let lease = (namespace, "cairn-operator");
     let _operator = Process::start_with(servers, &kubeconfig, &[namespace], lease, "operator");
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     silence.notify_waiters();
     environment.apply("demo", four_with("networkPolicy", json!({"enabled": false}))).await;
     environment.wait_for("demo", "the edit is seen", |_| true).await;

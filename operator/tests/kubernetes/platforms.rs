@@ -40,8 +40,7 @@ async fn what_a_webhook_changes_is_accepted_and_reported_and_other_changes_are_n
     let patch = json!([{"op": "replace", "path": CPU, "value": "250m"}]);
     webhook::install(&environment, "statefulsets", Webhook::Patches(patch)).await;
     let operator = environment.operator_with_interval(Duration::from_millis(200), Arc::default());
-    environment.apply("demo", four_with("resources", json!({"requests": {"cpu": "10m"}}))).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four_with("resources", json!({"requests": {"cpu": "10m"}}))).await;
     let sets = environment.api::<StatefulSet>();
     let change = async |patch: Value| {
         json!(sets.patch("demo-bob", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap())
@@ -162,8 +161,7 @@ async fn a_volume_that_an_autoresizer_enlarged_causes_no_error_and_no_restart() 
     .await;
     let mut spec = four();
     spec["storage"]["data"]["size"] = "2Gi".into();
-    environment.apply("demo", spec).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", spec).await;
     let sizes = kubectl(&environment, "get pvc -o jsonpath={..spec.resources.requests.storage}");
     assert_eq!(sizes.unwrap(), "2Gi 3Gi 2Gi 2Gi");
     assert_eq!(environment.kubelet.record().stopped, [] as [String; 0]);
@@ -175,8 +173,7 @@ async fn clients_and_other_organisations_find_their_addresses() {
     let _operator = environment.operator();
     let mut spec = four();
     spec["validators"][0]["meshService"] = json!({"type": "LoadBalancer"});
-    environment.apply("demo", spec).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", spec).await;
     let assigned =
         json!({"status": {"loadBalancer": {"ingress": [{"hostname": "alice.lb.test"}]}}});
     let services = environment.api::<Service>();
@@ -198,8 +195,7 @@ async fn clients_and_other_organisations_find_their_addresses() {
 async fn a_name_conflict_names_the_other_cluster() {
     let environment = Environment::new("clash").await;
     let _operator = environment.operator();
-    environment.apply("a", four_with("validators", json!([{"name": "b-c"}]))).await;
-    environment.wait_until_settled("a").await;
+    environment.settle("a", four_with("validators", json!([{"name": "b-c"}]))).await;
     environment.apply("a-b", four_with("validators", json!([{"name": "c"}]))).await;
     let names_it = |status: &Status| says(status, "Ready", "belongs to the BlockchainCluster a:");
     environment.wait_for("a-b", "the conflict is the status", names_it).await;

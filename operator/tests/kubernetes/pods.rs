@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use crate::environment::{Environment, four, four_with};
 
 async fn settled_pod(environment: &Environment, ledger: &str, spec: Value) -> Value {
-    environment.apply(ledger, spec).await;
-    environment.wait_until_settled(ledger).await;
+    environment.settle(ledger, spec).await;
     json!(environment.api::<Pod>().get(&format!("{ledger}-alice-0")).await.unwrap())
 }
 

@@ -5,14 +5,16 @@ use std::{
     io::{Read, Write},
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Duration,
 };
+
+use cairn_testing::KillOnDrop;
 
 use crate::servers::Servers;
 
 pub(crate) struct Process {
-    child: Child,
+    child: KillOnDrop,
     port: u16,
     log: PathBuf,
 }
@@ -53,7 +55,7 @@ impl Process {
         for namespace in namespaces {
             command.args(["--namespace", namespace]);
         }
-        Self { child: command.spawn().unwrap(), port, log }
+        Self { child: KillOnDrop(command.spawn().unwrap()), port, log }
     }
 
     /// The address of its admin port.
@@ -62,16 +64,16 @@ impl Process {
     }
 
     pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
+        self.child.0.id()
     }
 
     pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.child.id().to_string();
+        let pid = self.child.0.id().to_string();
         assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
     }
 
     pub(crate) fn waits(&mut self) -> Option<i32> {
-        self.child.wait().unwrap().code()
+        self.child.0.wait().unwrap().code()
     }
 
     pub(crate) fn log(&self) -> String {
@@ -104,12 +106,5 @@ impl Process {
     /// Writes to the API server, without the Lease's.
     pub(crate) fn writes(&self) -> f64 {
         self.metric("cairn_operator_writes_total{", "leases").unwrap_or(-1.0)
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -29,8 +29,7 @@ pub(crate) fn image(tag: &str) -> Value {
 pub(crate) async fn settled(name: &str) -> (Environment, crate::environment::RunningOperator) {
     let environment = Environment::new(name).await;
     let operator = environment.operator();
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     (environment, operator)
 }
 
@@ -80,8 +79,7 @@ async fn an_object_of_the_same_name_continues_with_the_kept_volumes() {
         if is_over { Ok(()) } else { Err(format!("{left:?} and {pods} pods")) }
     })
     .await;
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     assert_eq!(chain(&environment).await, before);
     assert_eq!(claims(&environment).await, volumes);
 }
@@ -92,13 +90,11 @@ async fn a_deletion_removes_the_volumes_if_configured() {
     let _operator = environment.operator();
     let mut spec = four();
     spec["storage"]["retention"] = json!({"whenDeleted": "Delete"});
-    environment.apply("demo", spec.clone()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", spec.clone()).await;
     let mut retained = spec.clone();
     retained["storage"]["retention"] = json!({"whenDeleted": "Retain"});
     for (spec, owners) in [(retained, 0), (spec, 1)] {
-        environment.apply("demo", spec).await;
-        environment.wait_until_settled("demo").await;
+        environment.settle("demo", spec).await;
         until("the genesis follows the retention", async || {
             let maps = environment.objects("v1", "ConfigMap").await;
             let genesis = maps.iter().find(|map| map.name_any() == "demo-genesis");
@@ -307,8 +303,7 @@ async fn a_bad_image_halts_at_the_first_validator_and_can_be_reverted() {
     assert_eq!(record.stopped.len(), 1, "{:?}", record.stopped);
     environment.wait_for("demo", "it stays available", |s| s.is("Available", "True")).await;
     // The template's hash shows with which image a pod was created.
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     let record = environment.kubelet.record();
     assert_eq!((record.down_most, record.lost_quorum), (1, false));
     assert_eq!(
@@ -332,8 +327,7 @@ async fn a_suspended_cluster_has_no_pods_and_resumes_its_chain() {
     .await;
     environment.wait_for("demo", "it is reported", |status| status.is("Suspended", "True")).await;
     assert_eq!(claims(&environment).await, volumes);
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     assert_eq!(chain(&environment).await, before);
 }
 
@@ -349,8 +343,7 @@ async fn a_fenced_validator_stops_and_the_others_continue() {
     .await;
     environment.wait_for("demo", "the others continue", |s| s.is("Available", "True")).await;
     assert!(!environment.kubelet.record().lost_quorum);
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
 }
 
 /// Waits until Kubernetes has computed a disruption budget for this many pods, of this many that
@@ -385,8 +378,7 @@ async fn evicts(environment: &Environment, pod: &str) -> bool {
 async fn a_drain_takes_one_validator_and_never_the_quorum() {
     let environment = Environment::new("drain").await;
     let _operator = environment.operator_with_interval(Duration::from_secs(1), Default::default());
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     keeps(&environment, 3, 4).await;
     let pods: Api<Pod> = environment.api();
     let before = pods.get("demo-alice-0").await.unwrap().uid();
@@ -426,8 +418,7 @@ async fn a_drain_takes_one_validator_and_never_the_quorum() {
 async fn a_validator_that_cannot_be_asked_is_not_reported_healthy() {
     let environment = Environment::new("silent").await;
     let _operator = environment.operator_with_interval(Duration::from_secs(1), Default::default());
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     environment.kubelet.set_fault("carol", ValidatorFault::Silent);
     environment
         .wait_for("demo", "carol is not reported ready", |status| {
@@ -464,8 +455,7 @@ async fn conflicts_throttling_and_errors_are_retried() {
         _ => RequestFault::Pass,
     });
     let _operator = environment.operator_with(faults);
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     assert_eq!(environment.kubelet.record().documents.len(), 1);
 }
 
@@ -477,8 +467,7 @@ async fn delayed_watches_never_stop_a_second_validator() {
         false => RequestFault::Pass,
     });
     let _operator = environment.operator_with(faults);
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
     environment.apply("demo", four_with("image", image("2"))).await;
     environment
         .wait_for("demo", "all run the new image", |status| {
@@ -503,6 +492,5 @@ async fn a_watch_with_an_expired_version_lists_again() {
         }
     });
     let _operator = environment.operator_with(faults);
-    environment.apply("demo", four()).await;
-    environment.wait_until_settled("demo").await;
+    environment.settle("demo", four()).await;
 }

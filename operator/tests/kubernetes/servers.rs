@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_testing::KillOnDrop;
 use kube::{
     Client, Config,
     config::{KubeConfigOptions, Kubeconfig},
@@ -49,9 +50,9 @@ pub(crate) struct Servers {
 
 #[derive(Default)]
 struct Children {
-    etcd: Option<Child>,
-    api_server: Option<Child>,
-    controllers: Option<Child>,
+    etcd: Option<KillOnDrop>,
+    api_server: Option<KillOnDrop>,
+    controllers: Option<KillOnDrop>,
 }
 
 struct Authority {
@@ -169,7 +170,7 @@ impl Servers {
 
     /// Kills the API server. etcd keeps its data.
     pub(crate) fn kill_api_server(&self) {
-        end(self.children.lock().unwrap().api_server.take());
+        drop(self.children.lock().unwrap().api_server.take());
     }
 
     /// Starts the API server again on the same port, and waits until it is ready.
@@ -200,7 +201,7 @@ impl Servers {
                 &format!("--audit-log-path={}", self.audit_log().display()),
             ],
         );
-        self.children.lock().unwrap().api_server = Some(child);
+        self.children.lock().unwrap().api_server = Some(KillOnDrop(child));
         self.wait("kube-apiserver", || self.kubectl(&["get", "--raw", "/readyz"]).is_ok());
     }
 
@@ -237,12 +238,7 @@ impl Servers {
     }
 
     /// Runs a program until the returned value is dropped.
-    pub(crate) fn run(
-        &self,
-        program: &str,
-        arguments: &[String],
-        kubeconfig: &Path,
-    ) -> RunningProgram {
+    pub(crate) fn run(&self, program: &str, arguments: &[String], kubeconfig: &Path) -> KillOnDrop {
         let name = Path::new(program).file_name().unwrap().to_string_lossy().into_owned();
         let log = self.directory.join("log").join(format!("{name}.log"));
         let log = File::options().create(true).append(true).open(log).unwrap();
@@ -254,7 +250,7 @@ impl Servers {
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())
             .stderr(log);
-        RunningProgram(spawn_with_process(command))
+        KillOnDrop(spawn_with_process(command))
     }
 
     fn start_etcd(&self) {
@@ -273,7 +269,7 @@ impl Servers {
                 &format!("--initial-cluster=default=http://127.0.0.1:{peers}"),
             ],
         );
-        self.children.lock().unwrap().etcd = Some(child);
+        self.children.lock().unwrap().etcd = Some(KillOnDrop(child));
         self.wait("etcd", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok());
     }
 
@@ -302,7 +298,7 @@ impl Servers {
                 &format!("--flex-volume-plugin-dir={}", self.directory.join("flex").display()),
             ],
         );
-        self.children.lock().unwrap().controllers = Some(child);
+        self.children.lock().unwrap().controllers = Some(KillOnDrop(child));
     }
 
     fn write_certificates(&self) {
@@ -390,30 +386,13 @@ impl Servers {
     }
 }
 
-/// A running program.
-pub(crate) struct RunningProgram(Child);
-
-impl Drop for RunningProgram {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 impl Drop for Servers {
     fn drop(&mut self) {
         let mut children = self.children.lock().unwrap();
-        end(children.controllers.take());
-        end(children.api_server.take());
-        end(children.etcd.take());
+        drop(children.controllers.take());
+        drop(children.api_server.take());
+        drop(children.etcd.take());
         let _ = fs::remove_dir_all(&self.directory);
-    }
-}
-
-fn end(child: Option<Child>) {
-    if let Some(mut child) = child {
-        let _ = child.kill();
-        let _ = child.wait();
     }
 }
 

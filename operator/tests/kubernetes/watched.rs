@@ -40,8 +40,7 @@ async fn operators_under_load() {
     fs::rename(half, targets).unwrap();
 
     for name in ["orders", "assets"] {
-        environment.apply(name, four()).await;
-        environment.wait_until_settled(name).await;
+        environment.settle(name, four()).await;
     }
     // Nothing is done for it.
     environment.apply("paused", four_with("paused", json!(true))).await;

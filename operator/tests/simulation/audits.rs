@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::simulation::Simulation;
 
-fn settled(validators: &[&str]) -> Simulation {
+pub(crate) fn settled(validators: &[&str]) -> Simulation {
     let validators: Vec<_> = validators.iter().map(|name| json!({ "name": name })).collect();
     let mut simulation = Simulation::new(json!({ "validators": validators }));
     simulation.settle(|_, _| {}).expect("it settles");

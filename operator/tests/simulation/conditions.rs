@@ -3,13 +3,9 @@
 use cairn_operator::{manifest::Kind, plugin::status::screen};
 use serde_json::json;
 
-use super::{put, set, simulation::Simulation};
+use super::{orders::edit, put, simulation::Simulation};
 
 type EventFn = fn(&mut Simulation);
-
-fn spec(simulation: &mut Simulation, pointer: &str, value: &str) {
-    set(simulation, pointer, value).expect("an edit");
-}
 
 fn breaks(simulation: &mut Simulation, validator: &str, how: &str) {
     simulation.broken.insert(validator.into(), how.into());
@@ -25,7 +21,7 @@ fn status_of_claim(simulation: &mut Simulation, pointer: &str, value: &str) {
 }
 
 fn tls(simulation: &mut Simulation, from_now: i64) {
-    spec(simulation, "/api/tls", r#"{"secretName":"certificate"}"#);
+    edit(simulation, "/api/tls", r#"{"secretName":"certificate"}"#);
     // The simulated validators report this expiry without loading a certificate.
     simulation.certificate_expiry = simulation.now.as_second() + from_now;
     simulation.settle(|_, _| {}).expect("it settles");
@@ -42,13 +38,13 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
     (|w| breaks(w, "bob", "unscheduled"),           "Degraded",                "True",    "Unschedulable"),
     (|w| { w.pods.remove("bob"); w.refused.insert("bob".into(), "exceeded quota".into()); },
                                                     "Degraded",                "True",    "PodRefused"),
-    (|w| spec(w, "/api/gateway/name", "public"),    "Ready",                   "False",   "CRDMissing"),
-    (|w| spec(w, "/api/gateway/name", "public"),    "Progressing",             "False",   "CRDMissing"),
-    (|w| { spec(w, "/api/gateway/name", "public"); w.installed.insert(Kind::HttpRoute); },
+    (|w| edit(w, "/api/gateway/name", "public"),    "Ready",                   "False",   "CRDMissing"),
+    (|w| edit(w, "/api/gateway/name", "public"),    "Progressing",             "False",   "CRDMissing"),
+    (|w| { edit(w, "/api/gateway/name", "public"); w.installed.insert(Kind::HttpRoute); },
                                                     "Ready",                   "True",    "Ready"),
-    (|w| { spec(w, "/api/gateway/name", "public"); all(w, "crashing") },
+    (|w| { edit(w, "/api/gateway/name", "public"); all(w, "crashing") },
                                                     "Ready",                   "False",   "NoQuorum"),
-    (|w| spec(w, "/api/tls/issuerRef/name", "ca"),  "SpecValid",               "False",   "CRDMissing"),
+    (|w| edit(w, "/api/tls/issuerRef/name", "ca"),  "SpecValid",               "False",   "CRDMissing"),
     (|w| breaks(w, "bob", "unreachable"),           "Degraded",                "Unknown", "NotAsked"),
     (|w| breaks(w, "bob", "unreachable"),           "Ready",                   "Unknown", "NotAsked"),
     // The others receive its votes. Older versions do not report that.
@@ -78,13 +74,13 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
                                                     "QuorumAtRisk",            "True",    "OneMoreLoss"),
     // As if the TiKV with the store is down: all would vote, but nothing is committed.
     (|w| all(w, "unready"),                         "QuorumAtRisk",            "True",    "NoQuorum"),
-    (|w| spec(w, "/suspend", "true"),               "Suspended",               "True",    "Suspending"),
-    (|w| { spec(w, "/suspend", "true"); w.settle(|_, _| {}).expect("rest"); },
+    (|w| edit(w, "/suspend", "true"),               "Suspended",               "True",    "Suspending"),
+    (|w| { edit(w, "/suspend", "true"); w.settle(|_, _| {}).expect("rest"); },
                                                     "Available",               "False",   "Suspended"),
-    (|w| spec(w, "/paused", "true"),                "ReconciliationPaused",    "True",    "Paused"),
-    (|w| spec(w, "/paused", "true"),                "Ready",                   "True",    "Ready"),
-    (|w| spec(w, "/monitoring/podMonitor", "true"), "MonitoringConfigured",    "False",   "CRDMissing"),
-    (|w| { spec(w, "/monitoring/podMonitor", "true"); w.installed.insert(Kind::PodMonitor); },
+    (|w| edit(w, "/paused", "true"),                "ReconciliationPaused",    "True",    "Paused"),
+    (|w| edit(w, "/paused", "true"),                "Ready",                   "True",    "Ready"),
+    (|w| edit(w, "/monitoring/podMonitor", "true"), "MonitoringConfigured",    "False",   "CRDMissing"),
+    (|w| { edit(w, "/monitoring/podMonitor", "true"); w.installed.insert(Kind::PodMonitor); },
                                                     "MonitoringConfigured",    "True",    "Configured"),
     (|w| status_of_claim(w, "/status/phase", "Lost"),
                                                     "StorageHealthy",          "False",   "VolumeLost"),
@@ -106,13 +102,13 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
                                                     "CertificatesValid",       "False",   "CertificateMissing"),
     (|w| { w.objects.remove(&(Kind::ConfigMap, "demo-genesis".into())); breaks(w, "bob", "unreachable") },
                                                     "Initialized",             "False",   "GenesisMissing"),
-    (|w| spec(w, "/chain/chainId", &"ab".repeat(32)),
+    (|w| edit(w, "/chain/chainId", &"ab".repeat(32)),
                                                     "Initialized",             "False",   "GenesisMismatch"),
-    (|w| spec(w, "/validators", r#"[{"name":"alice"},{"name":"bob"},{"name":"carol"}]"#),
+    (|w| edit(w, "/validators", r#"[{"name":"alice"},{"name":"bob"},{"name":"carol"}]"#),
                                                     "MembershipChangePending", "True",    "ElectionMissing"),
-    (|w| spec(w, "/validators", r#"[{"name":"Alice"}]"#),
+    (|w| edit(w, "/validators", r#"[{"name":"Alice"}]"#),
                                                     "SpecValid",               "False",   "SpecInvalid"),
-    (|w| spec(w, "/image", r#"{"tag":"2"}"#),       "Progressing",             "True",    "Updating"),
+    (|w| edit(w, "/image", r#"{"tag":"2"}"#),       "Progressing",             "True",    "Updating"),
 ];
 
 fn all(simulation: &mut Simulation, how: &str) {

@@ -4,7 +4,6 @@ use cairn_operator::{
     manifest::Kind,
     observe::{NodeReport, Observed},
 };
-use serde_json::json;
 
 use super::{set, simulation::Simulation};
 
@@ -12,10 +11,7 @@ const ALL: &str = "alice bob carol dave";
 
 /// Four validators that are ready.
 pub(crate) fn settled() -> Simulation {
-    let four: Vec<_> = ALL.split(' ').map(|name| json!({ "name": name })).collect();
-    let mut simulation = Simulation::new(json!({ "validators": four }));
-    simulation.settle(|_, _| {}).expect("it settles");
-    simulation
+    crate::audits::settled(&Vec::from_iter(ALL.split(' ')))
 }
 
 /// Runs a pass in which these validators report something else.

@@ -333,10 +333,9 @@ fn thread_ended() -> Failure {
 mod tests {
     use std::net::TcpListener;
 
-    use cairn_ledger::{genesis::Validator, signature::SigningKey};
     use serde_json::{Map, Value, json};
 
-    use cairn_testing::stub::Stub;
+    use cairn_testing::{chain::validator, stub::Stub};
 
     use super::*;
 
@@ -353,13 +352,7 @@ mod tests {
 
     /// The genesis of a chain of two, one with twice the power of the other.
     fn genesis() -> String {
-        let key = |seed| SigningKey::from_seed([seed; 32]).public();
-        let member = |(name, power): (&str, u8)| Validator {
-            name: name.to_owned(),
-            consensus_key: key(power),
-            member_key: key(power + 100),
-            power: power.into(),
-        };
+        let member = |(name, power): (&str, u8)| validator(name, power, power.into());
         let members = [("alice", 1), ("bob", 2)].map(member).to_vec();
         Genesis::new("demo".to_owned(), [7; 16], members).unwrap().to_json()
     }

@@ -2,7 +2,7 @@
 //! text and the coloured parts. `UPDATE_GOLDENFILES=1` updates them. Other tests check the computed
 //! values.
 
-use std::{fmt::Write as _, fs, path::PathBuf, time::Duration};
+use std::{fmt::Write as _, path::PathBuf, time::Duration};
 
 use proptest::prelude::*;
 use ratatui::{
@@ -263,13 +263,7 @@ fn render(buffer: &Buffer) -> String {
 
 fn golden(name: &str, text: &str) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/screens").join(name);
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    let differs = text.lines().zip(expected.lines()).find(|(a, b)| a != b);
-    assert!(text == expected, "{name} is stale, at {differs:?}: UPDATE_GOLDENFILES=1 writes it");
+    cairn_testing::assert_golden(&path, text);
 }
 
 #[test]

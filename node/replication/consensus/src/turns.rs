@@ -102,21 +102,12 @@ impl Turns {
 
 #[cfg(test)]
 mod tests {
-    use cairn_ledger::{
-        genesis::{Genesis, Validator},
-        signature::SigningKey,
-    };
+    use cairn_testing::chain::genesis;
 
     use super::*;
 
     fn set(powers: &[u64]) -> ValidatorSet {
-        let validators = (0..).zip(powers).map(|(n, power)| Validator {
-            name: format!("v{n:03}"),
-            consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
-            member_key: SigningKey::from_seed([n + 101; 32]).public(),
-            power: *power,
-        });
-        (**Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set()).clone()
+        ValidatorSet::clone(genesis(powers).set())
     }
 
     /// Decides heights while some validators fail. Returns the number of failed rounds.

@@ -39,19 +39,12 @@ fn one(note: &str) -> Arc<Admitted> {
 
 /// A block over the log up to `order_to` with these outcomes.
 fn block(height: u64, order_to: u64, outcomes: &[(&[u8], Outcome)]) -> Block {
+    let tip = cairn_ledger::block::Tip::genesis(Federation::new(1).genesis.chain());
     let header = Header {
-        chain: Federation::new(1).genesis.chain(),
         height: Height(height),
-        parent: BlockId::default(),
         time_ms: height,
-        proposer: 0,
-        order_from: Position(0),
         order_to: Position(order_to),
-        transactions: 0,
-        committed: 0,
-        outcomes_root: Hash::default(),
-        state_root: Hash::default(),
-        federation: None,
+        ..cairn_testing::chain::header_on(&tip, 0, 0)
     };
     let certificate = Certificate {
         height: Height(height),
@@ -62,6 +55,11 @@ fn block(height: u64, order_to: u64, outcomes: &[(&[u8], Outcome)]) -> Block {
     let (body, outcomes) =
         outcomes.iter().map(|(bytes, outcome)| (Arc::from(*bytes), outcome.clone())).unzip();
     Block { header, body, outcomes, certificate }
+}
+
+/// Tells the mempool of a block with one transaction.
+fn decide(mempool: &Mempool, block: &Block, id: TransactionId) {
+    mempool.decided(block, &[Some(id)], &DecisionTimes::default());
 }
 
 fn committed(transaction: &Admitted) -> (&[u8], Outcome) {
@@ -96,11 +94,7 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
     assert!(mempool.is_pending(&transaction.id()));
     log.reaches(1).await;
     assert_eq!(log.transactions(), [Arc::clone(transaction.bytes())]);
-    mempool.decided(
-        &block(1, 1, &[committed(&transaction)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 1, &[committed(&transaction)]), transaction.id());
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(FIRST)));
     assert!(!mempool.is_pending(&transaction.id()));
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
@@ -157,11 +151,7 @@ async fn submitters_get_the_reason_of_a_refusal() {
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
     let why = Refusal::AssetMismatch;
-    mempool.decided(
-        &block(1, 1, &[refused(&transaction, &why)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 1, &[refused(&transaction, &why)]), transaction.id());
     assert_eq!(outcome.await, Ok(SubmitOutcome::Refused(FIRST, why.record())));
 }
 
@@ -197,11 +187,7 @@ async fn a_duplicate_is_reported_as_committed_in_the_earlier_block() {
     let mempool = with_lookup(&log, Box::new(move |asked| (*asked == id).then_some(earlier)));
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
     let why = Refusal::Duplicate(id);
-    mempool.decided(
-        &block(9, 1, &[refused(&transaction, &why)]),
-        &[Some(id)],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(9, 1, &[refused(&transaction, &why)]), id);
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(earlier)));
     assert_eq!(mempool.waiting(), 0);
 }
@@ -214,17 +200,9 @@ async fn a_refusal_of_other_bytes_with_the_same_id_is_ignored() {
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
     log.reaches(1).await;
     let why = Outcome::Refused(Refusal::SignatureInvalid.record());
-    mempool.decided(
-        &block(1, 0, &[(b"{\"id\":\"a lie\"}", why)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 0, &[(b"{\"id\":\"a lie\"}", why)]), transaction.id());
     assert!(mempool.is_pending(&transaction.id()));
-    mempool.decided(
-        &block(2, 1, &[committed(&transaction)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(2, 1, &[committed(&transaction)]), transaction.id());
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(Place { height: Height(2), index: 0 })));
 }
 
@@ -252,11 +230,7 @@ async fn transactions_after_a_blocks_end_are_not_appended_again() {
     log.reaches(1).await;
     let _second = mempool.submit(Arc::clone(&second), None).unwrap();
     log.reaches(2).await;
-    mempool.decided(
-        &block(1, 1, &[committed(&first)]),
-        &[Some(first.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 1, &[committed(&first)]), first.id());
     let _third = mempool.submit(one("c"), None).unwrap();
     log.reaches(3).await;
     let notes: std::collections::BTreeSet<_> = log.transactions().into_iter().collect();
@@ -361,11 +335,7 @@ async fn failed_appends_are_retried() {
     let transaction = one("a");
     let outcome = mempool.submit(Arc::clone(&transaction), None).unwrap();
     log.reaches(1).await;
-    mempool.decided(
-        &block(1, 1, &[committed(&transaction)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 1, &[committed(&transaction)]), transaction.id());
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(FIRST)));
 }
 
@@ -484,11 +454,7 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
     let mut spelled_otherwise = transaction.bytes().to_vec();
     spelled_otherwise.push(b' ');
     assert!(mempool.admitted(&spelled_otherwise).is_none());
-    mempool.decided(
-        &block(1, 1, &[committed(&transaction)]),
-        &[Some(transaction.id())],
-        &DecisionTimes::default(),
-    );
+    decide(&mempool, &block(1, 1, &[committed(&transaction)]), transaction.id());
     assert!(mempool.admitted(transaction.bytes()).is_none(), "what left is not kept");
 }
 

@@ -59,6 +59,11 @@ fn key(n: u8) -> SigningKey {
     SigningKey::from_seed([n + 1; 32])
 }
 
+fn first_identity() -> Identity {
+    let tally = Arc::new(counters::Tally::new());
+    Identity::new(SharedCredential::of(&key(0)), ChainId([1; 32]), tally)
+}
+
 fn members(count: u8, chain: u8) -> Members {
     Members {
         chain: ChainId([chain; 32]),
@@ -259,11 +264,7 @@ async fn junk_and_idle_connections_do_not_keep_members_out() {
 async fn cut_off_after(bytes: &[u8]) -> Counters {
     let (mut listeners, at) = listeners(2).await;
     let honest = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
-    let identity = Identity::new(
-        SharedCredential::of(&key(0)),
-        ChainId([1; 32]),
-        Arc::new(counters::Tally::new()),
-    );
+    let identity = first_identity();
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(&at[1]).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
@@ -318,11 +319,7 @@ async fn a_validator_that_was_restarted_is_connected_again() {
 async fn a_validator_that_is_not_dialled_asks_for_it() {
     let (mut listeners, at) = listeners(2).await;
     let waiting = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
-    let identity = Identity::new(
-        SharedCredential::of(&key(0)),
-        ChainId([1; 32]),
-        Arc::new(counters::Tally::new()),
-    );
+    let identity = first_identity();
     let acceptor = tokio_rustls::TlsAcceptor::from(identity.server(vec![key(1).public()]));
     let (stream, _) = listeners[0].accept().await.unwrap();
     let mut stream = acceptor.accept(stream).await.unwrap();
@@ -376,11 +373,7 @@ async fn of_two_processes_of_a_validator_the_earlier_stays_connected_and_both_ar
 
 /// A member's connection without answers, like that of a paused process.
 async fn paused_process(at: &str, incarnation: u64) -> impl tokio::io::AsyncRead + Unpin {
-    let identity = Identity::new(
-        SharedCredential::of(&key(0)),
-        ChainId([1; 32]),
-        Arc::new(counters::Tally::new()),
-    );
+    let identity = first_identity();
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(at).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();

@@ -165,9 +165,8 @@ mod tests {
 
     #[test]
     fn tls_files_are_validated_at_the_start() {
-        let folder = std::env::temp_dir().join(format!("cairn-tikv-tls-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        let path = |name: &str| folder.join(name);
+        let folder = cairn_testing::Scratch::new("tikv-tls");
+        let path = |name: &str| folder.0.join(name);
         let mut settings = Settings::of(vec!["pd:2379".to_owned()]);
         settings.tls = Some(TlsFiles {
             authority: path("ca"),
@@ -184,6 +183,5 @@ mod tests {
         assert!(message.contains("not PEM"), "{message}");
         fs::write(path("key"), "-----BEGIN PRIVATE KEY-----\n").unwrap();
         settings.checked().unwrap();
-        fs::remove_dir_all(folder).unwrap();
     }
 }

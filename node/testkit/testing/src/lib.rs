@@ -1,13 +1,29 @@
 //! Servers for the tests of several crates: [`tikv`], a trace [`collector`] and an HTTP [`stub`]. It also has a
-//! [`closed_address`], and runs [`openssl`].
+//! [`Scratch`] directory, [`Random`] numbers, parts of a [`chain`] and a [`closed_address`], and runs [`openssl`].
 
 use std::{net::SocketAddr, sync::LazyLock};
 
 use tokio::net::TcpSocket;
 
+pub mod chain;
 pub mod collector;
+mod files;
+mod random;
 pub mod stub;
 pub mod tikv;
+
+pub use files::{Scratch, assert_golden, copy_all, files_below, golden};
+pub use random::Random;
+
+/// A process that is killed when the value is dropped.
+pub struct KillOnDrop(pub std::process::Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
 
 /// An address that refuses connections. This process holds its port without listening, so no other
 /// server can take it.

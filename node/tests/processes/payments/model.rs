@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use cairn_testing::Random;
 use serde_json::{Value, json};
 
 use super::Bank;
-use crate::{client::Client, commands::text, random::Random};
+use crate::{client::Client, commands::text};
 
 const NAMES: [&str; 4] = ["@A", "@B", "@C", "@D"];
 const FILES: [&str; 4] = ["a.key", "b.key", "c.key", "d.key"];
@@ -27,7 +28,7 @@ impl Payment {
         let (payer, first) = (random.pick(&[0, 0, 1, 1, 2, 3]), random.pick(&[0, 1, 2, 3]));
         let to = if first < 3 && random.permille(250) { vec![first, 3] } else { vec![first] };
         let amount = random.pick(&[5, 5, 5, 5, 40, 180, 900]);
-        Self { payer, to, amount, key: random.permille(330).then(|| random.next()) }
+        Self { payer, to, amount, key: random.permille(330).then(|| random.number()) }
     }
 
     fn line(&self, asset: &str) -> String {

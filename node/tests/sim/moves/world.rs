@@ -9,10 +9,10 @@ use cairn_ledger::{
 };
 use cairn_moves::{answer, known_to};
 use cairn_store::testing::Draft;
+use cairn_testing::Random;
 use serde_json::json;
 
 use super::ledger::{Ledger, OK, owner, parsed};
-use crate::random::Random;
 
 pub(super) const CONSERVED: &str = "shares are conserved";
 

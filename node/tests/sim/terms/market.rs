@@ -19,10 +19,11 @@ use cairn_ledger::{
     transaction::build::Share,
 };
 use cairn_store::testing::{Draft, key};
+use cairn_testing::Random;
 use serde_json::{Value, json};
 
 use super::model::{Holding, Intent, Model, number};
-use crate::{federation::member_key, random::Random};
+use crate::federation::member_key;
 
 const CLIENTS: usize = 3;
 
@@ -115,7 +116,7 @@ impl Trader<'_> {
     fn finish(&mut self, mut draft: Draft, until: Option<u64>) -> Draft {
         let chain = if self.random.permille(15) { ChainId([8; 32]) } else { self.model.chain };
         draft.metadata =
-            json!({"note": self.random.next().to_string(), "weight": self.random.below(40)});
+            json!({"note": self.random.number().to_string(), "weight": self.random.below(40)});
         draft.with(|terms| (terms.chain, terms.until) = (Some(chain), until))
     }
 

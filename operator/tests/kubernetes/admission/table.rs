@@ -218,11 +218,16 @@ async fn hold(api: &Api<DynamicObject>, rows: &[Row<'_>]) {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// The clusters of a new namespace.
+async fn clusters_in(name: &str) -> kube::Api<kube::api::DynamicObject> {
+    let servers = installed();
+    namespace(servers, name);
+    clusters(servers.client().await, name)
+}
+
 #[tokio::test]
 async fn each_rule_accepts_one_object_and_rejects_another() {
-    let servers = installed();
-    namespace(servers, "admission");
-    let api = clusters(servers.client().await, "admission");
+    let api = clusters_in("admission").await;
     let rows = [VALIDATORS, OBSERVERS, BACKENDS, VOLUMES, REST].concat();
     hold(&api, &rows).await;
     println!("{} rules, each with a good and a bad object", rows.len());
@@ -230,9 +235,7 @@ async fn each_rule_accepts_one_object_and_rejects_another() {
 
 #[tokio::test]
 async fn members_elsewhere_have_unique_names_keys_and_endpoints() {
-    let servers = installed();
-    namespace(servers, "admission-members");
-    let api = clusters(servers.client().await, "admission-members");
+    let api = clusters_in("admission-members").await;
     let carol = ["carol", KEY, OTHER, "carol.example:9987"];
     #[rustfmt::skip]
     let table = [
@@ -257,9 +260,7 @@ async fn members_elsewhere_have_unique_names_keys_and_endpoints() {
 
 #[tokio::test]
 async fn names_of_clusters_are_short_enough_for_services_and_pods() {
-    let servers = installed();
-    namespace(servers, "admission-names");
-    let api = clusters(servers.client().await, "admission-names");
+    let api = clusters_in("admission-names").await;
     for good in ["a", "demo", "abcdefghijklmnopqrstuvwxyz-123"] {
         assert_eq!(may_create(&api, cluster(good, "{}")).await, Ok(()), "{good}");
     }
@@ -272,9 +273,7 @@ async fn names_of_clusters_are_short_enough_for_services_and_pods() {
 
 #[tokio::test]
 async fn lists_have_a_maximum_length() {
-    let servers = installed();
-    namespace(servers, "admission-counts");
-    let api = clusters(servers.client().await, "admission-counts");
+    let api = clusters_in("admission-counts").await;
     let validators = |count: usize| {
         let all: Vec<_> = (0..count).map(|at| json!({ "name": format!("v{at}") })).collect();
         json!({ "validators": all }).to_string()
@@ -351,9 +350,7 @@ const CHANGES: &[Change] = &[
 
 #[tokio::test]
 async fn fields_of_an_existing_chain_are_immutable() {
-    let servers = installed();
-    namespace(servers, "admission-changes");
-    let api = clusters(servers.client().await, "admission-changes");
+    let api = clusters_in("admission-changes").await;
     for (at, (why, before, good, bad, words)) in CHANGES.iter().enumerate() {
         let name = format!("c{at}");
         api.create(&PostParams::default(), &object(cluster(&name, before))).await.expect(why);
@@ -366,9 +363,7 @@ async fn fields_of_an_existing_chain_are_immutable() {
 
 #[tokio::test]
 async fn a_chain_id_may_be_added_if_it_matches_the_chain() {
-    let servers = installed();
-    namespace(servers, "admission-pin");
-    let api = clusters(servers.client().await, "admission-pin");
+    let api = clusters_in("admission-pin").await;
     let (ours, other) = ("ab".repeat(32), "cd".repeat(32));
     let pin = |id: &str| cluster("demo", &format!("chain: {{chainId: {id}}}"));
     api.create(&PostParams::default(), &object(cluster("demo", "{}"))).await.unwrap();
@@ -384,9 +379,7 @@ async fn a_chain_id_may_be_added_if_it_matches_the_chain() {
 
 #[tokio::test]
 async fn a_backup_may_be_restored_into_tikv() {
-    let servers = installed();
-    namespace(servers, "admission-restored");
-    let api = clusters(servers.client().await, "admission-restored");
+    let api = clusters_in("admission-restored").await;
     let restore = "validators: [{name: alice, memberKeySecret: {name: a, key: a}}]\n\
                    bootstrap: {restore: {from: {claimName: backups}}}";
     let into_tikv = cluster("demo", &format!("{restore}\n{STORE_IN_TIKV}"));
@@ -395,9 +388,7 @@ async fn a_backup_may_be_restored_into_tikv() {
 
 #[tokio::test]
 async fn an_explicit_null_counts_as_missing() {
-    let servers = installed();
-    namespace(servers, "admission-nulls");
-    let api = clusters(servers.client().await, "admission-nulls");
+    let api = clusters_in("admission-nulls").await;
     let nulls = "validators: [{name: alice, image: null, power: null, tolerations: null, nodeSelector: null}]\n\
                  storage: null\nresources: null\nfencedValidators: null\nfederation: null\nsuspend: null";
     api.create(&PostParams::default(), &object(cluster("demo", nulls))).await.unwrap();

@@ -454,6 +454,8 @@ fn config_text(
 pub(super) mod tests {
     use std::collections::BTreeMap;
 
+    use cairn_testing::{Scratch, files_below};
+
     use super::*;
 
     pub(crate) const PLAN: DevOptions<'static> = DevOptions {
@@ -467,40 +469,10 @@ pub(super) mod tests {
         pd: None,
     };
 
-    /// A temporary directory for a test, removed when dropped.
-    pub(crate) struct Scratch(pub(crate) PathBuf);
-
-    impl Scratch {
-        pub(crate) fn new(test: &str) -> Self {
-            let path =
-                std::env::temp_dir().join(format!("cairn-dev-{test}-{}", std::process::id()));
-            let _ = fs::remove_dir_all(&path);
-            fs::create_dir_all(&path).unwrap();
-            Self(path)
-        }
-
-        fn files(&self) -> BTreeMap<PathBuf, String> {
-            let mut files = BTreeMap::new();
-            let mut directories = vec![self.0.clone()];
-            while let Some(directory) = directories.pop() {
-                for entry in fs::read_dir(directory).unwrap() {
-                    let path = entry.unwrap().path();
-                    if path.is_dir() {
-                        directories.push(path);
-                    } else {
-                        let name = path.strip_prefix(&self.0).unwrap().to_owned();
-                        files.insert(name, fs::read_to_string(&path).unwrap());
-                    }
-                }
-            }
-            files
-        }
-    }
-
-    impl Drop for Scratch {
-        fn drop(&mut self) {
-            let _ = fs::remove_dir_all(&self.0);
-        }
+    fn files(scratch: &Scratch) -> BTreeMap<PathBuf, String> {
+        let name = |path: &Path| path.strip_prefix(&scratch.0).unwrap().to_owned();
+        let read = |path: PathBuf| (name(&path), fs::read_to_string(&path).unwrap());
+        files_below(&scratch.0).into_iter().map(read).collect()
     }
 
     #[test]
@@ -542,12 +514,12 @@ pub(super) mod tests {
     fn a_restart_changes_nothing_and_other_ports_only_the_configuration() {
         let scratch = Scratch::new("again");
         create_files(&scratch.0, &PLAN).unwrap();
-        let before = scratch.files();
+        let before = files(&scratch);
         create_files(&scratch.0, &PLAN).unwrap();
-        assert_eq!(scratch.files(), before);
+        assert_eq!(files(&scratch), before);
         create_files(&scratch.0, &DevOptions { base_port: 20_000, ..PLAN }).unwrap();
         assert_eq!(base_port(&scratch.0), Some(20_000));
-        for (name, text) in scratch.files() {
+        for (name, text) in files(&scratch) {
             let changed = before[&name] != text;
             let has_ports = name.ends_with("cairn.toml") || name.ends_with("prometheus.json");
             assert_eq!(changed, has_ports, "{}", name.display());
@@ -581,10 +553,10 @@ pub(super) mod tests {
     fn an_interrupted_start_is_continued() {
         let scratch = Scratch::new("broken");
         create_files(&scratch.0, &PLAN).unwrap();
-        let mut before = scratch.files();
+        let mut before = files(&scratch);
         fs::remove_file(genesis_file(&scratch.0)).unwrap();
         create_files(&scratch.0, &PLAN).unwrap();
-        let mut after = scratch.files();
+        let mut after = files(&scratch);
         before.remove(Path::new("genesis.json"));
         assert!(after.remove(Path::new("genesis.json")).is_some());
         assert_eq!(after, before, "the same keys");

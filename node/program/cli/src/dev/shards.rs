@@ -143,9 +143,10 @@ fn read_list(directory: &Path) -> Result<Option<ShardList>, Failure> {
 #[cfg(test)]
 mod tests {
     use cairn_server::config::{Config, Overrides, StoreKind};
+    use cairn_testing::Scratch;
 
     use super::*;
-    use crate::dev::layout::tests::{PLAN, Scratch};
+    use crate::dev::layout::tests::PLAN;
 
     #[test]
     fn a_directory_grows_and_never_shrinks() {

@@ -179,6 +179,7 @@ impl DesiredMember {
 #[cfg(test)]
 mod tests {
     use cairn_ledger::{genesis::Genesis, signature::SigningKey};
+    use cairn_testing::chain::validator;
 
     use super::*;
 
@@ -187,12 +188,7 @@ mod tests {
     }
 
     fn founders() -> Federation {
-        let founder = |at: u8| Validator {
-            name: format!("v{at}"),
-            consensus_key: key(at),
-            member_key: key(at + 100),
-            power: 2,
-        };
+        let founder = |at: u8| validator(&format!("v{at}"), at, 2);
         let founders = (1..=4).map(founder).collect();
         Federation::founded(&Genesis::of_protocol(2, "x".to_owned(), [0; 16], founders).unwrap())
     }

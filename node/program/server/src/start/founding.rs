@@ -379,18 +379,13 @@ pub(super) fn pin(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use cairn_base::clock;
-    use cairn_ledger::{genesis::Validator, signature::SigningKey};
+    use cairn_testing::chain::validator;
 
     use super::*;
 
     #[test]
     fn a_genesis_file_may_begin_with_a_byte_order_mark() {
-        let validator = Validator {
-            name: "a".to_owned(),
-            consensus_key: SigningKey::from_seed([1; 32]).public(),
-            member_key: SigningKey::from_seed([2; 32]).public(),
-            power: 1,
-        };
+        let validator = validator("a", 1, 1);
         let genesis = Genesis::new("test".to_owned(), [0; 16], vec![validator]).unwrap();
         let marked = format!("\u{feff}{}", genesis.to_json());
         let name = format!("cairn-genesis-{}", hex::encode(clock::random::<8>()));

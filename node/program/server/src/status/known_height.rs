@@ -62,24 +62,20 @@ impl KnownHeight {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cairn_base::clock;
 
     #[test]
     fn the_height_outlives_the_process_and_junk_is_no_height() {
-        let name = format!("cairn-known-height-{}", hex::encode(clock::random::<8>()));
-        let data = std::env::temp_dir().join(name);
-        fs::create_dir_all(&data).unwrap();
-        let mut known = KnownHeight::open(&data);
+        let data = cairn_testing::Scratch::new("known-height");
+        let mut known = KnownHeight::open(&data.0);
         assert_eq!(known.get(), Height(0));
         known.note(Height(7));
         known.note(Height(9));
-        assert_eq!(KnownHeight::open(&data).get(), Height(7), "the next one is written later");
-        KnownHeight::open(&data).note(Height(3));
-        assert_eq!(KnownHeight::open(&data).get(), Height(7), "a lower one changes nothing");
-        KnownHeight::open(&data).forget();
-        assert_eq!(KnownHeight::open(&data).get(), Height(0));
-        fs::write(data.join(FILE), "7 o'clock").unwrap();
-        assert_eq!(KnownHeight::open(&data).get(), Height(0));
-        fs::remove_dir_all(&data).unwrap();
+        assert_eq!(KnownHeight::open(&data.0).get(), Height(7), "the next one is written later");
+        KnownHeight::open(&data.0).note(Height(3));
+        assert_eq!(KnownHeight::open(&data.0).get(), Height(7), "a lower one changes nothing");
+        KnownHeight::open(&data.0).forget();
+        assert_eq!(KnownHeight::open(&data.0).get(), Height(0));
+        fs::write(data.0.join(FILE), "7 o'clock").unwrap();
+        assert_eq!(KnownHeight::open(&data.0).get(), Height(0));
     }
 }

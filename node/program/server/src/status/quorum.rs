@@ -108,20 +108,15 @@ impl QuorumView<'_> {
 pub(super) mod tests {
     use std::sync::Arc;
 
-    use cairn_ledger::{
-        genesis::{Genesis, Validator},
-        signature::SigningKey,
-    };
+    use cairn_ledger::genesis::Genesis;
+    use cairn_testing::chain::validator;
 
     use super::*;
 
     pub(in crate::status) fn set(powers: &[u64]) -> Arc<ValidatorSet> {
-        let validators = (0..).zip(powers).map(|(n, power)| Validator {
-            name: char::from(b'a' + n).to_string(),
-            consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
-            member_key: SigningKey::from_seed([n + 101; 32]).public(),
-            power: *power,
-        });
+        let validators = (0..)
+            .zip(powers)
+            .map(|(n, power)| validator(&char::from(b'a' + n).to_string(), n + 1, *power));
         Arc::clone(Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set())
     }
 

@@ -41,7 +41,7 @@ const WORDS: [&str; 10] = [
 ];
 
 /// SplitMix64.
-struct Random(u64);
+struct Random(cairn_testing::Random);
 
 #[derive(Clone)]
 enum Known {
@@ -62,10 +62,7 @@ struct Table {
 
 impl Random {
     fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) as usize % limit
+        self.0.below(limit as u64) as usize
     }
 
     fn one_in(&mut self, count: usize) -> bool {
@@ -282,7 +279,7 @@ fn a_random_table_gives_its_values_or_stops() {
     for (name, write, seeds, share) in writers {
         let (mut ordinary, mut stops) = (0, Vec::new());
         for seed in 0..seeds {
-            let mut random = Random(seed);
+            let mut random = Random(cairn_testing::Random::new(seed));
             let table = random.table();
             ordinary += usize::from(table.is_ordinary);
             match plan(&write(&table, &mut random), "") {

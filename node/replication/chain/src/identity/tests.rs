@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    genesis::{Genesis, Validator},
+    genesis::Genesis,
     ids::{BlockId, Height},
     signature::SigningKey,
     validator_set::ValidatorSet,
     vote::{VoteKind, vote_sign_bytes},
 };
+use cairn_testing::chain::validator;
 
 use super::*;
 use crate::journal::SignKind;
@@ -23,12 +24,8 @@ use cairn_store::memory::MemoryStore;
 use cairn_store::testing::{Federation, create, key as client_key};
 
 fn genesis(powers: &[u64]) -> Arc<ValidatorSet> {
-    let validators = (0..).zip(powers).map(|(at, power)| Validator {
-        name: format!("validator-{at}"),
-        consensus_key: key(at).public(),
-        member_key: SigningKey::from_seed([at + 101; 32]).public(),
-        power: *power,
-    });
+    let validators =
+        (0..).zip(powers).map(|(at, power)| validator(&format!("validator-{at}"), at + 1, *power));
     Arc::clone(Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap().set())
 }
 

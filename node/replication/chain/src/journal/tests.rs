@@ -342,10 +342,8 @@ fn a_failed_sync_is_an_error_with_its_word() {
 
 #[test]
 fn a_file_is_made_whole_locked_and_known_by_its_owner() {
-    let directory = std::env::temp_dir().join(format!("cairn-journal-{}", std::process::id()));
-    let _ = std::fs::remove_dir_all(&directory);
-    std::fs::create_dir_all(&directory).unwrap();
-    let path = directory.join("journal");
+    let directory = cairn_testing::Scratch::new("journal");
+    let path = directory.0.join("journal");
     let error = Journal::open(&path, CHAIN, KEY, Height(0)).unwrap_err();
     assert!(error.to_string().starts_with("SIGN_STATE_MISSING"), "{error}");
     let mut journal = Journal::create(&path, CHAIN, KEY).unwrap();
@@ -371,7 +369,6 @@ fn a_file_is_made_whole_locked_and_known_by_its_owner() {
         "{error}"
     );
     assert_eq!(std::fs::read(&path).unwrap(), bytes, "a newer format is left untouched");
-    std::fs::remove_dir_all(&directory).unwrap();
 }
 
 #[test]

@@ -1,26 +1,15 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    genesis::{Genesis, Validator},
     ids::{BlockId, Height},
     vote::VoteKind,
 };
+use cairn_testing::chain::{genesis, header_on, key};
 
 use super::*;
 
-fn key(index: u16) -> SigningKey {
-    SigningKey::from_seed([u8::try_from(index).unwrap() + 1; 32])
-}
-
 fn core() -> Core {
-    let validator = |index: u16| Validator {
-        name: format!("v{index}"),
-        consensus_key: key(index).public(),
-        member_key: key(index + 100).public(),
-        power: 1,
-    };
-    let validators = (0..4).map(validator).collect();
-    let genesis = Genesis::new("core".to_owned(), [4; 16], validators).unwrap();
+    let genesis = genesis(&[1; 4]);
     let me = ValidatorIndex::of_peer(genesis.set(), 0);
     Core::new(Arc::clone(genesis.set()), me, Some(key(0)), Height(1))
 }
@@ -71,20 +60,7 @@ fn rounds_far_ahead_are_not_counted_not_even_after_a_replay() {
 fn precommits_that_were_not_validated_decide_nothing() {
     let mut core = core();
     core.step(RulesInput::StartHeight(Height(1))).unwrap();
-    let header = Header {
-        chain: core.validators.chain(),
-        height: Height(1),
-        parent: BlockId([0; 32]),
-        time_ms: 1,
-        proposer: 1,
-        order_from: ids::Position(0),
-        order_to: ids::Position(1),
-        transactions: 0,
-        committed: 0,
-        outcomes_root: ids::Hash([0; 32]),
-        state_root: ids::Hash([0; 32]),
-        federation: None,
-    };
+    let header = header_on(&cairn_ledger::block::Tip::genesis(core.validators.chain()), 1, 0);
     let block = Some(header.id());
     for validator in 1..4 {
         let kind = VoteKind::Precommit;

@@ -4,50 +4,16 @@ use std::collections::VecDeque;
 
 use cairn_ledger::{
     block::Header,
-    genesis::{Genesis, Validator},
     ids::{BlockId, Hash, Position},
     vote::{Certificate, VoteKind, proposal_sign_bytes, vote_sign_bytes},
 };
+use cairn_testing::chain::{self, header_on, key};
 
 use super::*;
 use crate::message::{self, Evidence, Message, SignedProposal, SignedVote, Status};
 
-/// The consensus key of a validator.
-fn key(index: u16) -> SigningKey {
-    let mut seed = [7; 32];
-    seed[..2].copy_from_slice(&index.to_be_bytes());
-    SigningKey::from_seed(seed)
-}
-
 fn set(count: u16) -> Arc<ValidatorSet> {
-    let member = |index: u16| key(index + 1000).public();
-    let validators = (0..count)
-        .map(|index| Validator {
-            name: format!("v{index:03}"),
-            consensus_key: key(index).public(),
-            member_key: member(index),
-            power: 1,
-        })
-        .collect();
-    Arc::clone(Genesis::new("test".to_owned(), [1; 16], validators).unwrap().set())
-}
-
-/// A block with one transaction, whose content is irrelevant.
-fn header_on(tip: &Tip, proposer: u16, salt: u8) -> Header {
-    Header {
-        chain: tip.chain,
-        height: tip.height.next(),
-        parent: tip.block,
-        time_ms: tip.time_ms + 1,
-        proposer,
-        order_from: tip.order,
-        order_to: Position(tip.order.0 + 1),
-        transactions: 1,
-        committed: 1,
-        outcomes_root: Hash([salt; 32]),
-        state_root: tip.state_root,
-        federation: None,
-    }
+    Arc::clone(chain::genesis(&vec![1; count.into()]).set())
 }
 
 fn vote(

@@ -2,12 +2,11 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     encoding::Writer,
-    genesis::{Genesis, Validator},
     ids::{ChainId, Hash, Position},
-    signature::SigningKey,
     validator_set::ValidatorSet,
     vote::{proposal_sign_bytes, vote_sign_bytes},
 };
+use cairn_testing::chain::{self, key};
 use proptest::{collection::vec, option, prelude::*, sample::subsequence};
 
 use super::*;
@@ -210,24 +209,9 @@ proptest! {
     }
 }
 
-fn key(index: u16) -> SigningKey {
-    let mut seed = [3; 32];
-    seed[..2].copy_from_slice(&index.to_be_bytes());
-    SigningKey::from_seed(seed)
-}
-
 fn federation() -> Arc<ValidatorSet> {
     static GENESIS: std::sync::OnceLock<Arc<ValidatorSet>> = std::sync::OnceLock::new();
-    let make = || {
-        let validator = |index| Validator {
-            name: format!("v{index}"),
-            consensus_key: key(index).public(),
-            member_key: key(index + 1000).public(),
-            power: POWER,
-        };
-        let validators = (0..COUNT).map(validator).collect();
-        Arc::clone(Genesis::new("edge".to_owned(), [2; 16], validators).unwrap().set())
-    };
+    let make = || Arc::clone(chain::genesis(&[POWER; COUNT as usize]).set());
     Arc::clone(GENESIS.get_or_init(make))
 }
 

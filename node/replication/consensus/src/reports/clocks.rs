@@ -167,10 +167,7 @@ fn whole(number: impl TryInto<i64>) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use cairn_ledger::{
-        genesis::{Genesis, Validator},
-        signature::SigningKey,
-    };
+    use cairn_testing::chain::genesis;
 
     use super::*;
 
@@ -179,13 +176,7 @@ mod tests {
     const NOON: i64 = 1_700_000_000_000;
 
     fn clocks(powers: &[u64], me: Peer) -> Clocks {
-        let validators = (0..).zip(powers).map(|(n, power)| Validator {
-            name: format!("v{n}"),
-            consensus_key: SigningKey::from_seed([n + 1; 32]).public(),
-            member_key: SigningKey::from_seed([n + 101; 32]).public(),
-            power: *power,
-        });
-        let genesis = Genesis::new("test".to_owned(), [0; 16], validators.collect()).unwrap();
+        let genesis = genesis(powers);
         let set = genesis.set();
         Clocks::new(set, ValidatorIndex::of_peer(set, me))
     }

@@ -6,9 +6,9 @@ use std::{
     fs,
     os::unix::fs::FileExt,
     path::Path,
-    sync::atomic::{AtomicU64, Ordering},
 };
 
+use cairn_testing::Scratch;
 use parking_lot::Mutex;
 
 use super::{
@@ -34,25 +34,6 @@ const SMALL: Tuning = Tuning {
     cut_entries: 1,
     keep_entries: 0,
 };
-
-/// A directory that is removed when the value is dropped.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new() -> Self {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        let next = NEXT.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("cairn-order-{}-{next}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        drop(fs::remove_dir_all(&self.0));
-    }
-}
 
 /// Carries requests between nodes of one process, unless the test disconnects them.
 #[derive(Default)]
@@ -136,7 +117,7 @@ impl Transport for Line {
 
 struct Cluster {
     router: Arc<Router>,
-    directories: Vec<Directory>,
+    directories: Vec<Scratch>,
     /// For each node, how often its log had lost entries.
     recoveries: Vec<Counter>,
     /// For each node, the last position in its blocks.
@@ -150,7 +131,7 @@ impl Cluster {
     }
 
     async fn with(count: u16, blocks: Option<Position>) -> Self {
-        let directories = (0..count).map(|_| Directory::new()).collect();
+        let directories = (0..count).map(|_| Scratch::new("order")).collect();
         let recoveries =
             (0..count).map(|_| Counter::new("recoveries", "of logs").unwrap()).collect();
         let nodes = (0..count).map(|_| None).collect();
@@ -405,7 +386,7 @@ fn entry(log_id: LogId, bytes: &[u8]) -> Entry {
 
 const TINY: Sizes = Sizes { segment: 4_096, cache: 1_000, message: 1_000 };
 
-fn open(directory: &Directory) -> Result<Log, OpenError> {
+fn open(directory: &Scratch) -> Result<Log, OpenError> {
     let newest = HighWaterMark::open(&directory.0.join("newest"), CHAIN)?;
     Log::open(&directory.0, CHAIN, TINY, newest)
 }
@@ -435,7 +416,7 @@ fn bytes_between(log: &Log, after: u64, up_to: u64) -> u64 {
 
 #[test]
 fn segments_truncations_and_purges_read_back() {
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let log = open(&directory).unwrap();
     put(&log, 0..40, 1);
     log.write(vec![(log_id(1, 1, 25), Kind::Truncate, Bytes::new())]).unwrap();
@@ -471,7 +452,7 @@ fn segments_truncations_and_purges_read_back() {
 
 #[test]
 fn a_torn_tail_is_dropped_at_every_byte() {
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let log = open(&directory).unwrap();
     put(&log, 0..3, 1);
     drop(log);
@@ -493,7 +474,7 @@ fn a_torn_tail_is_dropped_at_every_byte() {
 
 #[test]
 fn damage_to_synced_records_is_named_not_dropped() {
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let log = open(&directory).unwrap();
     put(&log, 0..30, 1);
     drop(log);
@@ -522,7 +503,7 @@ fn damage_to_synced_records_is_named_not_dropped() {
 
 #[test]
 fn the_vote_survives_a_torn_write() {
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let slots = slots::Slots::open(&directory.0, &CHAIN).unwrap();
     for term in 1..5 {
         slots.save_vote(&Vote::new(term, 2)).unwrap();

@@ -153,6 +153,15 @@ impl Nodes {
     fn writer(&self) -> Option<Peer> {
         self.nodes.iter().find(|(_, node)| node.inner.known.lock().leading).map(|(me, _)| *me)
     }
+
+    /// Appends small batches at the first node, one after the other.
+    async fn append_batches(&self, count: u64) -> Vec<Position> {
+        let mut positions = Vec::new();
+        for seed in 0..count {
+            positions.push(append(&self.view(0), &batch(seed, 1, 100)).await);
+        }
+        positions
+    }
 }
 
 /// Validators with keys that have no random faults.
@@ -264,10 +273,7 @@ async fn released_slots_are_deleted() {
     let mut nodes = Nodes::new(2, Tuning { age_min: Duration::from_millis(50), ..FAST });
     nodes.start(0, fake_keys.line(0), 0);
     nodes.start(1, fake_keys.line(1), 0);
-    let mut positions = Vec::new();
-    for seed in 0..20 {
-        positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-    }
+    let positions = nodes.append_batches(20).await;
     nodes.view(0).release(positions[15]).await;
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(fake_keys.slots().len() >= 20, "one of two does not have it");
@@ -301,10 +307,7 @@ async fn a_validator_that_is_down_does_not_block_deletion() {
         for me in 0..4 {
             nodes.start(me, fake_keys.line(me), 0);
         }
-        let mut positions = Vec::new();
-        for seed in 0..20 {
-            positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-        }
+        let positions = nodes.append_batches(20).await;
         for me in 0..2 {
             nodes.view(me).release(positions[19]).await;
         }
@@ -337,10 +340,7 @@ async fn changed_slots_are_reported_and_never_served() {
     {
         let fake_keys = FakeKeys::new(6);
         let mut nodes = over(&fake_keys, 2);
-        let mut positions = Vec::new();
-        for seed in 0..5 {
-            positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-        }
+        let positions = nodes.append_batches(5).await;
         fake_keys.tamper(slot::key(positions[2].0), hand);
         let other = (nodes.writer().unwrap() + 1) % 2;
         nodes.kill(other);
@@ -362,10 +362,7 @@ async fn changed_slots_are_reported_and_never_served() {
 async fn positions_in_blocks_are_not_reused_after_a_rollback() {
     let fake_keys = FakeKeys::new(7);
     let mut nodes = over(&fake_keys, 1);
-    let mut positions = Vec::new();
-    for seed in 0..6 {
-        positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-    }
+    let positions = nodes.append_batches(6).await;
     nodes.kill(0);
     for position in &positions[3..] {
         fake_keys.tamper(slot::key(position.0), None);

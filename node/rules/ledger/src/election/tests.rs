@@ -9,7 +9,7 @@ use crate::{
         Candidate, Outcome,
         tests::{Ledger, candidate, key},
     },
-    genesis::tests::founders_with,
+    genesis::tests::{founders_with, member},
     json::Strictness,
     rules,
     signature::{SigningKey, is_point},
@@ -24,11 +24,6 @@ const PROPOSAL: &str = r#"{"node_id":"af1c9d45","power":0,"public_key":{"type":"
 
 fn electorate(powers: &[u64]) -> Electorate {
     Electorate::of(&founders_with(powers).0)
-}
-
-/// The member key of validator `at`.
-fn member(at: u8) -> SigningKey {
-    SigningKey::from_seed([at + 129; 32])
 }
 
 /// A valid election, proposed by validator 0.

@@ -6,7 +6,7 @@ use crate::{
         Outcome, committed,
         tests::{Ledger, candidate},
     },
-    genesis::tests::founders_of,
+    genesis::tests::{founders_of, member},
     ids::{OutputReference, TransactionId},
     signature::SigningKey,
     transaction::build::{self, Share, Spend},
@@ -18,11 +18,6 @@ struct Chain {
     federation: FederationTip,
     ledger: Ledger,
     height: Height,
-}
-
-/// The member key of validator `at`.
-fn member(at: u8) -> SigningKey {
-    SigningKey::from_seed([at + 129; 32])
 }
 
 fn consensus(at: u8) -> PublicKey {

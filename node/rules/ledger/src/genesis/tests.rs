@@ -3,6 +3,11 @@ use std::collections::HashSet;
 use super::*;
 use crate::{limits::VOTING_POWER_TOTAL_MAX, signature::SigningKey};
 
+/// The member key of a founder.
+pub(crate) fn member(at: u8) -> SigningKey {
+    SigningKey::from_seed([at + 129; 32])
+}
+
 /// A chain of `count` validators `v0`, `v1`, … of power 1, and their consensus keys by index.
 pub(crate) fn founders(count: u8) -> (Genesis, Vec<SigningKey>) {
     let powers: Vec<u64> = vec![1; usize::from(count)];
@@ -23,7 +28,7 @@ pub(crate) fn founders_of(protocol: u16, powers: &[u64]) -> (Genesis, Vec<Signin
     let validators = keys.iter().zip(powers).enumerate().map(|(i, (key, power))| Validator {
         name: format!("v{i}"),
         consensus_key: key.public(),
-        member_key: SigningKey::from_seed([i as u8 + 129; 32]).public(),
+        member_key: member(i as u8).public(),
         power: *power,
     });
     let genesis = Genesis::of_protocol(protocol, "test".to_owned(), [7; 16], validators.collect());

@@ -6,7 +6,10 @@ use crate::{
     block::{Block, Body, Tip, follows, seal_with},
     execution::{candidates, committed, execute, reads_of},
     federation::FederationTip,
-    genesis::{Genesis, tests::founders_of},
+    genesis::{
+        Genesis,
+        tests::{founders_of, member},
+    },
     ids::{BlockId, Height},
     rules::View,
     signature::SigningKey,
@@ -14,10 +17,6 @@ use crate::{
     transaction::build,
     vote::Certificate,
 };
-
-fn member(at: u8) -> SigningKey {
-    SigningKey::from_seed([at + 129; 32])
-}
 
 /// The first block of a chain, in which these validators register new keys.
 fn recovery(powers: &[u64], lost: &[u8]) -> Result<(Arc<Genesis>, Document), RecoveryError> {

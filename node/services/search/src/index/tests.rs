@@ -15,6 +15,7 @@ use cairn_ledger::{
         build::{self, Share, Spend},
     },
 };
+use cairn_testing::Scratch;
 use proptest::{collection::vec, prelude::*};
 
 use super::*;
@@ -25,22 +26,6 @@ use cairn_store::{
     embedded::{Embedded, IdRange},
     memory::MemoryStore,
 };
-
-/// A directory that is removed after the test.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> Self {
-        let name = hex::encode(cairn_base::clock::random::<8>());
-        Self(std::env::temp_dir().join(format!("cairn-search-{name}")))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
 
 /// A request of a client.
 #[derive(Clone, Debug)]
@@ -338,7 +323,7 @@ proptest! {
         asked in vec(asked(), 30),
         words in vec(WORDS, 10),
     ) {
-        let (mut ledger, mut scratch) = (Ledger::new(), Scratch::new());
+        let (mut ledger, mut scratch) = (Ledger::new(), Scratch::absent());
         let mut search = ledger.search(&scratch);
         for (before, steps) in &blocks {
             match before {
@@ -349,7 +334,7 @@ proptest! {
                 }
                 Before::Lose => {
                     drop(search);
-                    scratch = Scratch::new();
+                    scratch = Scratch::absent();
                     search = ledger.search(&scratch);
                 }
             }
@@ -393,7 +378,7 @@ fn numbers(blocks: u64) -> Ledger {
 #[test]
 fn pages_neither_repeat_nor_skip_a_row_while_blocks_arrive() {
     let mut ledger = numbers(20);
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
     let sort = SortBy::Field(Path::parse("asset.n").unwrap());
@@ -422,7 +407,7 @@ fn a_page_ends_early_rather_than_reading_all_outputs_of_an_owner() {
             (format!("{{\"n\":{number}}}"), "null".to_owned(), shares.clone());
         ledger.commit(&[Step::Create { issuer: 1, data, metadata, shares }]);
     }
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     let owner = Some(key(1).public());
     for descending in [false, true] {
@@ -443,7 +428,7 @@ fn a_page_of_a_long_list_reads_as_much_as_one_of_a_short_list() {
         ledger.commit(&[numbered(0)]);
         let transfer = Step::Transfer { which: 0, metadata: "null".to_owned(), to: 1 };
         (0..transfers).for_each(|_| ledger.commit(std::slice::from_ref(&transfer)));
-        let scratch = Scratch::new();
+        let scratch = Scratch::absent();
         let search = ledger.search(&scratch);
         let (owner, asset) = (Some(key(1).public()), Some(ledger.assets[0]));
         [(owner, None), (None, asset), (owner, asset)].map(|(owner, asset)| {
@@ -460,7 +445,7 @@ fn a_page_of_a_long_list_reads_as_much_as_one_of_a_short_list() {
 #[test]
 fn two_values_of_a_document_may_each_be_within_one_of_two_ranges() {
     let mut ledger = Ledger::new();
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     // Enough documents for a column.
     for number in 0..8 {
         let data = format!("{{\"n\":[0,{}],\"one\":{number}}}", 100 + number);
@@ -481,7 +466,7 @@ fn two_values_of_a_document_may_each_be_within_one_of_two_ranges() {
 #[test]
 fn long_words_that_begin_alike_are_told_apart() {
     let mut ledger = Ledger::new();
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let word = |end: char| format!("{}{end}", "a1".repeat(40));
     for end in ['b', 'c'] {
         let data = format!("{{\"text\":\"cake {}\"}}", word(end));
@@ -500,7 +485,7 @@ fn long_words_that_begin_alike_are_told_apart() {
 #[test]
 fn a_cursor_of_another_order_is_refused() {
     let ledger = numbers(2);
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
     let sort = SortBy::Field(Path::parse("asset.n").unwrap());
@@ -515,7 +500,7 @@ fn a_cursor_of_another_order_is_refused() {
 #[test]
 fn an_explained_page_names_its_index() {
     let ledger = numbers(10);
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
     let explain = |selection: Selection| search.select(&selection).unwrap().found.explained;
@@ -603,7 +588,7 @@ fn an_index_that_cannot_be_used_is_made_again() {
         }),
     ];
     for (what, harm) in harms {
-        let scratch = Scratch::new();
+        let scratch = Scratch::absent();
         let search = ledger.search(&scratch);
         assert_whole(&ledger, &search);
         drop(search);
@@ -616,7 +601,7 @@ fn an_index_that_cannot_be_used_is_made_again() {
 
 #[test]
 fn one_changed_byte_anywhere_in_an_index_is_found() {
-    let (ledger, scratch) = (numbers(12), Scratch::new());
+    let (ledger, scratch) = (numbers(12), Scratch::absent());
     assert_whole(&ledger, &ledger.search(&scratch));
     let note = scratch.0.join("README");
     fs::write(&note, b"of somebody else").unwrap();
@@ -638,7 +623,7 @@ fn one_changed_byte_anywhere_in_an_index_is_found() {
 #[test]
 fn an_index_that_a_search_cannot_read_is_made_again() {
     // So few commits start no merge, which would delete files meanwhile.
-    let (ledger, scratch) = (numbers(3), Scratch::new());
+    let (ledger, scratch) = (numbers(3), Scratch::absent());
     let search = ledger.search(&scratch);
     assert_whole(&ledger, &search);
     let before = files(&scratch);
@@ -661,7 +646,7 @@ fn an_index_that_a_search_cannot_read_is_made_again() {
 
 #[test]
 fn a_merge_does_not_hide_a_damaged_file() {
-    let (mut ledger, scratch) = (numbers(1), Scratch::new());
+    let (mut ledger, scratch) = (numbers(1), Scratch::absent());
     let (store, metrics) = (Arc::clone(&ledger.store), Arc::<Metrics>::default());
     let index =
         Index::open(&scratch.0, store.clone(), Arc::clone(&metrics), SWIFT, Findings::ignored());
@@ -682,7 +667,7 @@ fn a_merge_does_not_hide_a_damaged_file() {
 
 #[test]
 fn an_index_that_is_removed_while_it_is_written_is_made_again() {
-    let (mut ledger, scratch) = (numbers(3), Scratch::new());
+    let (mut ledger, scratch) = (numbers(3), Scratch::absent());
     let search = ledger.search(&scratch);
     assert_whole(&ledger, &search);
     fs::remove_dir_all(&scratch.0).unwrap();
@@ -692,7 +677,7 @@ fn an_index_that_is_removed_while_it_is_written_is_made_again() {
 
 #[test]
 fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
-    let (data, scratch) = (Scratch::new(), Scratch::new());
+    let (data, scratch) = (Scratch::absent(), Scratch::absent());
     let federation = Federation::new(4);
     let genesis = Arc::clone(&federation.genesis);
     let open = || -> Arc<dyn Store> {
@@ -726,7 +711,7 @@ fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
 
 #[test]
 fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
-    let (directories, federation) = ([(); 3].map(|()| Scratch::new()), Federation::new(4));
+    let (directories, federation) = ([(); 3].map(|()| Scratch::absent()), Federation::new(4));
     let [source, joined] = [0, 1].map(|at| {
         let genesis = Arc::clone(&federation.genesis);
         Arc::new(Embedded::open(&directories[at].0, genesis, DamagedBlocks::Fetch).unwrap())
@@ -754,7 +739,7 @@ fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
 #[test]
 fn an_index_of_another_chain_or_history_is_made_again() {
     let long = numbers(6);
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = long.search(&scratch);
     assert_whole(&long, &search);
     drop(search);
@@ -774,7 +759,7 @@ fn an_index_of_another_chain_or_history_is_made_again() {
 
 #[test]
 fn commits_do_not_wait_for_the_index() {
-    let (mut ledger, scratch) = (Ledger::new(), Scratch::new());
+    let (mut ledger, scratch) = (Ledger::new(), Scratch::absent());
     // An index that would make nothing searchable for an hour.
     let hour = Duration::from_secs(3600);
     let options = Options { pause: hour, unasked: hour, ..Options::default() };
@@ -792,7 +777,7 @@ fn commits_do_not_wait_for_the_index() {
 
 #[test]
 fn what_was_read_is_shown_when_somebody_waits_for_it() {
-    let (mut ledger, scratch) = (Ledger::new(), Scratch::new());
+    let (mut ledger, scratch) = (Ledger::new(), Scratch::absent());
     let options = Options { unasked: Duration::from_secs(3600), ..Options::default() };
     let search = ledger.search_with(&scratch, options);
     wait(&search, Height(0));
@@ -812,7 +797,7 @@ fn what_was_read_is_shown_when_somebody_waits_for_it() {
 #[test]
 fn stopping_ends_at_once_and_keeps_what_was_taken_in() {
     let ledger = numbers(5);
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
     search.stop();

@@ -1,13 +1,10 @@
 //! An exported ledger can be imported again. One that is damaged, truncated or of another chain is
 //! rejected with the height of the error.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{fs, path::Path, sync::Arc};
 
 use cairn_ledger::ids::Height;
+use cairn_testing::Scratch;
 
 use super::{
     EmbeddedDestination, Export, LedgerReader, ScratchState, Visitor, certificates_of, verify, walk,
@@ -17,30 +14,12 @@ use cairn_history::History;
 use cairn_store::testing::{Federation, TermsScenario, create, key, transfer};
 use cairn_store::{DamagedBlocks, Store, StoreReader, embedded::Embedded, memory::MemoryStore};
 
-/// A temporary directory for a test, removed when dropped.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new(test: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("cairn-ledger-{test}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-
-    fn names(&self) -> Vec<String> {
-        let entries = fs::read_dir(&self.0).unwrap();
-        let mut names: Vec<_> =
-            entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-        names.sort();
-        names
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+fn names(scratch: &Scratch) -> Vec<String> {
+    let entries = fs::read_dir(&scratch.0).unwrap();
+    let mut names: Vec<_> =
+        entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    names
 }
 
 /// A chain of three blocks: an asset, its transfer, another asset.
@@ -85,7 +64,7 @@ fn an_exported_ledger_is_imported_byte_for_byte() {
     let mut stream = Vec::new();
     blocks(&store, &federation).to_stream(&mut stream, &Unattended).unwrap();
     fs::write(scratch.0.join("stream"), stream).unwrap();
-    assert_eq!(scratch.names(), ["ledger", "ledger.certificates", "stream"], "no drafts are left");
+    assert_eq!(names(&scratch), ["ledger", "ledger.certificates", "stream"], "no drafts are left");
 
     for (name, file) in [("one", "ledger"), ("two", "stream")] {
         let data = scratch.0.join(name);
@@ -131,9 +110,9 @@ fn a_state_on_disk_gives_the_outcomes_of_one_in_memory() {
         walk(&mut source, &Trusted::of(federation.genesis), &Unattended, &mut visitor).unwrap();
     assert_eq!(*audit.tip(), store.tip().0);
     assert!(audit.totals().refused > 2);
-    assert!(scratch.0.join(&scratch.names()[0]).join("rows").exists());
+    assert!(scratch.0.join(&names(&scratch)[0]).join("rows").exists());
     drop(visitor);
-    assert_eq!(scratch.names(), ["ledger", "ledger.certificates"]);
+    assert_eq!(names(&scratch), ["ledger", "ledger.certificates"]);
     assert!(matches!(ScratchState::new(Some(&out)), Err(Error::Scratch(_))));
 }
 
@@ -147,7 +126,7 @@ fn existing_files_and_directories_are_not_overwritten() {
         let error = blocks(&store, &federation).to_files(&out, &Unattended).unwrap_err();
         assert!(error.to_string().contains("not overwritten"), "{error}");
         assert_eq!(fs::read_to_string(&there).unwrap(), "mine");
-        assert_eq!(scratch.names().len(), 1, "no drafts are left");
+        assert_eq!(names(&scratch).len(), 1, "no drafts are left");
         fs::remove_file(&there).unwrap();
     }
     blocks(&store, &federation).to_files(&out, &Unattended).unwrap();
@@ -170,7 +149,7 @@ fn existing_files_and_directories_are_not_overwritten() {
     // The draft of an import that was killed is replaced.
     fs::write(draft.join("importing"), "").unwrap();
     assert_eq!(import(&out, &federation, &data).unwrap(), 3);
-    assert_eq!(scratch.names(), ["data", "ledger", "ledger.certificates"]);
+    assert_eq!(names(&scratch), ["data", "ledger", "ledger.certificates"]);
     assert!(!data.join("importing").exists() && !data.join("half").exists());
 }
 
@@ -187,12 +166,12 @@ fn a_rejected_ledger_leaves_no_files_and_names_the_height() {
     let error = import(&out, &federation, &data).unwrap_err();
     assert!(error.to_string().contains("block 3"), "{error}");
     assert!(error.to_string().contains("nothing was imported"), "{error}");
-    assert_eq!(scratch.names(), ["ledger", "ledger.certificates"]);
+    assert_eq!(names(&scratch), ["ledger", "ledger.certificates"]);
 
     let stranger = Federation::named("another", 1);
     let error = import(&out, &stranger, &data).unwrap_err();
     assert!(error.to_string().contains(&stranger.genesis.chain().to_string()), "{error}");
-    assert_eq!(scratch.names(), ["ledger", "ledger.certificates"]);
+    assert_eq!(names(&scratch), ["ledger", "ledger.certificates"]);
 }
 
 /// The end of each block's record in a stream, after the header.

@@ -16,6 +16,7 @@ use cairn_ledger::{
     ids::{ChainId, TransactionId},
     rules::Reads,
 };
+use cairn_testing::{Scratch, copy_all, files_below};
 
 use super::{
     record::SECTOR,
@@ -43,65 +44,10 @@ const OPTIONS: Options = Options {
     chunk_bytes: 500,
 };
 
-/// A directory that is removed when the test ends.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    /// In memory if possible, because these tests open hundreds of stores, which sync.
-    fn new() -> Self {
-        let name = format!("cairn-store-{}", hex::encode(cairn_base::clock::random::<8>()));
-        let memory = Path::new("/dev/shm");
-        let parent = if memory.is_dir() { memory.to_owned() } else { std::env::temp_dir() };
-        Self(parent.join(name))
-    }
-
-    fn copy_of(other: &Path) -> Self {
-        let copy = Self::new();
-        copy_all(other, &copy.0);
-        copy
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
-fn copy_all(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            copy_all(&entry.path(), &target);
-        } else {
-            copy(&entry.path(), &target);
-        }
-    }
-}
-
-/// The journal of the tree has 64 MiB of holes, which stay holes in the copy.
-fn copy(from: &Path, to: &Path) {
-    let (file, length) = (fs::File::open(from).unwrap(), fs::metadata(from).unwrap().len());
-    let written = fs::metadata(from).unwrap().blocks() * 512;
-    let copy = fs::File::create(to).unwrap();
-    io::copy(&mut io::Read::take(file, written), &mut &copy).unwrap();
-    copy.set_len(length).unwrap();
-}
-
 /// All non-empty files below a directory.
 fn files(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(files(&path));
-        } else if fs::metadata(&path).unwrap().blocks() > 0 {
-            found.push(path);
-        }
-    }
-    found.sort();
+    let mut found = files_below(directory);
+    found.retain(|path| fs::metadata(path).unwrap().blocks() > 0);
     found
 }
 
@@ -127,7 +73,7 @@ fn open_log(directory: &Path, chain: &ChainId) -> Result<Log, StoreError> {
 
 /// A stopped store with the blocks of the scenario.
 fn stored_scenario() -> (Scratch, Scenario) {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let federation = Federation::new(4);
     let store = open(&scratch.0, &federation).unwrap();
     let scenario = Scenario::run(federation, &store);
@@ -145,7 +91,7 @@ fn keep_only_blocks(path: &Path) {
 
 #[test]
 fn the_embedded_store_fulfils_the_contract() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let number = std::cell::Cell::new(0);
     contract::suite(&|genesis| {
         number.set(number.get() + 1);
@@ -180,7 +126,7 @@ fn missing_derived_files_are_rebuilt() {
 
 #[test]
 fn a_store_that_was_not_stopped_is_complete() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let federation = Federation::new(4);
     let store = open(&scratch.0, &federation).unwrap();
     let scenario = Scenario::run(federation, &store);
@@ -191,7 +137,7 @@ fn a_store_that_was_not_stopped_is_complete() {
 /// Which data the threads had written when the process was killed differs in each run.
 #[test]
 fn the_state_is_correct_after_many_restarts() {
-    let (scratch, federation) = (Scratch::new(), Federation::new(4));
+    let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
     let options = Options { delta_bytes: 8_000, ..OPTIONS };
     let open = || {
         let genesis = Arc::clone(&federation.genesis);
@@ -228,7 +174,7 @@ fn the_state_is_correct_after_many_restarts() {
 #[test]
 fn a_truncated_state_is_completed_from_blocks() {
     for delta_bytes in [0, u64::MAX] {
-        let (scratch, federation) = (Scratch::new(), Federation::new(4));
+        let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
         let options = Options { delta_bytes, ..OPTIONS };
         let genesis = Arc::clone(&federation.genesis);
         let store = open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
@@ -353,7 +299,7 @@ fn a_flipped_bit_in_any_file_is_detected_or_harmless() {
 fn an_index_with_families_of_different_heights_is_completed() {
     let (_, scenario) = stored_scenario();
     let genesis = &scenario.federation.genesis;
-    let (memory, whole) = (MemoryStore::new(genesis), Scratch::new());
+    let (memory, whole) = (MemoryStore::new(genesis), Scratch::in_memory());
     // Two processes store two blocks each. The files after the first one are kept.
     let mut kept = Vec::new();
     for blocks in scenario.blocks.chunks(2) {
@@ -420,7 +366,7 @@ fn another_chain_process_or_newer_format_is_rejected() {
 
 #[test]
 fn an_error_of_the_disk_poisons_the_store() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let chain = ChainId([3; 32]);
     let log = open_log(&scratch.0, &chain).unwrap();
     log.append(Height(1), &[b"one"]).unwrap();
@@ -438,7 +384,7 @@ fn an_error_of_the_disk_poisons_the_store() {
 
 #[test]
 fn a_full_disk_is_detected_before_a_write() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let chain = ChainId([3; 32]);
     let open = || open_log(&scratch.0, &chain);
     let log = open().unwrap();
@@ -472,7 +418,7 @@ fn a_full_disk_is_a_separate_error() {
 #[ignore = "measures, asserts nothing"]
 fn figures() {
     use cairn_base::clock::Stopwatch;
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let federation = Federation::new(4);
     let open = || {
         let genesis = Arc::clone(&federation.genesis);

@@ -115,10 +115,8 @@ mod tests {
 
     #[test]
     fn after_a_torn_write_the_previous_tip_is_read() {
-        let name = format!("cairn-pin-{}", hex::encode(cairn_base::clock::random::<8>()));
-        let directory = std::env::temp_dir().join(name);
-        fs::create_dir_all(&directory).unwrap();
-        let path = directory.join(FILE);
+        let directory = cairn_testing::Scratch::new("pin");
+        let path = directory.0.join(FILE);
         let mut pinned = Pinned::open(path.clone()).unwrap();
         assert_eq!(pinned.stored(), None);
         // Also backwards, because an administrator may roll back the store on purpose.
@@ -137,6 +135,5 @@ mod tests {
             }
             fs::write(&path, &after).unwrap();
         }
-        fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -10,8 +10,9 @@ mod memory_keys;
 mod random_chains;
 mod removal;
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::atomic::Ordering};
+use std::{collections::BTreeMap, fs, sync::atomic::Ordering};
 
+use cairn_testing::{Scratch, copy_all, files_below};
 use parking_lot::Mutex;
 
 use self::memory_keys::MemoryKeys;
@@ -25,41 +26,6 @@ use crate::{
 
 const OPTIONS: Options =
     Options { pending_bytes_max: 4000, batch_bytes: 2000, scrub_every: Duration::from_secs(3600) };
-
-/// A directory that is removed when the test ends.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> Self {
-        let name = format!("cairn-tikv-store-{}", hex::encode(cairn_base::clock::random::<8>()));
-        Self(std::env::temp_dir().join(name))
-    }
-
-    fn copy_of(other: &Path) -> Self {
-        let copy = Self::new();
-        copy_all(other, &copy.0);
-        copy
-    }
-}
-
-fn copy_all(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let to = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy_all(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
 
 fn open(
     memory_keys: &Arc<MemoryKeys>,
@@ -87,7 +53,7 @@ struct StoredLedger {
 impl StoredLedger {
     fn new() -> Self {
         let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::new(), Federation::new(4));
+            (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
         let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
         let scenario = Scenario::run(federation, &store);
         store.stop();
@@ -127,7 +93,7 @@ fn commit_rest(store: &dyn Store, plan: &[(Arc<Block>, Changes)]) -> Result<(), 
 
 #[test]
 fn the_tikv_store_fulfils_the_contract() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let number = std::cell::Cell::new(0);
     contract::suite(&|genesis| {
         number.set(number.get() + 1);
@@ -148,7 +114,7 @@ fn the_tikv_store_fulfils_the_contract() {
 #[test]
 fn a_store_that_was_not_stopped_is_complete() {
     let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::new(), Federation::new(4));
+        (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     let scenario = Scenario::run(federation, &store);
     drop(store);
@@ -160,7 +126,7 @@ fn a_store_continues_after_a_crash_at_any_step() {
     let (scenario, mut steps, mut crashes) = (StoredLedger::new().scenario, 0, 0);
     let (plan, genesis) = (plan(&scenario), &scenario.federation.genesis);
     loop {
-        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::new());
+        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
         memory_keys.fail_after(steps, false);
         let lived = open(&memory_keys, &scratch.0, genesis).and_then(|store| {
             commit_rest(&store, &plan)?;
@@ -194,7 +160,7 @@ fn a_failed_call_at_any_step_is_retried() {
     let (scenario, mut steps) = (StoredLedger::new().scenario, 0);
     let (plan, genesis) = (plan(&scenario), &scenario.federation.genesis);
     loop {
-        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::new());
+        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
         let store = open(&memory_keys, &scratch.0, genesis).unwrap();
         memory_keys.fail_after(steps, true);
         for (block, changes) in &plan {
@@ -322,7 +288,7 @@ fn a_block_is_repaired_only_by_a_certified_one() {
 #[test]
 fn the_older_of_two_processes_with_the_same_keys_stops() {
     let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::new(), Federation::new(4));
+        (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
     let older = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     federation.commit(&older, &[]);
     // A copy of the same volume in another place.
@@ -340,7 +306,7 @@ fn the_older_of_two_processes_with_the_same_keys_stops() {
 
 #[test]
 fn another_volume_has_other_keys() {
-    let [one, other] = [Scratch::new(), Scratch::new()].map(|scratch| {
+    let [one, other] = [Scratch::absent(), Scratch::absent()].map(|scratch| {
         fs::create_dir_all(&scratch.0).unwrap();
         let path = scratch.0.join("tikv.secret");
         let secret = Secret::read_or_make(&path).unwrap();
@@ -370,7 +336,7 @@ fn history(
 #[test]
 fn a_rollback_of_tikv_is_detected() {
     let scenario = StoredLedger::new().scenario;
-    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::new());
+    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
     let past = history(&scenario, &scratch, &memory_keys);
     for (height, rows) in (0..).zip(&past) {
         let copy = Scratch::copy_of(&scratch.0);
@@ -419,7 +385,7 @@ fn a_rollback_of_the_tip_stops_a_running_process() {
 #[test]
 fn the_largest_block_is_stored_and_read() {
     let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::new(), Federation::new(1));
+        (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     let alice = key(1);
     let note = "x".repeat(318);

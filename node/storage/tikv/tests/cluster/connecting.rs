@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{CallError, Client, Inserted, Settings, TlsFiles};
 
-use super::common::{Scratch, key, until};
+use super::common::{key, until};
 
 async fn writes(client: &Client, key: Vec<u8>, when: &str) {
     let inserted = until(when, async || client.insert(key.clone(), vec![1]).await.ok()).await;

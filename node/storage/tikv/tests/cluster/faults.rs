@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{CallError, Client, Inserted, Settings, Write};
 use tokio::{task::JoinSet, time};
 
-use super::common::{DEADLINE, Scratch, key, until};
+use super::common::{DEADLINE, key, until};
 
 const WRITERS: usize = 4;
 const STORES: [&str; 3] = ["store-1", "store-2", "store-3"];

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{CallError, Client, Collected, Collection, Settings, Space};
 use serde_json::Value;
 use tikv_client::{Config, SecurityManager, TimestampExt, TransactionClient};
 use tonic::{client::Grpc, codec::ProstCodec};
 
-use super::common::{Scratch, client, fetch, until};
+use super::common::{client, fetch, until};
 
 const AGE: Duration = Duration::from_millis(500);
 const POLITE: Collection = Collection { older_than: AGE, takes_over: false };

@@ -1,9 +1,9 @@
 //! Scans of a range that lies in many regions.
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{Client, Settings, Write};
 
-use super::common::{DEADLINE, Scratch, fetch, key, until};
+use super::common::{DEADLINE, fetch, key, until};
 
 const REGIONS: usize = 12;
 const KEYS: usize = 4 * REGIONS;

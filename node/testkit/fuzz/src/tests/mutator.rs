@@ -10,20 +10,17 @@ const TOKENS: &[&[u8]] = &[
 
 pub(super) struct Mutator<'a> {
     seeds: &'a [Vec<u8>],
-    state: u64,
+    random: cairn_testing::Random,
 }
 
 impl<'a> Mutator<'a> {
     pub(super) fn new(seeds: &'a [Vec<u8>]) -> Self {
-        Self { seeds, state: 0 }
+        Self { seeds, random: cairn_testing::Random::new(0) }
     }
 
     /// A number below `end`, by SplitMix64.
     fn below(&mut self, end: usize) -> usize {
-        self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.state ^ self.state >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        ((mixed ^ mixed >> 31) % end as u64) as usize
+        self.random.below(end as u64) as usize
     }
 
     fn seed(&mut self) -> &'a [u8] {

@@ -5,9 +5,9 @@ use cairn_ledger::{
     erasure::{Claims, Erasable, Ground, Mark},
     ids::Height,
 };
+use cairn_testing::Random;
 
 use super::*;
-use crate::random::Random;
 
 /// The mark that the liar gives to what it censors.
 const FALSE_MARK: Mark = Mark { erasure: TransactionId([6; 32]), height: Height(1), time_ms: 0 };

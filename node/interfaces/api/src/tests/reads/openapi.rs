@@ -156,15 +156,7 @@ async fn invalid_values_are_reported_by_every_route() {
 fn the_stored_document_is_up_to_date() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/openapi.json");
     let made = openapi();
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(&path, &made).unwrap();
-    }
-    let kept = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        kept == made,
-        "docs/openapi.json is stale: `cargo run --bin cairn -- openapi > docs/openapi.json` makes it anew"
-    );
+    cairn_testing::assert_golden(&path, &made);
 }
 
 #[tokio::test]

@@ -62,7 +62,7 @@ const LOSSES: [(&str, Loss); 8] = [
 #[tokio::test(start_paused = true)]
 async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
     let mut cluster = Cluster::new(3).await;
-    let before = Directory::new();
+    let before = Scratch::new("order");
     let mut acknowledged = Vec::new();
     for (round, (what, lose)) in (0..).zip(LOSSES) {
         let leader = cluster.leader().await;

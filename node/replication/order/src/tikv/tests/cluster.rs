@@ -1,27 +1,9 @@
 //! The contract tests of the log on a PD and three stores, which are real processes.
 
-use cairn_testing::tikv::Servers;
+use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{Client, Settings, Space};
 
 use super::*;
-
-/// A directory that is removed when the value is dropped.
-struct Directory(std::path::PathBuf);
-
-impl Directory {
-    fn new() -> Self {
-        let name = format!("cairn-order-tikv-{}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        drop(std::fs::remove_dir_all(&self.0));
-    }
-}
 
 async fn nodes(client: &Client, name: &str, count: u16) -> Nodes {
     let space = Space::claim(client.clone(), name, CHAIN.0).await.unwrap();
@@ -38,7 +20,7 @@ async fn the_log_on_servers_fulfils_the_contract() {
     if cairn_testing::tikv::skipped() {
         return;
     }
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let servers = tokio::task::block_in_place(|| Servers::start(&directory.0));
     let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
     let made = std::sync::atomic::AtomicU32::new(0);
@@ -125,10 +107,7 @@ async fn append_until_acknowledged(view: &Arc<dyn Order>, batch: &Batch) -> Posi
 
 async fn deleted_slots_are_reported(client: &Client) {
     let mut nodes = nodes(client, "deleted", 2).await;
-    let mut positions = Vec::new();
-    for seed in 0..4 {
-        positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-    }
+    let positions = nodes.append_batches(4).await;
     let space = Space::claim(client.clone(), "deleted", CHAIN.0).await.unwrap();
     let key = space.below("log").key(&slot::key(positions[1].0));
     client.write(vec![cairn_tikv::Write::Delete(key)]).await.unwrap();
@@ -149,7 +128,7 @@ async fn deleted_slots_are_reported(client: &Client) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "prints figures of this machine"]
 async fn figures_of_the_log() {
-    let directory = Directory::new();
+    let directory = Scratch::new("order");
     let servers = tokio::task::block_in_place(|| Servers::start(&directory.0));
     let calls = Arc::new(std::sync::atomic::AtomicU64::new(0));
     let counted = Arc::clone(&calls);

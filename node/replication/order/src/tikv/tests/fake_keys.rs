@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_testing::Random;
 use cairn_tikv::{CallError, Inserted, Pair, Write};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -45,7 +46,7 @@ struct State {
     overwritten: usize,
     links: HashMap<Peer, Links>,
     faults: Faults,
-    dice: u64,
+    dice: Random,
     lose_next: Option<bool>,
     lost: usize,
     began: Option<Instant>,
@@ -58,19 +59,6 @@ impl State {
         let now = Instant::now();
         let since = now.duration_since(*self.began.get_or_insert(now));
         (since, me, what, key, arrived).hash(&mut self.trace);
-    }
-
-    fn roll(&mut self, below: u64) -> u64 {
-        // splitmix64.
-        self.dice = self.dice.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut it = self.dice;
-        it = (it ^ (it >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        it = (it ^ (it >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (it ^ (it >> 31)) % below.max(1)
-    }
-
-    fn happens(&mut self, thousandths: u64) -> bool {
-        self.roll(1000) < thousandths
     }
 
     fn insert(&mut self, key: &[u8], value: &[u8]) -> Inserted {
@@ -94,7 +82,7 @@ pub(super) struct FakeKeys(Mutex<State>);
 
 impl FakeKeys {
     pub(super) fn new(seed: u64) -> Arc<Self> {
-        Arc::new(Self(Mutex::new(State { dice: seed, ..State::default() })))
+        Arc::new(Self(Mutex::new(State { dice: Random::new(seed), ..State::default() })))
     }
 
     /// The connection of one validator.
@@ -184,14 +172,14 @@ impl Connection {
         let (there, back) = {
             let mut state = self.fake_keys.0.lock();
             let slow = state.faults.slow_ms;
-            (state.roll(slow + 1), state.roll(slow + 1))
+            (state.dice.below(slow + 1), state.dice.below(slow + 1))
         };
         tokio::time::sleep(Duration::from_millis(there)).await;
         let result = {
             let mut state = self.fake_keys.0.lock();
             let (lost, unanswered) = (state.faults.lost, state.faults.unanswered);
             let cut = state.links.entry(self.me).or_default().cut;
-            let lost = !cut && state.happens(lost);
+            let lost = !cut && state.dice.permille(lost);
             state.note(self.me, what, key, !cut && !lost);
             if cut {
                 return unreachable("cut off");
@@ -200,7 +188,7 @@ impl Connection {
                 return unreachable("lost");
             }
             let result = effect(&mut state);
-            if state.happens(unanswered) {
+            if state.dice.permille(unanswered) {
                 return unreachable("unanswered");
             }
             result
@@ -287,7 +275,7 @@ impl Keys for Connection {
             let mut state = self.fake_keys.0.lock();
             let late = state.faults.late;
             let most = state.faults.late_ms;
-            state.happens(late).then(|| state.roll(most))
+            state.dice.permille(late).then(|| state.dice.below(most))
         };
         if let Some(late) = late {
             let (fake_keys, key, value) = (Arc::clone(&self.fake_keys), key.clone(), value.clone());

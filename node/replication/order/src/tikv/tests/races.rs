@@ -136,10 +136,7 @@ async fn a_late_slot_below_the_deleted_positions_is_removed() {
 async fn a_rolled_back_log_is_read_again() {
     let fake_keys = FakeKeys::new(23);
     let mut nodes = over(&fake_keys, 3);
-    let mut positions = Vec::new();
-    for seed in 0..6 {
-        positions.push(append(&nodes.view(0), &batch(seed, 1, 100)).await);
-    }
+    let positions = nodes.append_batches(6).await;
     for view in nodes.views() {
         reach(&view, positions[5]).await;
     }

@@ -1,16 +1,12 @@
 use super::*;
 use crate::{
-    genesis::tests::founders_of,
+    genesis::tests::{founders_of, member},
     ids::{BlockId, Position},
     json::Strictness,
     signature::SigningKey,
     transaction::parse,
     upgrade::{Consent, Upgrade},
 };
-
-fn member(at: u8) -> SigningKey {
-    SigningKey::from_seed([at + 129; 32])
-}
 
 fn parsed(bytes: Vec<u8>) -> Parsed {
     parse(bytes.into(), Strictness::Strict).unwrap()

@@ -39,7 +39,7 @@ fn customer(name: &str) -> Step {
 fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     let federation = Federation::newest(1);
     let store = Arc::new(MemoryStore::new(&federation.genesis));
-    let (mut ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::new());
+    let (mut ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::absent());
     let transfer = || Step::Transfer { which: 4, metadata: r#"{"a":"kept"}"#.to_owned(), to: 2 };
     ledger.commit(&["b", "c", "d", "e", "Zorblat Quux"].map(customer));
     ledger.commit(&[transfer()]);

@@ -8,20 +8,13 @@
 
 use super::*;
 use cairn_base::clock::Stopwatch;
+use cairn_testing::Random;
 
 const BLOCK: u64 = 1000;
 const ROUNDS: u64 = 300;
 
-/// Pseudorandom numbers with a fixed seed.
-fn mix(number: u64) -> u64 {
-    let mut mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
-}
-
 fn asset(number: u64) -> Vec<u8> {
-    let dice = mix(number);
+    let dice = Random::new(number).number();
     let [kind, model, km, year] =
         [dice % 50, (dice >> 8) % 2000, (dice >> 20) % 1_000_000, (dice >> 44) % 40];
     let data = format!(
@@ -126,7 +119,7 @@ const QUESTIONS: [Question; 8] = [
 #[ignore = "takes minutes, and is read rather than checked"]
 fn figures() {
     let assets = std::env::var("CAIRN_SEARCH_ASSETS").map_or(100_000, |text| text.parse().unwrap());
-    let (federation, scratch) = (Federation::newest(1), Scratch::new());
+    let (federation, scratch) = (Federation::newest(1), Scratch::absent());
     let store = Embedded::open(
         &scratch.0.join("data"),
         Arc::clone(&federation.genesis),
@@ -156,7 +149,7 @@ fn figures() {
     for (what, question) in QUESTIONS {
         let mut times = Times::default();
         for round in 0..ROUNDS {
-            let selection = question(mix(round));
+            let selection = question(Random::new(round).number());
             times.take(|| {
                 let page = search.select(&selection).unwrap().found;
                 for row in &page.rows {
@@ -172,7 +165,7 @@ fn figures() {
     all.print("all");
     let mut times = Times::default();
     for round in 0..ROUNDS {
-        let text = format!("inspector {}", mix(round) % 1009);
+        let text = format!("inspector {}", Random::new(round).number() % 1009);
         times.take(|| search.text(Collection::Metadata, &text, 100).unwrap());
     }
     times.print("two words, one of which is in every row");

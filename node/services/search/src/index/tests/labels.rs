@@ -12,7 +12,7 @@ fn labels_and_heights_select_and_count_as_a_scan_does() {
     let federation = Federation::newest(1);
     let scenario = TermsScenario::new(federation.genesis.chain(), vec![federation.member(0)]);
     let store = Arc::new(MemoryStore::new(&federation.genesis));
-    let (ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::new());
+    let (ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::absent());
     let steps: Vec<_> = scenario.setup().into_iter().chain(scenario.continuation()).collect();
     for step in &steps {
         let block: Vec<_> = step.iter().map(|(signed, _)| Arc::clone(&signed.bytes)).collect();

@@ -75,7 +75,7 @@ fn survives(directory: &Path, scenario: &Scenario, what: &str, harm: impl FnOnce
 fn every_damaged_file_is_repaired() {
     let stopped = stored_scenario();
     let killed = {
-        let (scratch, federation) = (Scratch::new(), Federation::new(4));
+        let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
         let store = open(&scratch.0, &federation).unwrap();
         let scenario = Scenario::run(federation, &store);
         (scratch, scenario)
@@ -116,7 +116,7 @@ fn every_damaged_file_is_repaired() {
 #[test]
 fn an_older_copy_of_any_file_or_directory_is_brought_up_to_date() {
     let (_, scenario) = stored_scenario();
-    let (memory, scratch) = (MemoryStore::new(&scenario.federation.genesis), Scratch::new());
+    let (memory, scratch) = (MemoryStore::new(&scenario.federation.genesis), Scratch::in_memory());
     let mut earlier = None;
     for blocks in scenario.blocks.chunks(2) {
         let store = open(&scratch.0, &scenario.federation).unwrap();
@@ -134,7 +134,7 @@ fn an_older_copy_of_any_file_or_directory_is_brought_up_to_date() {
         let name = path.strip_prefix(&earlier.0).unwrap();
         if scratch.0.join(name).exists() {
             survives(&scratch.0, &scenario, &format!("older {}", name.display()), |copy| {
-                super::copy(&path, &copy.join(name));
+                copy_all(&path, &copy.join(name));
             });
         }
     }
@@ -225,7 +225,7 @@ fn without_peers_the_error_lists_the_damage_and_files_stay() {
 
 #[test]
 fn the_error_of_a_single_validator_lists_intact_blocks() {
-    let (scratch, federation) = (Scratch::new(), Federation::new(1));
+    let (scratch, federation) = (Scratch::in_memory(), Federation::new(1));
     let store = open(&scratch.0, &federation).unwrap();
     let scenario = Scenario::run(federation, &store);
     store.stop();

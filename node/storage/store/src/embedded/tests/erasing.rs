@@ -48,7 +48,7 @@ fn check_erased(store: &Embedded, blocks: &[Arc<Block>]) {
 }
 
 fn stored_secrets(validators: u8) -> (Scratch, Federation, Vec<Arc<Block>>) {
-    let (scratch, federation) = (Scratch::new(), Federation::newest(validators));
+    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(validators));
     let store = open(&scratch.0, &federation).unwrap();
     let blocks = (0..14).map(|_| commit_secret(&federation, &store)).collect();
     assert!(files_with_secret(&store).len() >= 3);

@@ -25,7 +25,7 @@ pub(super) fn joined(
     source: &Embedded,
     height: usize,
 ) -> (Scratch, Arc<Embedded>) {
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);
     store.install(last, root, snapshot_of(source, height as u64).into_iter()).unwrap();
@@ -48,7 +48,7 @@ pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
 
 #[test]
 fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
-    let (scratch, federation) = (Scratch::new(), Federation::new(4));
+    let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
     let store = open(&scratch.0, &federation).unwrap();
     let (alice, owners) = (key(1), [key(1).public(), key(2).public()]);
     // So many have the same first byte that slices and chunks are divided; it is that of the mark.
@@ -86,7 +86,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
 
 #[test]
 fn a_snapshot_has_the_idempotency_keys_of_its_height() {
-    let (scratch, federation, alice) = (Scratch::new(), Federation::newest(4), key(1));
+    let (scratch, federation, alice) = (Scratch::in_memory(), Federation::newest(4), key(1));
     let source = open(&scratch.0, &federation).unwrap();
     let once = |key, note| crate::testing::create_once(&alice, key, note).bytes;
     federation.commit(&source, &[once("a", "first")]);
@@ -94,7 +94,7 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
     let snapshot = snapshot_of(&source, 2);
     let next = federation.commit(&source, &[once("c", "first")]);
     assert!(snapshot_of(&source, 2) == snapshot, "a later key is in it");
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &federation).unwrap();
     store.install(&last, next.header.state_root, snapshot.into_iter()).unwrap();
     let again = ["a", "b", "c"].map(|key| once(key, "second"));
@@ -104,7 +104,7 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
 
 #[test]
 fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
-    let (scratch, chain) = (Scratch::new(), contract::TermsChain::new());
+    let (scratch, chain) = (Scratch::in_memory(), contract::TermsChain::new());
     let contract::TermsChain { federation, scenario } = &chain;
     // The entries of a declaration have one id, so they are in one chunk.
     let options = Options { chunk_bytes: 2_000, ..OPTIONS };
@@ -117,7 +117,7 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
     let next = chain.commit(&source, &later);
     assert!(snapshot_of(&source, last.header.height.0) == snapshot, "a later block changed it");
 
-    let joined = Scratch::new();
+    let joined = Scratch::in_memory();
     let store = open_fetching(&joined.0, federation).unwrap();
     store.install(&last, next[0].header.state_root, snapshot.into_iter()).unwrap();
     assert_eq!(chain.commit(&*store, &later), next);
@@ -188,7 +188,7 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
         ("an early end",       |all, _, _| all.truncate(255)),
         ("another state_root", |_, _, root| root.0[0] ^= 1),
     ];
-    let scratch = Scratch::new();
+    let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     scenario.federation.commit(&*store, &scenario.blocks[0].body);
     for (why, change) in table {
@@ -232,7 +232,7 @@ fn an_earlier_block_must_follow_the_one_before_it() {
     let federation = &scenario.federation;
     let last = federation.commit(&open(&source.0, federation).unwrap(), &[]);
     let partitions = snapshot_of(&open(&source.0, federation).unwrap(), 4);
-    let (scratch, fork) = (Scratch::new(), MemoryStore::new(&federation.genesis));
+    let (scratch, fork) = (Scratch::in_memory(), MemoryStore::new(&federation.genesis));
     let store = open_fetching(&scratch.0, federation).unwrap();
     store.install(&scenario.blocks[3], last.header.state_root, partitions.into_iter()).unwrap();
     store.repair(&scenario.blocks[0]).unwrap();

@@ -8,7 +8,7 @@ use super::{
 
 #[test]
 fn segments_and_rows_of_pruned_blocks_are_removed() {
-    let (scratch, federation, alice) = (Scratch::new(), Federation::new(1), key(1));
+    let (scratch, federation, alice) = (Scratch::in_memory(), Federation::new(1), key(1));
     let (store, owner) = (open(&scratch.0, &federation).unwrap(), [alice.public()]);
     let asset = create(&alice, "moving", &[(&owner, 1), (&owner, 1)]);
     let (mut output, resting) = (asset.output(0), asset.output(1));
@@ -93,7 +93,7 @@ fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
 #[test]
 fn a_pruned_store_that_is_behind_takes_a_snapshot() {
     let (source, scenario) = stored_scenario();
-    let (scratch, federation) = (Scratch::new(), &scenario.federation);
+    let (scratch, federation) = (Scratch::in_memory(), &scenario.federation);
     let store = open_fetching(&scratch.0, federation).unwrap();
     scenario.blocks[..2].iter().for_each(|block| drop(federation.commit(&*store, &block.body)));
     store.prune(Height(1)).unwrap();

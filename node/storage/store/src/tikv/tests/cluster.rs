@@ -22,7 +22,7 @@ pub(super) fn cluster() -> Arc<Cluster> {
     if let Some(cluster) = shared.upgrade() {
         return cluster;
     }
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let cluster = Arc::new(Cluster { servers: Servers::start(&scratch.0), scratch });
     *shared = Arc::downgrade(&cluster);
     cluster
@@ -41,7 +41,7 @@ fn with_servers_the_store_fulfils_the_contract() {
         return;
     }
     let cluster = cluster();
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let number = std::cell::Cell::new(0);
     contract::suite(&|genesis| {
         number.set(number.get() + 1);
@@ -76,7 +76,7 @@ fn with_servers_forged_and_removed_rows_are_restored() {
     if cairn_testing::tikv::skipped() {
         return;
     }
-    let (cluster, scratch, federation) = (cluster(), Scratch::new(), Federation::new(4));
+    let (cluster, scratch, federation) = (cluster(), Scratch::absent(), Federation::new(4));
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = Arc::clone(&federation.genesis);
     let open = || TikvStore::open(space.clone(), &scratch.0, Arc::clone(&genesis), "one").unwrap();
@@ -145,7 +145,7 @@ fn with_servers_no_file_has_erased_text() {
         let genesis = Genesis::of_protocol(protocol, "erasing".to_owned(), [7; 16], validators);
         federation.genesis = Arc::new(genesis.unwrap());
         let space = space(&cluster.servers, &federation.genesis);
-        let volumes = [Scratch::new(), Scratch::new()];
+        let volumes = [Scratch::absent(), Scratch::absent()];
         let [_abandoned, store] = volumes.each_ref().map(|volume| {
             let genesis = Arc::clone(&federation.genesis);
             let store = TikvStore::open(space.clone(), &volume.0, genesis, "one").unwrap();
@@ -168,7 +168,7 @@ fn calls_time_out_while_all_servers_are_down() {
     if cairn_testing::tikv::skipped() {
         return;
     }
-    let scratch = [Scratch::new(), Scratch::new()];
+    let scratch = [Scratch::absent(), Scratch::absent()];
     let servers = Servers::start(&scratch[0].0);
     let federation = Federation::new(1);
     let space = space(&servers, &federation.genesis);
@@ -203,7 +203,7 @@ fn calls_time_out_while_all_servers_are_down() {
     away(store.commit(&block, &changes).unwrap_err());
 }
 
-fn print_times(what: &str, mut times: Vec<f64>) {
+pub(super) fn print_times(what: &str, mut times: Vec<f64>) {
     times.sort_by(f64::total_cmp);
     let at = |part: f64| times[(part * (times.len() - 1) as f64) as usize] * 1000.0;
     println!("{what}: p50 {:.1} ms, p99 {:.1} ms", at(0.5), at(0.99));
@@ -213,7 +213,7 @@ fn print_times(what: &str, mut times: Vec<f64>) {
 #[test]
 #[ignore = "measures, asserts nothing"]
 fn figures() {
-    let (cluster, scratch) = (cluster(), Scratch::new());
+    let (cluster, scratch) = (cluster(), Scratch::absent());
     let federation = Federation::new(4);
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = || Arc::clone(&federation.genesis);

@@ -46,22 +46,13 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
 #[test]
 fn a_rebuilt_index_has_the_registry() {
     let (memory_keys, scratch, chain) =
-        (MemoryKeys::new(), Scratch::new(), contract::TermsChain::new());
+        (MemoryKeys::new(), Scratch::absent(), contract::TermsChain::new());
     let start = || open(&memory_keys, &scratch.0, &chain.federation.genesis).unwrap();
     chain.set_up(&start());
     fs::remove_dir_all(scratch.0.join(INDEX)).unwrap();
     let store = start();
     chain.check(&store);
     assert!(store.scrub().unwrap().is_clean());
-}
-
-pub(super) fn files_below(path: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(path).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() { files.extend(files_below(&path)) } else { files.push(path) }
-    }
-    files
 }
 
 #[test]
@@ -163,7 +154,7 @@ fn the_scrub_restores_missing_rows_of_the_index() {
 
 #[test]
 fn written_rows_are_read_in_order() {
-    let scratch = Scratch::new();
+    let scratch = Scratch::absent();
     let binding = || super::super::authenticated::IndexBinding { key: [3; 32], label: [4; 32] };
     let open = || {
         Index::open(&scratch.0.join(INDEX), &binding(), Height(9), &Findings::ignored()).unwrap()

@@ -12,14 +12,14 @@ struct Source(Scenario, Vec<SnapshotPart>);
 
 impl Source {
     fn new() -> Self {
-        let (scratch, federation) = (Scratch::new(), Federation::newest(4));
+        let (scratch, federation) = (Scratch::absent(), Federation::newest(4));
         let store = open(&MemoryKeys::new(), &scratch.0, &federation.genesis).unwrap();
         Self(Scenario::run(federation, &store), parts_of(&store, 3))
     }
 
     /// Opens the same store at each call.
     fn opener(&self, keys: &Arc<MemoryKeys>) -> impl Fn() -> TikvStore {
-        let scratch = Scratch::new();
+        let scratch = Scratch::absent();
         move || open(keys, &scratch.0, &self.0.federation.genesis).unwrap()
     }
 
@@ -39,7 +39,7 @@ impl Source {
 
 #[test]
 fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
-    let (scratches, chain) = ([(); 3].map(|()| Scratch::new()), contract::TermsChain::new());
+    let (scratches, chain) = ([(); 3].map(|()| Scratch::absent()), contract::TermsChain::new());
     let genesis = &chain.federation.genesis;
     let embedded =
         Embedded::open(&scratches[0].0, Arc::clone(genesis), DamagedBlocks::Refuse).unwrap();
@@ -75,7 +75,7 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
 #[test]
 fn rows_of_a_snapshot_and_of_its_owners_are_written_in_several_parts() {
     let (scratches, federation, owner) =
-        ([Scratch::new(), Scratch::new()], Federation::newest(1), key(1));
+        ([Scratch::absent(), Scratch::absent()], Federation::newest(1), key(1));
     let [source, joined] =
         [0, 1].map(|at| open(&MemoryKeys::new(), &scratches[at].0, &federation.genesis).unwrap());
     let assets = (0..=crate::tikv::index::ROWS_TOGETHER)

@@ -4,12 +4,7 @@
 //! `CAIRN_OUTPUTS` sets the number of outputs. The blocks contain no real transactions: their
 //! contents do not matter to a store, and signing so many takes longer than storing them.
 
-use cairn_ledger::{
-    condition::Fingerprint,
-    execution::Outcome,
-    ids::{Hash, Position},
-    rules::OutputRow,
-};
+use cairn_ledger::{condition::Fingerprint, execution::Outcome, rules::OutputRow};
 
 use super::{
     cluster::{cluster, space},
@@ -52,18 +47,11 @@ fn next(
         }
     }
     let header = Header {
-        chain: tip.chain,
-        height: tip.height.next(),
-        parent: tip.block,
         time_ms: tip.time_ms + 1000,
-        proposer: 0,
-        order_from: tip.order,
-        order_to: Position(tip.order.0 + 1),
         transactions: TRANSACTIONS as u32,
         committed: TRANSACTIONS as u32,
-        outcomes_root: Hash([0; 32]),
         state_root: root,
-        federation: None,
+        ..cairn_testing::chain::header_on(&tip, 0, 0)
     };
     let certificate = federation.certify(&header);
     let body = vec![Arc::from([b' '; BODY_BYTES]); TRANSACTIONS];
@@ -79,19 +67,12 @@ fn resident_mib() -> u64 {
     kib.unwrap_or_default() / 1024
 }
 
-fn print_times(what: &str, times: &[f64]) {
-    let mut times = times.to_vec();
-    times.sort_by(f64::total_cmp);
-    let at = |part: f64| times[(part * (times.len() - 1) as f64) as usize] * 1000.0;
-    println!("{what}: p50 {:.1} ms, p99 {:.1} ms", at(0.5), at(0.99));
-}
-
 #[test]
 #[ignore = "measures, asserts nothing; takes minutes and gigabytes"]
 fn outputs_by_the_million() {
     let wanted = std::env::var("CAIRN_OUTPUTS").ok().and_then(|text| text.parse::<u64>().ok());
     let blocks = wanted.unwrap_or(10_000_000) / (TRANSACTIONS * OUTPUTS) as u64;
-    let (cluster, scratch, federation) = (cluster(), Scratch::new(), Federation::new(1));
+    let (cluster, scratch, federation) = (cluster(), Scratch::absent(), Federation::new(1));
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = Arc::clone(&federation.genesis);
     let store = TikvStore::open(space, &scratch.0, genesis, "one").unwrap();
@@ -117,8 +98,8 @@ fn outputs_by_the_million() {
     store.stop();
     println!("all rows {:.1} s later, {} MiB resident", watch.seconds(), resident_mib());
     let tenth = times.len().div_ceil(10);
-    print_times("commit, first tenth", &times[..tenth]);
-    print_times("commit, last tenth", &times[times.len() - tenth..]);
+    cluster::print_times("commit, first tenth", times[..tenth].to_vec());
+    cluster::print_times("commit, last tenth", times[times.len() - tenth..].to_vec());
     let (mut known, mut unknown) = (Vec::new(), Vec::new());
     for at in 0..2000 {
         let there = id_of(at * 7919 % (blocks * TRANSACTIONS as u64));
@@ -131,13 +112,13 @@ fn outputs_by_the_million() {
             assert_eq!(view.transactions[&id], id == there);
         }
     }
-    print_times("view of one that is there", &known);
-    print_times("view of one that is not", &unknown);
+    cluster::print_times("view of one that is there", known);
+    cluster::print_times("view of one that is not", unknown);
     let watch = Stopwatch::start();
     let owned = store.outputs_of(&owner_of(1), Spent::No, 1000).unwrap();
     println!("{} outputs of one owner in {:.1} ms", owned.len(), watch.seconds() * 1000.0);
     println!("{} MiB resident, at most {most}", resident_mib());
-    let index: u64 = index::files_below(&scratch.0.join("rows"))
+    let index: u64 = files_below(&scratch.0.join("rows"))
         .iter()
         .map(|path| fs::metadata(path).unwrap().len())
         .sum();

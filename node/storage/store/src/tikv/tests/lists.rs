@@ -32,7 +32,7 @@ fn long_lists_equal_those_in_memory() {
     let (federation, plan, asset, retry) = long_lists(BLOCKS);
     let memory = MemoryStore::new(&federation.genesis);
     commit_rest(&memory, &plan).unwrap();
-    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::new());
+    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     commit_rest(&store, &plan).unwrap();
     store.stop();

@@ -85,7 +85,7 @@ impl RandomChain {
 fn random_chains_equal_those_in_memory() {
     for seed in 0..12 {
         let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::new(), Federation::new(1));
+            (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
         let memory = MemoryStore::new(&federation.genesis);
         let mut chain = RandomChain { random: Random(seed), made: Vec::new(), number: 0 };
         let mut store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
@@ -125,7 +125,7 @@ fn random_chains_equal_those_in_memory() {
 #[test]
 fn rows_above_the_tip_are_ignored() {
     let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::new(), Federation::new(1));
+        (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
     let mut chain = RandomChain { random: Random(7), made: Vec::new(), number: 0 };
     let (mut plan, mut tips) = (Vec::new(), Vec::new());
     for _ in 0..8 {
@@ -176,7 +176,7 @@ pub(super) fn decided(
 fn random_crashes_and_tampering_are_repaired() {
     for seed in 0..20 {
         let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::new(), Federation::new(1));
+            (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
         let (mut chain, plan) = decided(seed, &federation);
         for _ in 0..12 {
             memory_keys.fail_after(chain.random.below(60) as i64, chain.random.below(2) == 0);

@@ -27,7 +27,7 @@ pub(super) fn has_name(bytes: &[u8]) -> bool {
 fn an_erasure_that_fails_at_any_step_leaves_a_whole_block_and_ends_with_its_key_destroyed() {
     let (federation, place) = (Federation::newest(1), Place { height: Height(1), index: 0 });
     for steps in 0.. {
-        let (keys, scratch) = (MemoryKeys::new(), Scratch::new());
+        let (keys, scratch) = (MemoryKeys::new(), Scratch::absent());
         let store = open(&keys, &scratch.0, &federation.genesis).unwrap();
         commit_names(&federation, &store);
         store.stop();
@@ -57,7 +57,7 @@ fn an_erasure_that_fails_at_any_step_leaves_a_whole_block_and_ends_with_its_key_
 
 #[test]
 fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
-    let (federation, keys, scratch) = (Federation::newest(1), MemoryKeys::new(), Scratch::new());
+    let (federation, keys, scratch) = (Federation::newest(1), MemoryKeys::new(), Scratch::absent());
     let open = || open(&keys, &scratch.0, &federation.genesis);
     let store = open().unwrap();
     commit_names(&federation, &store);

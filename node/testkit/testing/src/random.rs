@@ -2,14 +2,17 @@
 //! the same run.
 
 /// A random number generator that repeats its values for the same seed.
-pub(crate) struct Random(u64);
+#[derive(Default)]
+pub struct Random(u64);
 
 impl Random {
-    pub(crate) fn new(seed: u64) -> Self {
+    /// The generator of this seed.
+    pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    pub(crate) fn next(&mut self) -> u64 {
+    /// Any number.
+    pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -18,17 +21,17 @@ impl Random {
     }
 
     /// A number from 0 to `end` - 1.
-    pub(crate) fn below(&mut self, end: u64) -> u64 {
-        self.next() % end.max(1)
+    pub fn below(&mut self, end: u64) -> u64 {
+        self.number() % end.max(1)
     }
 
     /// True with a probability in thousandths.
-    pub(crate) fn permille(&mut self, chance: u64) -> bool {
+    pub fn permille(&mut self, chance: u64) -> bool {
         self.below(1000) < chance
     }
 
     /// A random element.
-    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[usize::try_from(self.below(choices.len() as u64)).unwrap()]
+    pub fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len() as u64) as usize].clone()
     }
 }
