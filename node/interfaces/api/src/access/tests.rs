@@ -55,6 +55,7 @@ fn rules() -> TokenRules {
     TokenRules {
         issuer: ISSUER.to_owned(),
         audience: vec!["cairn".to_owned()],
+        audience_claim: "aud".to_owned(),
         algorithms: ALGORITHMS.to_vec(),
         leeway_s: 30,
         scopes_claim: "scope".to_owned(),
@@ -88,6 +89,26 @@ fn token(key: &Signer, algorithm: Algorithm, name: Option<&str>, change: Value) 
 fn forged(header: &Value, signature: &str) -> String {
     let parts = [header.to_string(), claims(json!({})).to_string(), signature.to_owned()];
     parts.map(|part| base64url(part.as_bytes())).join(".")
+}
+
+#[test]
+fn an_access_token_of_cognito_names_its_audience_as_client_id() {
+    let keys = KeySet::parse(&published().to_string()).unwrap();
+    let cognito = TokenRules { audience_claim: "client_id".to_owned(), ..rules() };
+    let header = Header { kid: Some("rsa".to_owned()), ..Header::new(Algorithm::RS256) };
+    for (mut claims, by_client_id, by_default) in [
+        (json!({"client_id": "cairn"}), true, false),
+        (json!({"client_id": "web"}), false, false),
+        (json!({"client_id": "cairn", "aud": "web"}), false, false),
+        (json!({"aud": "cairn", "token_use": "id"}), false, true),
+        (json!({}), false, false),
+    ] {
+        claims["iss"] = json!(ISSUER);
+        claims["exp"] = json!(now_s() + 300);
+        let token = encode(&header, &claims, &SIGNERS.rsa);
+        assert_eq!(check_token(&token, &keys, &cognito).is_ok(), by_client_id, "{claims}");
+        assert_eq!(check_token(&token, &keys, &rules()).is_ok(), by_default, "{claims}");
+    }
 }
 
 #[test]
@@ -180,9 +201,9 @@ fn invalid_tokens_are_rejected_with_a_reason() {
         (by(json!({"nbf": now_s() + 40})),                                 because("the token is not valid yet"), "from the future"),
         (by(json!({"iss": "https://evil.example"})),                       because("the token has another issuer"), ""),
         (by(json!({"aud": "web"})),                                        because("the token is for another audience"), ""),
-        (without("exp"),                                                   because("the token lacks exp, iss or aud"), "valid for ever"),
-        (without("iss"),                                                   because("the token lacks exp, iss or aud"), "by whom?"),
-        (without("aud"),                                                   because("the token lacks exp, iss or aud"), "for whom?"),
+        (without("exp"),                                                   because("the token lacks exp or iss"), "valid for ever"),
+        (without("iss"),                                                   because("the token lacks exp or iss"), "by whom?"),
+        (without("aud"),                                                   because("the token lacks aud; for an issuer that writes none, set api.oidc.audience_claim"), "for whom?"),
         (forged(&json!({"alg": "none", "kid": "ec"}), ""),                 unreadable,  "not signed, and says so"),
         (forged(&json!({"alg": "ES256", "kid": "ec"}), "no signature"),    forgery,     "not signed, and does not say so"),
         (forged(&json!({"alg": "ES256", "kid": "ec", "crit": ["x"], "x": 1}), ""), unreadable, "demands what we do not know"),

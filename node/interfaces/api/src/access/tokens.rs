@@ -37,6 +37,8 @@ pub struct TokenRules {
     pub issuer: String,
     /// The accepted audiences; a token needs one of them.
     pub audience: Vec<String>,
+    /// The claim that names the audience: `aud`, or another one if the issuer writes none.
+    pub audience_claim: String,
     /// The accepted signature algorithms.
     pub algorithms: Vec<Algorithm>,
     /// Tolerated difference between clocks, in seconds.
@@ -151,15 +153,25 @@ pub(super) fn check_token(
         return Err(unreadable);
     }
     let key = keys.find(&header)?;
+    let needs_aud = rules.audience_claim == "aud";
     let mut validation = Validation::new(header.alg);
-    validation.set_required_spec_claims(&["exp", "iss", "aud"]);
+    validation.set_required_spec_claims(if needs_aud {
+        &["exp", "iss", "aud"][..]
+    } else {
+        &["exp", "iss"][..]
+    });
     validation.set_issuer(std::slice::from_ref(&rules.issuer));
+    // A token whose `aud` names only other services is refused, whatever its other claims say.
     validation.set_audience(&rules.audience);
     validation.validate_nbf = true;
     validation.leeway = rules.leeway_s;
     signatures::install();
     let read = decode::<Map<String, Value>>(token, key, &validation);
     let claims = read.map_err(|error| InvalidToken::Because(reason(error.kind())))?.claims;
+    let named = claims.get(&rules.audience_claim).and_then(Value::as_str);
+    if !needs_aud && !rules.audience.iter().any(|it| Some(it.as_str()) == named) {
+        return Err(InvalidToken::Because(reason(&ErrorKind::InvalidAudience)));
+    }
     Ok(Bearer { subject: subject(&claims), rights: rights(&claims, rules) })
 }
 
@@ -170,7 +182,10 @@ fn reason(kind: &ErrorKind) -> &'static str {
         ErrorKind::ImmatureSignature => "the token is not valid yet",
         ErrorKind::InvalidIssuer => "the token has another issuer",
         ErrorKind::InvalidAudience => "the token is for another audience",
-        ErrorKind::MissingRequiredClaim(_) => "the token lacks exp, iss or aud",
+        ErrorKind::MissingRequiredClaim(name) if name == "aud" => {
+            "the token lacks aud; for an issuer that writes none, set api.oidc.audience_claim"
+        }
+        ErrorKind::MissingRequiredClaim(_) => "the token lacks exp or iss",
         // Other errors, including those of later versions of the library, also mean that the token
         // is invalid.
         _ => "the token cannot be read",

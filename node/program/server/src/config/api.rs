@@ -86,6 +86,7 @@ struct KeysSection {
 struct OidcSection {
     issuer: String,
     audience: Vec<String>,
+    audience_claim: Option<String>,
     jwks_url: Option<String>,
     jwks_file: Option<PathBuf>,
     ca_file: Option<PathBuf>,
@@ -266,6 +267,10 @@ impl OidcSection {
         if self.audience.is_empty() {
             return Err("api.oidc.audience: must have at least one name".to_owned());
         }
+        let audience_claim = self.audience_claim.unwrap_or_else(|| "aud".to_owned());
+        if !["aud", "client_id", "azp"].contains(&audience_claim.as_str()) {
+            return Err("api.oidc.audience_claim: must be aud, client_id or azp".to_owned());
+        }
         let keys = match (self.jwks_url, self.jwks_file) {
             (None, None) => KeySource::Discovery,
             (Some(url), None) => KeySource::Url(url),
@@ -282,6 +287,7 @@ impl OidcSection {
         let rules = TokenRules {
             issuer: self.issuer,
             audience: self.audience,
+            audience_claim,
             algorithms,
             leeway_s,
             scopes_claim: self.scopes_claim.unwrap_or_else(|| "scope".to_owned()),
@@ -411,6 +417,7 @@ mod tests {
             ("[cors]\norigins = ['*', 'https://app.example']",     "api.cors.origins",          "all and some"),
             ("[oidc]\nissuer = 'http://x.example'\naudience = ['a']", "api.oidc.issuer",        "in the clear"),
             ("[oidc]\nissuer = 'https://x.example'\naudience = []", "api.oidc.audience",        "no audience"),
+            (&format!("{OIDC}audience_claim = 'clientId'"),        "api.oidc.audience_claim",   "misspelled"),
             (&format!("{OIDC}algorithms = ['HS256']"),             "HS256",                     "a shared secret"),
             (&format!("{OIDC}algorithms = ['none']"),              "none",                      "no signature"),
             (&format!("{OIDC}algorithms = []"),                    "api.oidc.algorithms",       "none at all"),
