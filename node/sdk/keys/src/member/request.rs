@@ -56,7 +56,7 @@ pub enum SignerError {
     Malformed(usize),
     /// The signature is not valid for this key.
     #[error(
-        "the signer's signature is not valid for the member key {0}: it must use that key, and Ed25519 without prehashing"
+        "the signer's signature is not valid for the member key {0}: it must use that key, and Ed25519 without prehashing; after a rotation in a KMS, name the earlier version of the key"
     )]
     WrongKey(PublicKey),
     /// Two signatures of one message differ.
@@ -178,6 +178,11 @@ fn unreachable(path: &Path) -> impl Fn(io::Error) -> SignerError {
 fn decode(answer: &[u8]) -> Option<[u8; 64]> {
     answer.try_into().ok().or_else(|| {
         let text: Vec<u8> = answer.iter().copied().filter(|it| !it.is_ascii_whitespace()).collect();
-        hex::decode(&text).ok().or_else(|| STANDARD.decode(&text).ok())?.try_into().ok()
+        // Vault writes `vault:vVERSION:BASE64`.
+        let text = match text.strip_prefix(b"vault:v") {
+            Some(rest) => rest.splitn(2, |it| *it == b':').nth(1)?,
+            None => &text[..],
+        };
+        hex::decode(text).ok().or_else(|| STANDARD.decode(text).ok())?.try_into().ok()
     })
 }

@@ -66,6 +66,7 @@ fn only_a_valid_signature_of_a_command_that_succeeds_is_used() {
     let (hex, base64) = (hex::encode(right), STANDARD.encode(right));
     for text in [
         format!("test $(cat /dev/stdin) = m && echo {hex}"),
+        format!("echo vault:v12:{base64}"),
         format!("echo {base64} | fold -w 76"),
         format!("head -c 200000 /dev/zero >&2; echo {base64} | base64 -d"),
     ] {
