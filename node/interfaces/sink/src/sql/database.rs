@@ -2,9 +2,10 @@
 
 mod parameters;
 mod password_file;
+mod revocation;
 #[cfg(test)]
 mod tests;
-mod tls;
+pub(super) mod tls;
 
 use std::{fmt, net::IpAddr, path::Path, time::Duration};
 

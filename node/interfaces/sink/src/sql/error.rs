@@ -5,6 +5,8 @@ use std::{error::Error as _, io};
 use cairn_feed::{Context, SinkError};
 use tokio_postgres::error::SqlState;
 
+use crate::sql::database::tls;
+
 /// Why work with PostgreSQL has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -109,7 +111,13 @@ fn describe(error: &tokio_postgres::Error) -> String {
             };
             format!("{message} (SQLSTATE {}){remedy}", error.code().code())
         }
-        (None, Some(cause)) => format!("{error}: {cause}"),
+        (None, Some(cause)) => {
+            let inner = cause.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
+            match inner.and_then(|it| it.downcast_ref::<rustls::Error>()).and_then(tls::explain) {
+                Some(explained) => format!("{error}: {explained}"),
+                None => format!("{error}: {cause}"),
+            }
+        }
         (None, None) => error.to_string(),
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use tokio_postgres::Config;
 
 /// The keys that this module applies, each with its environment variable and its default.
-const OWN: [(&str, &str, &str); 9] = [
+const OWN: [(&str, &str, &str); 13] = [
     ("host", "PGHOST", ""),
     ("hostaddr", "PGHOSTADDR", ""),
     ("port", "PGPORT", ""),
@@ -15,6 +15,22 @@ const OWN: [(&str, &str, &str); 9] = [
     ("sslcrl", "PGSSLCRL", ""),
     ("sslcert", "PGSSLCERT", ""),
     ("sslkey", "PGSSLKEY", ""),
+    ("sslcrldir", "PGSSLCRLDIR", ""),
+    ("ssl_min_protocol_version", "PGSSLMINPROTOCOLVERSION", ""),
+    ("ssl_max_protocol_version", "PGSSLMAXPROTOCOLVERSION", ""),
+    ("require_auth", "PGREQUIREAUTH", ""),
+];
+
+/// The keys of which only some values can be honoured, each with its environment variable and those values.
+const RESTRICTED: [(&str, &str, &[&str]); 8] = [
+    ("service", "PGSERVICE", &[]),
+    ("requirepeer", "PGREQUIREPEER", &[]),
+    ("gssencmode", "PGGSSENCMODE", &["disable", "prefer"]),
+    ("gssdelegation", "PGGSSDELEGATION", &["0"]),
+    ("sslcertmode", "PGSSLCERTMODE", &["disable", "allow"]),
+    ("sslcompression", "PGSSLCOMPRESSION", &["0"]),
+    ("sslsni", "PGSSLSNI", &["0", "1"]),
+    ("min_protocol_version", "PGMINPROTOCOLVERSION", &["3.0"]),
 ];
 
 /// The keys that the driver applies.
@@ -54,26 +70,22 @@ impl Parameters {
             }
             _ => pairs(text).ok_or("give postgresql://USER@HOST/DATABASE, or key=value pairs")?,
         };
-        // These ask for what is done anyway.
-        let is_implied = |key: &str, value: &str| {
-            matches!(
-                (key, value),
-                (_, "") | ("gssencmode", "disable" | "prefer") | ("client_encoding", _)
-            )
-        };
-        values.retain(|key, value| !is_implied(key, value));
-        let known = || OWN.into_iter().chain(OF_DRIVER);
+        // The driver always speaks UTF-8.
+        values.retain(|key, value| !value.is_empty() && key != "client_encoding");
+        let restricted = RESTRICTED.map(|(key, name, _)| (key, name, ""));
+        let known = || OWN.into_iter().chain(OF_DRIVER).chain(restricted);
         if let Some(key) = values.keys().find(|key| known().all(|it| it.0 != *key)) {
             return Err(format!("the parameter {key:?} is not supported"));
         }
         let variable = |name| variable(name).filter(|it| !it.is_empty());
-        if variable("PGSERVICE").is_some() {
-            return Err("PGSERVICE is set, and service files are not supported".to_owned());
-        }
         for (key, name, default) in known() {
             values.entry(key.into()).or_insert_with(|| variable(name).unwrap_or(default.into()));
         }
         values.retain(|_, value| !value.is_empty());
+        if variable("PGREQUIRESSL").is_some_and(|it| it.starts_with('1')) {
+            values.entry("sslmode".into()).or_insert_with(|| "require".into());
+        }
+        check_demands(&values)?;
         if !["host", "hostaddr", "dbname"].iter().any(|key| values.contains_key(*key)) {
             return Err("none is named: give --database postgresql://USER@HOST/DATABASE".to_owned());
         }
@@ -110,6 +122,24 @@ impl Parameters {
             config = text.parse().map_err(|_| format!("the value of `{key}` is not supported"))?;
         }
         Ok(config)
+    }
+}
+
+/// Refuses each setting that a connection would not honour.
+fn check_demands(values: &Pairs) -> Result<(), String> {
+    let get = |key: &str| values.get(key).map(String::as_str);
+    for (key, name, allowed) in RESTRICTED {
+        if get(key).is_some_and(|it| !allowed.contains(&it)) {
+            return Err(match allowed {
+                [] => format!("`{key}` ({name}) is not supported: remove it"),
+                _ => format!("`{key}` ({name}) is supported only as {}", allowed.join(" or ")),
+            });
+        }
+    }
+    // The driver answers any request for a password, unless channel binding holds it to SCRAM.
+    match (get("require_auth"), get("channel_binding")) {
+        (None, _) | (Some("scram-sha-256"), Some("require")) => Ok(()),
+        _ => Err("`require_auth` (PGREQUIREAUTH) is supported only as scram-sha-256, together with channel_binding=require".to_owned()),
     }
 }
 

@@ -3,7 +3,8 @@
 use std::{fmt::Display, path::Path, sync::Arc};
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
+    SignatureScheme, SupportedProtocolVersion,
     client::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -12,19 +13,30 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
     server::ParsedCertificate,
     sign::{CertifiedKey, SingleCertAndKey},
+    version::{TLS12, TLS13},
 };
 use tokio_postgres::config::SslMode;
 use x509_cert::{
     Certificate, TbsCertificate,
     certificate::Version,
-    der::{Decode, Encode, asn1::ObjectIdentifier},
+    der::{Decode, Encode, asn1::ObjectIdentifier, oid::db::rfc5912},
     ext::pkix::SubjectAltName,
 };
 
-use super::Parameters;
+use super::{Parameters, revocation::Revocations};
 use crate::sql::Error;
 
 const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
+
+/// The signatures of certificates for which the driver computes a channel binding.
+const BINDABLE: [ObjectIdentifier; 6] = [
+    rfc5912::ECDSA_WITH_SHA_256,
+    rfc5912::ECDSA_WITH_SHA_384,
+    rfc5912::SHA_1_WITH_RSA_ENCRYPTION,
+    rfc5912::SHA_256_WITH_RSA_ENCRYPTION,
+    rfc5912::SHA_384_WITH_RSA_ENCRYPTION,
+    rfc5912::SHA_512_WITH_RSA_ENCRYPTION,
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Mode {
@@ -61,14 +73,17 @@ impl Mode {
 pub(super) fn config(mode: Mode, parameters: &Parameters) -> Result<ClientConfig, Error> {
     let provider = Arc::new(crypto::ring::default_provider());
     let roots = Roots::read(mode, parameters, &provider)?;
-    let verifier = Verifier { mode, roots, algorithms: provider.signature_verification_algorithms };
+    let must_bind = parameters.get("channel_binding") == Some("require");
+    let verifier =
+        Verifier { mode, roots, must_bind, algorithms: provider.signature_verification_algorithms };
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .expect("the provider has the default versions")
+        .with_protocol_versions(&versions(parameters).map_err(Error::Config)?)
+        .expect("the provider has both versions")
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let certificate = parameters.file("sslcert", ".postgresql/postgresql.crt");
-    let mut config = match certificate.filter(|_| mode != Mode::Disable) {
+    let may_send = mode != Mode::Disable && parameters.get("sslcertmode") != Some("disable");
+    let mut config = match certificate.filter(|_| may_send) {
         None => builder.with_no_client_auth(),
         Some(certificate) => {
             let path = parameters.file("sslkey", ".postgresql/postgresql.key");
@@ -81,13 +96,52 @@ pub(super) fn config(mode: Mode, parameters: &Parameters) -> Result<ClientConfig
         }
     };
     config.alpn_protocols = vec![b"postgresql".to_vec()];
+    config.enable_sni = parameters.get("sslsni") != Some("0");
     Ok(config)
+}
+
+/// The versions of TLS that the settings allow, at least one.
+fn versions(parameters: &Parameters) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
+    const NAMES: [&str; 4] = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"];
+    let minor = |key: &str, default: &'static str| {
+        let name = parameters.get(key).unwrap_or(default);
+        let found = NAMES.iter().position(|it| it.eq_ignore_ascii_case(name));
+        found.ok_or_else(|| format!("`{key}` is one of {}", NAMES.join(", ")))
+    };
+    match (minor("ssl_min_protocol_version", "TLSv1.2")?, minor("ssl_max_protocol_version", "TLSv1.3")?) {
+        (0..=2, 2) => Ok(vec![&TLS12]),
+        (0..=2, 3) => Ok(vec![&TLS13, &TLS12]),
+        (3, 3) => Ok(vec![&TLS13]),
+        _ => Err("`ssl_max_protocol_version` must be at least TLSv1.2, and at least `ssl_min_protocol_version`".to_owned()),
+    }
+}
+
+/// Cause and remedy of a failed handshake, where the library's message has neither.
+pub(in crate::sql) fn explain(error: &rustls::Error) -> Option<&'static str> {
+    match error {
+        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => Some(
+            "the server has no key or cipher that cairn supports: its certificate needs a key of RSA, P-256, P-384 \
+             or Ed25519, and not of P-521, Ed448 or RSA-PSS; its ciphers need ECDHE with X25519, P-256 or P-384",
+        ),
+        rustls::Error::AlertReceived(AlertDescription::ProtocolVersion) => Some(
+            "the server has no version of TLS from `ssl_min_protocol_version` to `ssl_max_protocol_version`",
+        ),
+        rustls::Error::InvalidCertificate(
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+        ) => Some(
+            "cairn does not support a signature in the server's certificates, such as ECDSA with SHA-512 or by a \
+             key of P-521: have them signed with SHA-256 or SHA-384, by a key of RSA, P-256 or P-384",
+        ),
+        _ => None,
+    }
 }
 
 #[derive(Debug)]
 struct Roots {
     certificates: Vec<CertificateDer<'static>>,
     chains: Arc<WebPkiServerVerifier>,
+    revocations: Revocations,
 }
 
 impl Roots {
@@ -111,15 +165,14 @@ impl Roots {
         };
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(certificates.iter().cloned());
-        let revoked =
-            parameters.file("sslcrl", ".postgresql/root.crl").map(|it| read("sslcrl", &it));
+        let revocations = Revocations::read(parameters)?;
         let chains =
             WebPkiServerVerifier::builder_with_provider(store.into(), Arc::clone(provider))
-                .with_crls(revoked.transpose()?.unwrap_or_default())
+                .with_crls(revocations.encoded())
                 .enforce_revocation_expiration()
                 .build()
                 .map_err(|error| unusable("sslrootcert", &path, error))?;
-        Ok(Some(Self { certificates, chains }))
+        Ok(Some(Self { certificates, chains, revocations }))
     }
 }
 
@@ -127,6 +180,8 @@ impl Roots {
 struct Verifier {
     mode: Mode,
     roots: Option<Roots>,
+    /// Whether channel binding is required.
+    must_bind: bool,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -139,6 +194,11 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        if self.must_bind && !BINDABLE.contains(&fields(certificate)?.signature.oid) {
+            let why = "cairn has no channel binding for the signature of the server's certificate: have it signed \
+                       by RSA without PSS, or by ECDSA with SHA-256 or SHA-384";
+            return Err(rustls::Error::General(why.to_owned()));
+        }
         let Some(roots) = &self.roots else { return Ok(ServerCertVerified::assertion()) };
         let fields = fields(certificate)?;
         if fields.version != Version::V3 {
@@ -150,6 +210,9 @@ impl ServerCertVerifier for Verifier {
             && roots.certificates.contains(certificate)
         {
             check_validity(&fields, now)?;
+            if roots.revocations.has(&fields) {
+                return Err(CertificateError::Revoked.into());
+            }
             rustls::client::verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
         } else {
             roots.chains.verify_server_cert(certificate, intermediates, name, ocsp, now).map(drop)
@@ -215,7 +278,7 @@ fn has_only_common_name(fields: &TbsCertificate, name: &ServerName<'_>) -> bool 
 }
 
 /// The items of a PEM file, at least one.
-fn read<T: PemObject>(key: &str, path: &Path) -> Result<Vec<T>, Error> {
+pub(super) fn read<T: PemObject>(key: &str, path: &Path) -> Result<Vec<T>, Error> {
     match T::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
         Ok(items) if items.is_empty() => {
             Err(unusable(key, path, "it has no such item in unencrypted PEM"))
@@ -224,6 +287,6 @@ fn read<T: PemObject>(key: &str, path: &Path) -> Result<Vec<T>, Error> {
     }
 }
 
-fn unusable(key: &str, path: &Path, why: impl Display) -> Error {
+pub(super) fn unusable(key: &str, path: &Path, why: impl Display) -> Error {
     Error::File(format!("cannot use {} as `{key}`: {why}", path.display()))
 }
