@@ -38,6 +38,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/outbox/3-wallet.sql"),
     include_str!("../migrations/outbox/4-applications.sql"),
     include_str!("../migrations/outbox/5-erasures.sql"),
+    include_str!("../migrations/outbox/6-roles-and-publications.sql"),
 ];
 
 /// The tables are polled, because neither PgBouncer nor a prepared transaction can pass a notification.

@@ -44,12 +44,15 @@ impl<'a> Resolver<'a> {
         settings: &'a Settings,
         context: &'a Context,
     ) -> Result<Self, SinkError> {
-        let register = format!(
-            "UPDATE {}.outbox_settings SET resolvers = current_user || resolvers
-             WHERE current_user <> ALL (resolvers)",
-            settings.schema
-        );
-        query(&connection, &register, &[]).await?;
+        let (schema, is_new) = (&settings.schema, "current_user <> ALL (resolvers)");
+        // A published table refuses even an update of no row, while a prepared transaction delays its replica identity.
+        let lacking = format!("SELECT FROM {schema}.outbox_settings WHERE {is_new}");
+        if !query(&connection, &lacking, &[]).await?.is_empty() {
+            let register = format!(
+                "UPDATE {schema}.outbox_settings SET resolvers = current_user || resolvers WHERE {is_new}"
+            );
+            query(&connection, &register, &[]).await?;
+        }
         Ok(Self {
             settings,
             context,

@@ -110,7 +110,10 @@ pub(crate) trait Field {
     fn write(&self, out: &mut Vec<u8>);
 }
 
-/// A `timestamptz`, in milliseconds since 1970.
+/// 9999-12-31T09:59:59.999Z. A later time is in the year 10000 in some zone, and drivers then fail to read its row.
+const TIMESTAMP_MAX: u64 = 253_402_250_399_999;
+
+/// A `timestamptz`, in milliseconds since 1970. It is cut to [`TIMESTAMP_MAX`].
 pub(crate) struct Timestamp(pub(crate) u64);
 
 impl<T: Field> Field for Option<T> {
@@ -161,7 +164,7 @@ fields! {
         out.extend_from_slice(&digits);
     };
     // Microseconds since 2000.
-    Timestamp => |it, out| out.put_i64((it.0.cast_signed() - 946_684_800_000).saturating_mul(1000));
+    Timestamp => |it, out| out.put_i64((it.0.min(TIMESTAMP_MAX).cast_signed() - 946_684_800_000) * 1000);
     Vec<PublicKey> => |keys, out| {
         out.extend_from_slice(array_header(&Type::TEXT, keys.len() as u32).as_flattened());
         keys.iter().for_each(|key| key.write(out));

@@ -79,6 +79,16 @@ pub(crate) async fn build(
     Ok(())
 }
 
+/// Makes the whole row the replica identity of each table without a primary key. PostgreSQL refuses to change the rows
+/// of a published table that has no identity. A table that is in use is left for the next start.
+pub(crate) async fn identify_rows(connection: &Connection, schema: &Schema) -> Result<(), Error> {
+    let names: Vec<_> = TABLES.iter().map(|it| it.name).chain(["outbox_settings"]).collect();
+    let script = include_str!("../../migrations/shared/replica-identity.sql")
+        .replace("@schema@", &schema.to_string())
+        .replace("@tables@", &names.join(","));
+    connection.script(&script).await
+}
+
 /// Declares the unique indexes as primary keys, for tools that look for those. Returns false if a table is in use.
 pub(crate) async fn declare_keys(connection: &Connection, schema: &Schema) -> Result<bool, Error> {
     let query = format!(
@@ -90,7 +100,7 @@ pub(crate) async fn declare_keys(connection: &Connection, schema: &Schema) -> Re
     {
         let table = format!("{schema}.{name}");
         let script = format!(
-            "LOCK {table} NOWAIT; ALTER TABLE {table} ADD PRIMARY KEY USING INDEX {name}_pkey"
+            "LOCK {table} NOWAIT; ALTER TABLE {table} ADD PRIMARY KEY USING INDEX {name}_pkey, REPLICA IDENTITY DEFAULT"
         );
         // The second code means that another sink was faster.
         let busy = [SqlState::LOCK_NOT_AVAILABLE, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];

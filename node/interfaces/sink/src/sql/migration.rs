@@ -2,17 +2,20 @@
 
 use tokio_postgres::types::Type;
 
-use crate::sql::{Connection, Error, Schema, shards, timed};
+use crate::sql::{Connection, Error, Schema, indexes::identify_rows, shards, timed};
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 6] = [
+pub(crate) const LEDGER_STEPS: [&str; 9] = [
     include_str!("../../migrations/ledger/1-tables.sql"),
     include_str!("../../migrations/ledger/2-views.sql"),
     include_str!("../../migrations/ledger/3-functions.sql"),
     include_str!("../../migrations/ledger/4-comments.sql"),
     include_str!("../../migrations/ledger/5-erasures.sql"),
     include_str!("../../migrations/ledger/6-moves.sql"),
+    include_str!("../../migrations/shared/addresses.sql"),
+    include_str!("../../migrations/shared/times.sql"),
+    include_str!("../../migrations/ledger/9-times.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search
@@ -28,7 +31,7 @@ pub async fn migrate(
 ) -> Result<(), Error> {
     check_server(connection).await?;
     if applied(connection, schema, component, steps).await? == Some(steps.len()) {
-        return Ok(());
+        return connection.pipelined(identify_rows(connection, schema)).await;
     }
     let name = schema.name();
     begin_change(connection, schema).await?;
@@ -46,6 +49,7 @@ pub async fn migrate(
             connection.script(include_str!("../../migrations/ledger/0-migrations.sql")).await?;
         }
         for (number, step) in (1_i32..).zip(steps).skip(done.unwrap_or(0)) {
+            identify_rows(connection, schema).await?;
             let step = step.replace("@schema@", &schema.to_string());
             connection.watched(connection.batch_execute(&step)).await?;
             let insert = "INSERT INTO migrations (component, number) VALUES ($1, $2)";
@@ -55,6 +59,7 @@ pub async fn migrate(
             )
             .await?;
         }
+        identify_rows(connection, schema).await?;
         connection.commit().await
     };
     apply

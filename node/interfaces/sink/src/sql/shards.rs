@@ -12,7 +12,11 @@ use crate::sql::{
 
 /// The component of the merged schema, and its steps. A step that changes the views drops the view `shards`.
 const SHARDS: &str = "shards";
-const STEPS: [&str; 1] = [include_str!("../../migrations/shards/1-members.sql")];
+const STEPS: [&str; 3] = [
+    include_str!("../../migrations/shards/1-members.sql"),
+    include_str!("../../migrations/shared/addresses.sql"),
+    include_str!("../../migrations/shared/times.sql"),
+];
 const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
 
 /// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.

@@ -10,9 +10,6 @@ use cairn_ledger::{
 use super::{Builder, NULL, Source, distinct};
 use crate::sql::{binary::Timestamp, jsonb::make_storable};
 
-/// The end of the year 9999. Another ledger chooses its times, and none of them may stop the sink.
-const TIME_MS_MAX: u64 = 253_402_300_799_999;
-
 impl Builder {
     pub(super) fn add_moves(&mut self, source: &Source<'_>, chain: ChainId) {
         let Source { parsed, terms, height, time, .. } = source;
@@ -73,7 +70,7 @@ impl Builder {
             &record.asset_on(chain),
             &record.amount,
             &distinct(record.receiver.keys()),
-            &Timestamp(record.until.min(TIME_MS_MAX)),
+            &Timestamp(record.until),
         ]);
     }
 
@@ -83,7 +80,7 @@ impl Builder {
         delivery: &Delivery,
     ) {
         let (id, from) = (parsed.id(), delivery.chain());
-        let from_time = Timestamp(delivery.evidence.block.header.time_ms.min(TIME_MS_MAX));
+        let from_time = Timestamp(delivery.evidence.block.header.time_ms);
         let locks = delivery.notices().filter(|it| matches!(it, Notice::Locked(_))).count() as u32;
         self.rows.deliveries.push(&[&id, height, time, &from, &from_time, &locks]);
         for (index, notice) in (0_u32..).zip(delivery.notices()) {
