@@ -95,7 +95,8 @@ class Receiver(Stoppable):
             event = Webhook(self.secret).verify(body, headers)
         except WebhookVerificationError:
             return 400
-        assert from_http_event(HTTPMessage(headers, body)).get_id() == headers["webhook-id"]
+        if headers["content-type"] != "application/json":
+            assert from_http_event(HTTPMessage(headers, body)).get_id() == headers["webhook-id"]
         if event["type"] == "io.cairndb.ping":
             return 204
         if (status := self.answer(event)) == 204:

@@ -1,6 +1,7 @@
 """`cairn sink nats`, with a real nats-server."""
 
 import random
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -9,7 +10,8 @@ import pytest
 from cairn_client import Create
 
 from events import Issuer, Nats, Receiver, certificates, ids
-from harness import Federation, Process, cairn
+from harness import Federation, Process, cairn, program
+from nats_keys import NKey
 
 
 @pytest.fixture
@@ -117,6 +119,51 @@ def test_it_works_with_tls_a_password_and_the_documented_rights(
         cairn(*line, "--server-ca", ca, "--once")
 
 
+def test_it_logs_in_with_an_nkey_and_limits_its_stream(issuer: Issuer, tmp_path: Path) -> None:
+    user, seed = NKey("user"), tmp_path / "user.nk"
+    account = f"jetstream {{max_bytes_required: true}}, users: [{{nkey: {user.public}}}]"
+    issuer.create()
+    with Nats(tmp_path, f"accounts {{shop {{{account}}}}}") as nats:
+        line = [*nats.sink, *issuer.flags, "--once", "--nkey-file", seed]
+        seed.write_text(user.public)
+        assert "begins with SU" in cairn(*line, check=False).stderr
+        seed.write_text(f"{user.seed}\n{user.public}\n")
+        assert "set `max_bytes`" in cairn(*line, check=False).stderr
+        assert "delivered 1" in cairn(*line, "--max-bytes", 1 << 20).stdout
+
+
+def test_it_logs_in_with_a_creds_file(issuer: Issuer, tmp_path: Path) -> None:
+    operator, system, account, user = map(NKey, ["operator", "account", "account", "user"])
+    limits = dict.fromkeys(["subs", "data", "payload", "conn", "disk_storage", "streams"], -1)
+    config = f"""
+        operator: "{operator.jwt(operator)}"
+        system_account: {system.public}
+        resolver: MEMORY
+        resolver_preload {{
+            {system.public}: "{operator.jwt(system, limits=limits | {"disk_storage": 0})}"
+            {account.public}: "{operator.jwt(account, limits=limits)}"
+        }}
+    """
+    (creds := tmp_path / "user.creds").write_text(user.creds(account.jwt(user, **limits)))
+    issuer.create()
+    with Nats(tmp_path, config) as nats:
+        assert "delivered 1" in cairn(*nats.sink, *issuer.flags, "--once", "--creds-file", creds).stdout
+
+
+def test_it_can_begin_with_tls(issuer: Issuer, spawn: Callable[..., Process], tmp_path: Path) -> None:
+    if b"v2.9." in subprocess.check_output([program("nats-server"), "--version"]):
+        pytest.skip("this nats-server has no handshake_first")
+    ca, certificate, key = certificates(tmp_path)
+    issuer.create()
+    with Nats(
+        tmp_path, f'tls {{cert_file: "{certificate}", key_file: "{key}", handshake_first: true}}'
+    ) as nats:
+        line = [*nats.sink, *issuer.flags, "--server-ca", ca]
+        waiting = spawn(*line)
+        assert "delivered 1" in cairn(*line, "--once", "--handshake-first").stdout
+        waiting.until(lambda: "has `handshake_first`" in waiting.log())
+
+
 def test_a_node_runs_both_kinds_from_its_configuration(nats: Nats, tmp_path: Path) -> None:
     nats.configure()
     with Federation(tmp_path / "own") as own, Receiver(tmp_path) as receiver, own.client() as client:
@@ -126,7 +173,8 @@ def test_a_node_runs_both_kinds_from_its_configuration(nats: Nats, tmp_path: Pat
                 endpoint = "{receiver.url}"
                 secret_file = "../../secret"
                 from = 1
-                filter = {{ operation = ["create"] }}
+                header_file = ["X-Api-Key=../../secret"]
+                filter = {{ operation = ["create"], issuer = [] }}
                 [sinks.nats.bus]
                 server = "{nats.url}"
             """)
@@ -136,3 +184,5 @@ def test_a_node_runs_both_kinds_from_its_configuration(nats: Nats, tmp_path: Pat
         sent = Issuer(client, own.url).create(2)
         own.validators[0].until(lambda: ids(receiver.accepted) == ids(nats.events()) == sent)
         cairn("sink", "dead-letters", "list", own.configs[0].parent / "data/sinks/webhook.shop")
+        assert receiver.requests[0]["x-api-key"] == receiver.secret
+        assert own.validators[0].log().count("an empty filter selects all events") == 1

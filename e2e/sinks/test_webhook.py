@@ -10,7 +10,7 @@ import pytest
 from cairn_client import Client, Create, SigningKey, Transfer
 
 from events import OTHER_SECRET, SECRET, Event, FaultySource, Issuer, Receiver, certificates, ids
-from harness import Federation, Process, cairn, eventually
+from harness import ROOT, Federation, Process, cairn, eventually
 
 
 @pytest.fixture
@@ -163,3 +163,59 @@ def test_a_private_ca_must_be_named(issuer: Issuer, tmp_path: Path) -> None:
         assert "hidden" not in refused
         cairn(*line, "--endpoint-ca", ca)
         assert [it["authorization"] for it in receiver.requests] == ["Bearer sesame"]
+
+
+def test_content_type_and_headers_reach_the_receiver_and_no_log(
+    receiver: Receiver, issuer: Issuer, tmp_path: Path
+) -> None:
+    (key := tmp_path / "key").write_text("sesame-1\n")
+    env = {"LOGIN": "Basic sesame==", "CAIRN_LOG": "trace"}
+    line = [*receiver.sink, *issuer.flags, "--once", "--attempts", 1, "--content-type", "application/json"]
+    line += [
+        "--header",
+        "X-Tenant: a=b, c",
+        "--header-file",
+        f"X-Api-Key={key}",
+        "--header-env",
+        "Authorization=LOGIN",
+    ]
+    issuer.create()
+    receiver.answer = lambda _: 422
+    log = cairn(*line, env=env, check=False).stderr
+    assert "sesame" not in log + (receiver.state / "endpoint.json").read_text()
+    key.write_text("sesame-2")
+    receiver.answer = lambda _: 204
+    cairn("sink", "dead-letters", "resend", receiver.state, env=env)
+    assert ids(receiver.accepted) == issuer.ids
+    wanted = {"content-type": "application/json", "x-tenant": "a=b, c", "authorization": env["LOGIN"]}
+    assert all(wanted.items() <= it.items() for it in receiver.requests)
+    assert [receiver.requests[at]["x-api-key"] for at in (0, -1)] == ["sesame-1", "sesame-2"]
+
+
+def test_an_unusable_header_is_refused_without_its_value(receiver: Receiver, issuer: Issuer) -> None:
+    for *more, cause in [
+        ("--header", "sesame==", "NAME=VALUE"),
+        ("--header", "X-Key=", "NAME=VALUE"),
+        ("--header", "Bearer sesame=1", "one word"),
+        ("--header", "X-Key=sesame\nb", "one line"),
+        ("--header", "Webhook-Id=sesame", "belongs to the sink"),
+        ("--header", "Content-Type=a/b", "`content_type`"),
+        ("--header", "X-Key=sesame", "--header", "x-key=b", "twice"),
+        ("--header", "Authorization=sesame", "--token-file", str(receiver.secret_file), "remove one"),
+        ("--header-file", "X-Key=sesame", "missing"),
+        ("--header-env", "X-Key=sesame", "no variable"),
+        ("--content-type", "json", "media type"),
+    ]:
+        ended = cairn(*receiver.sink, *issuer.flags, "--once", *more, check=False)
+        assert ended.returncode == 10 and cause in ended.stderr and "sesame" not in ended.stderr, more
+
+
+def test_a_filter_takes_an_address(receiver: Receiver, issuer: Issuer) -> None:
+    vectors = json.loads((ROOT / "clients/address-vectors.json").read_text())
+    owner, line = vectors["valid"][0], [*receiver.sink, "--url", issuer.url, "--once"]
+    issuer.create()
+    paid = issuer.client.create(Create(to={owner["key"]: 1}), issuer.key).id
+    cairn(*line, "--public-key", owner["address"])
+    assert ids(receiver.accepted) == [paid]
+    assert "checksum" in cairn(*line, "--issuer", vectors["invalid"][0]["address"], check=False).stderr
+    assert cairn(*line, "--public-key", "", check=False).returncode == 10

@@ -11,8 +11,8 @@ mod settings;
 use std::{collections::VecDeque, fmt::Display, time::Duration};
 
 use async_nats::jetstream::{
-    self,
-    context::{PublishAckFuture, PublishErrorKind},
+    self, ErrorCode,
+    context::{CreateStreamErrorKind, PublishAckFuture, PublishErrorKind},
 };
 use cairn_base::clock::Stopwatch;
 use cairn_feed::{Context, SinkError};
@@ -176,6 +176,9 @@ async fn open_stream(
 ) -> Result<jetstream::stream::Stream, SinkError> {
     let (name, subject) = (&wanted.name, &wanted.subjects[0]);
     let stream = jetstream.get_or_create_stream(wanted.clone()).await.map_err(|why| {
+        if matches!(why.kind(), CreateStreamErrorKind::JetStream(it) if it.error_code() == ErrorCode::STREAM_MAX_BYTES_REQUIRED) {
+            return SinkError::retry(format!("the account at NATS requires a size limit for the stream {name}: set `max_bytes`"));
+        }
         SinkError::retry(format!("cannot open the stream {name}: {why}; it needs JetStream, the right to use it, and a `subject` that no other stream has"))
     })?;
     let subjects = &stream.cached_info().config.subjects;

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use cairn_api_types::operation_named;
+use cairn_api_types::{address::parse_key, operation_named};
 use cairn_base::text::bare;
 use cairn_feed::SinkError;
-use cairn_ledger::{class::is_name, transaction::Operation};
+use cairn_ledger::{class::is_name, ids::PublicKey, transaction::Operation};
 use cairn_query::streams::{Details, Filter};
 use serde::Deserialize;
+
+use crate::events::LOG_TARGET;
 
 /// Selects events. A list matches if one of its values does, and all lists must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Deserialize)]
@@ -16,25 +18,25 @@ use serde::Deserialize;
 pub struct Selection {
     /// Only transactions of these assets
     #[arg(long, value_name = "ID", value_delimiter = ',')]
-    pub asset_id: Vec<String>,
+    pub asset_id: Option<Vec<String>>,
     /// Only these operations, such as CREATE
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub operation: Vec<String>,
+    pub operation: Option<Vec<String>>,
     /// Only transactions with one of these keys in an input or an output
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
-    pub public_key: Vec<String>,
+    pub public_key: Option<Vec<String>>,
     /// Only assets of these classes
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub class: Vec<String>,
+    pub class: Option<Vec<String>>,
     /// Only assets that one of these keys has issued
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
-    pub issuer: Vec<String>,
+    pub issuer: Option<Vec<String>>,
     /// The kinds of events: transaction (the default), block
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
-    pub events: Vec<String>,
+    pub events: Option<Vec<String>>,
     /// Add to each event: transaction (with its data), asset (class and issuers)
     #[arg(long, value_name = "PART", value_delimiter = ',')]
-    pub include: Vec<String>,
+    pub include: Option<Vec<String>>,
     /// Also send refused transactions
     #[arg(long)]
     pub refused: bool,
@@ -46,30 +48,44 @@ impl Selection {
         self.filter().is_ok_and(|it| it.needed_details().asset)
     }
 
+    /// An empty list is often a mistake. It is no error, because released configurations rely on it.
+    pub(crate) fn warn_of_empty_lists(&self, sink: &str) {
+        for (filter, values) in [
+            ("asset_id", &self.asset_id),
+            ("operation", &self.operation),
+            ("public_key", &self.public_key),
+            ("class", &self.class),
+            ("issuer", &self.issuer),
+        ] {
+            if values.as_ref().is_some_and(Vec::is_empty) {
+                tracing::warn!(target: LOG_TARGET, sink, filter, "an empty filter selects all events: give it values, or remove it");
+            }
+        }
+    }
+
     pub(crate) fn filter(&self) -> Result<Filter, SinkError> {
         let words = |name, values, known: [&'static str; 2]| {
             let find = |text: &str| known.into_iter().find(|it| it.eq_ignore_ascii_case(text));
             parse(name, values, &known.join(" or "), find)
         };
-        let keys = |name, values| parse(name, values, "a public key", |it| it.parse().ok());
-        let kinds = words("events", &self.events, ["transaction", "block"])?;
-        let parts = words("include", &self.include, ["transaction", "asset"])?;
+        let kinds = words("events", self.events.as_deref(), ["transaction", "block"])?;
+        let parts = words("include", self.include.as_deref(), ["transaction", "asset"])?;
         let operations = Operation::ALL.map(|it| it.name()).join(" or ");
         Ok(Filter {
             transactions: kinds.is_empty() || kinds.contains(&"transaction"),
             blocks: kinds.contains(&"block"),
             refused: self.refused,
-            assets: parse("asset_id", &self.asset_id, "64 hexadecimal digits", |it| {
+            assets: parse("asset_id", self.asset_id.as_deref(), "64 hexadecimal digits", |it| {
                 it.to_ascii_lowercase().parse().ok()
             })?,
-            operations: parse("operation", &self.operation, &operations, |it| {
+            operations: parse("operation", self.operation.as_deref(), &operations, |it| {
                 operation_named(&it.to_ascii_uppercase())
             })?,
-            owners: keys("public_key", &self.public_key)?,
-            classes: parse("class", &self.class, "the name of a class", |it| {
+            owners: keys("public_key", self.public_key.as_deref())?,
+            classes: parse("class", self.class.as_deref(), "the name of a class", |it| {
                 Some(it.to_ascii_lowercase()).filter(|name| is_name(name))
             })?,
-            issuers: keys("issuer", &self.issuer)?,
+            issuers: keys("issuer", self.issuer.as_deref())?,
             details: Details {
                 asset: parts.contains(&"asset"),
                 transaction: parts.contains(&"transaction"),
@@ -95,13 +111,24 @@ pub(crate) fn canonical(filter: &Filter) -> String {
     Vec::from_iter(parts).join("&")
 }
 
+fn keys(name: &str, values: Option<&[String]>) -> Result<Vec<PublicKey>, SinkError> {
+    let read = |text: &String| {
+        parse_key(bare(text)).map_err(|why| {
+            SinkError::config(format!(
+                "the filter `{name}` takes a public key or an address, not {text:?}: {why}"
+            ))
+        })
+    };
+    values.into_iter().flatten().map(read).collect()
+}
+
 fn parse<T>(
     name: &str,
-    values: &[String],
+    values: Option<&[String]>,
     wanted: &str,
     read: impl Fn(&str) -> Option<T>,
 ) -> Result<Vec<T>, SinkError> {
     let invalid =
         |text| SinkError::config(format!("the filter `{name}` takes {wanted}, not {text:?}"));
-    values.iter().map(|text| read(bare(text)).ok_or_else(|| invalid(text))).collect()
+    values.into_iter().flatten().map(|text| read(bare(text)).ok_or_else(|| invalid(text))).collect()
 }

@@ -7,6 +7,7 @@ mod command;
 mod dead_letters;
 mod endpoint;
 mod files;
+mod headers;
 mod position_file;
 mod settings;
 mod signature;
@@ -43,7 +44,7 @@ const GONE: u16 = 410;
 /// delivered.
 pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError> {
     settings.check()?;
-    let (filter, target) = (settings.filter.filter()?, settings.target());
+    let (filter, target) = (settings.filter.filter()?, settings.target()?);
     let endpoint = Endpoint::new(target.clone())?;
     let directory =
         settings.state_dir.as_ref().or(context.directory.as_ref()).ok_or_else(|| {

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use async_nats::{Client, ConnectOptions, ServerAddr, jetstream::stream::Config};
+use async_nats::{Client, ConnectErrorKind, ConnectOptions, ServerAddr, jetstream::stream::Config};
 use cairn_base::text::bare;
 use cairn_feed::SinkError;
 use serde::Deserialize;
@@ -13,6 +13,8 @@ use serde::Deserialize;
 use crate::events::{Selection, Start, read_credential};
 
 const NAME_BYTES_MAX: usize = 128;
+/// A stream must hold one message of the size that NATS allows by default.
+const STREAM_BYTES_MIN: i64 = 1 << 20;
 
 /// The settings of a sink for NATS JetStream.
 #[derive(Clone, Debug, PartialEq, Eq, clap::Args, Deserialize)]
@@ -34,6 +36,9 @@ pub struct Settings {
     #[arg(long, value_name = "COUNT", default_value_t = replicas())]
     #[serde(default = "replicas")]
     pub replicas: usize,
+    /// The size limit of a stream that the sink creates; beyond it NATS drops the oldest events
+    #[arg(long, value_name = "BYTES")]
+    pub max_bytes: Option<i64>,
     /// The user at NATS
     #[arg(long, value_name = "NAME")]
     pub user: Option<String>,
@@ -43,6 +48,16 @@ pub struct Settings {
     /// A token, instead of user and password
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// The seed of a user's NKey, instead of user and password
+    #[arg(long, value_name = "FILE")]
+    pub nkey_file: Option<PathBuf>,
+    /// A .creds file with a user's JWT and seed, instead of user and password
+    #[arg(long, value_name = "FILE")]
+    pub creds_file: Option<PathBuf>,
+    /// Begin with TLS, for servers that have handshake_first
+    #[arg(long)]
+    #[serde(default)]
+    pub handshake_first: bool,
     /// The CAs of the servers as PEM, instead of the system's
     #[arg(long, value_name = "FILE")]
     pub server_ca: Option<PathBuf>,
@@ -65,10 +80,14 @@ pub struct Settings {
 impl Settings {
     /// Joins relative paths to a directory.
     pub fn resolve(&mut self, directory: &Path) {
-        let Self { password_file, token_file, server_ca, cert_file, key_file, .. } = self;
-        for path in
-            [password_file, token_file, server_ca, cert_file, key_file].into_iter().flatten()
-        {
+        let logins = [
+            &mut self.password_file,
+            &mut self.token_file,
+            &mut self.nkey_file,
+            &mut self.creds_file,
+        ];
+        let tls = [&mut self.server_ca, &mut self.cert_file, &mut self.key_file];
+        for path in logins.into_iter().chain(tls).flatten() {
             *path = directory.join(&*path);
         }
     }
@@ -78,6 +97,7 @@ impl Settings {
             name: self.stream.clone(),
             subjects: vec![format!("{}.>", self.subject)],
             num_replicas: self.replicas,
+            max_bytes: self.max_bytes.unwrap_or_default(),
             ..Config::default()
         }
     }
@@ -87,7 +107,7 @@ impl Settings {
             name: format!("{}_POSITION", self.stream),
             subjects: vec![format!("cairn_position.{}", self.stream)],
             max_messages: 1,
-            max_bytes: 1 << 20,
+            max_bytes: STREAM_BYTES_MIN,
             ..self.event_stream()
         }
     }
@@ -98,7 +118,17 @@ impl Settings {
         crate::events::install_tls_provider();
         let connected = self.options().map_err(SinkError::config)?.connect(servers).await;
         connected.map_err(|why| {
-            SinkError::retry(format!("cannot connect to NATS at {}: {why}", self.server))
+            let advice = match why.kind() {
+                ConnectErrorKind::Authentication => "; the seed of the NKey is damaged",
+                ConnectErrorKind::Io | ConnectErrorKind::TimedOut if !self.handshake_first => {
+                    "; if the server runs and has `handshake_first`, set that here too"
+                }
+                ConnectErrorKind::Io | ConnectErrorKind::Tls if self.handshake_first => {
+                    "; `handshake_first` needs a server that has it too"
+                }
+                _ => "",
+            };
+            SinkError::retry(format!("cannot connect to NATS at {}: {why}{advice}", self.server))
         })
     }
 
@@ -115,6 +145,9 @@ impl Settings {
             return Err(format!(
                 "`subject` is a prefix without wildcards, such as ledger.orders: {wanted}"
             ));
+        }
+        if self.max_bytes.is_some_and(|it| it < STREAM_BYTES_MIN) {
+            return Err(format!("`max_bytes` must be at least {STREAM_BYTES_MIN}"));
         }
         if !(1..=5).contains(&self.replicas) {
             return Err("`replicas` must be 1 to 5".to_owned());
@@ -138,6 +171,20 @@ impl Settings {
         servers.ok_or("`server` takes URLs such as nats://HOST:4222 or tls://HOST:4222")
     }
 
+    fn login(&self) -> Result<ConnectOptions, String> {
+        let options = ConnectOptions::new();
+        match (&self.user, &self.password_file, &self.token_file, &self.nkey_file, &self.creds_file) {
+            (None, None, None, None, None) => Ok(options),
+            (Some(user), Some(path), None, None, None) => Ok(options.user_and_password(user.clone(), read_credential(path)?)),
+            (None, None, Some(path), None, None) => Ok(options.token(read_credential(path)?)),
+            (None, None, None, Some(path), None) => Ok(options.nkey(read_seed(path)?)),
+            // The library needs the end of the last line.
+            (None, None, None, None, Some(path)) => options.credentials(&format!("{}\n", read_credential(path)?))
+                .map_err(|_| format!("{} lacks a user's JWT or seed; a seed alone is an `nkey_file`", path.display())),
+            _ => Err("set `user` and `password_file`, or one of `token_file`, `nkey_file` and `creds_file`".to_owned()),
+        }
+    }
+
     fn options(&self) -> Result<ConnectOptions, String> {
         let readable = |path: &PathBuf| {
             File::open(path)
@@ -146,15 +193,10 @@ impl Settings {
         };
         // The sink connects again by itself, and then reads its credentials anew.
         let mut options =
-            ConnectOptions::new().name("cairn sink").max_reconnects(self.server.split(',').count());
-        options = match (&self.user, &self.password_file, &self.token_file) {
-            (None, None, None) => options,
-            (Some(user), Some(password), None) => {
-                options.user_and_password(user.clone(), read_credential(password)?)
-            }
-            (None, None, Some(token)) => options.token(read_credential(token)?),
-            _ => return Err("set `user` and `password_file`, or `token_file` alone".to_owned()),
-        };
+            self.login()?.name("cairn sink").max_reconnects(self.server.split(',').count());
+        if self.handshake_first {
+            options = options.tls_first();
+        }
         if let Some(path) = &self.server_ca {
             options = options.add_root_certificates(readable(path)?).require_tls(true);
         }
@@ -165,6 +207,19 @@ impl Settings {
                 .require_tls(true)),
             _ => Err("set both `cert_file` and `key_file`".to_owned()),
         }
+    }
+}
+
+/// The tools of NATS can write the public key and comments beside the seed.
+fn read_seed(path: &Path) -> Result<String, String> {
+    let text = read_credential(path)?;
+    let seeds: Vec<_> = text.lines().map(str::trim).filter(|it| it.starts_with("SU")).collect();
+    match seeds[..] {
+        [seed] => Ok(seed.to_owned()),
+        _ => Err(format!(
+            "{} must have one seed of a user's NKey, which begins with SU",
+            path.display()
+        )),
     }
 }
 

@@ -12,7 +12,10 @@ use cairn_feed::SinkError;
 use reqwest::{Certificate, Client, RequestBuilder, Url, header, redirect};
 use serde::{Deserialize, Serialize};
 
-use super::signature::SigningSecrets;
+use super::{
+    headers::{self, Header},
+    signature::SigningSecrets,
+};
 use crate::events::{event::CONTENT_TYPE, read_credential};
 
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
@@ -27,6 +30,9 @@ pub(super) struct WebhookTarget {
     pub(super) token_file: Option<PathBuf>,
     pub(super) ca_file: Option<PathBuf>,
     pub(super) timeout_seconds: u32,
+    pub(super) content_type: Option<String>,
+    #[serde(default)]
+    pub(super) headers: Vec<Header>,
 }
 
 pub(super) struct Endpoint {
@@ -91,6 +97,7 @@ impl Endpoint {
             200..=299 => return Ok(()),
             300..=399 => "; redirects are not followed, so set `endpoint` to the final URL",
             401 | 403 => "; check secret, token and clocks",
+            415 => "; set `content_type` to one that it takes, such as application/json",
             _ => "",
         };
         let asked = response.headers().get(header::RETRY_AFTER).and_then(|it| it.to_str().ok());
@@ -105,12 +112,17 @@ impl Endpoint {
     fn request(&self, id: &str, body: &str) -> Result<RequestBuilder, String> {
         let now = clock::unix_ms() / 1000;
         let signature = SigningSecrets::read(&self.target.secret_file)?.sign(id, now, body);
-        let mut request = self.client.post(self.url.clone());
+        let content_type = self.target.content_type.as_deref().unwrap_or(CONTENT_TYPE);
+        let chosen = headers::read_all(content_type, &self.target.headers)?;
+        let has_login = self.target.token_file.is_some() || !self.url.username().is_empty();
+        if has_login && chosen.contains_key(header::AUTHORIZATION) {
+            return Err("`token_file` or the user in `endpoint` sets the header Authorization too: remove one".to_owned());
+        }
+        let mut request = self.client.post(self.url.clone()).headers(chosen);
         if let Some(path) = &self.target.token_file {
             request = request.bearer_auth(read_credential(path)?);
         }
         Ok(request
-            .header(header::CONTENT_TYPE, CONTENT_TYPE)
             .header("webhook-id", id)
             .header("webhook-timestamp", now)
             .header("webhook-signature", signature)

@@ -5,7 +5,10 @@ use std::path::{self, Path, PathBuf};
 use cairn_feed::{Secret, SinkError};
 use serde::Deserialize;
 
-use super::endpoint::WebhookTarget;
+use super::{
+    endpoint::WebhookTarget,
+    headers::{self, Header, Source},
+};
 use crate::events::{Selection, Start};
 
 /// The settings of a webhook.
@@ -25,6 +28,21 @@ pub struct Settings {
     /// A bearer token for the receiver
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// The content type of the requests, such as application/json [default: application/cloudevents+json]
+    #[arg(long, value_name = "TYPE")]
+    pub content_type: Option<String>,
+    /// A further header; can be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    #[serde(default)]
+    pub header: Vec<Secret>,
+    /// A header whose secret value is in a file; can be repeated
+    #[arg(long, value_name = "NAME=FILE")]
+    #[serde(default)]
+    pub header_file: Vec<String>,
+    /// A header whose secret value is in an environment variable; can be repeated
+    #[arg(long, value_name = "NAME=VARIABLE")]
+    #[serde(default)]
+    pub header_env: Vec<String>,
     /// The CAs of the receiver as PEM, instead of the system's
     #[arg(long, value_name = "FILE")]
     pub endpoint_ca: Option<PathBuf>,
@@ -61,6 +79,9 @@ impl Settings {
         for path in optional.into_iter().flatten().chain([&mut self.secret_file]) {
             *path = directory.join(&*path);
         }
+        for header in &mut self.header_file {
+            *header = headers::resolved(header, directory);
+        }
     }
 
     pub(super) fn check(&self) -> Result<(), SinkError> {
@@ -73,15 +94,24 @@ impl Settings {
         Ok(())
     }
 
-    pub(super) fn target(&self) -> WebhookTarget {
+    pub(super) fn target(&self) -> Result<WebhookTarget, SinkError> {
         let absolute = |it: &Path| path::absolute(it).unwrap_or_else(|_| it.to_owned());
-        WebhookTarget {
+        let text = |it: &str| Source::Text(it.to_owned());
+        let file = |it: &str| Source::File(absolute(Path::new(it)));
+        let variable = |it: &str| Source::Variable(it.to_owned());
+        let texts = self.header.iter().map(|it| Header::parse(it.expose(), text));
+        let files = self.header_file.iter().map(|it| Header::parse(it, file));
+        let variables = self.header_env.iter().map(|it| Header::parse(it, variable));
+        let headers: Result<Vec<_>, _> = texts.chain(files).chain(variables).collect();
+        Ok(WebhookTarget {
             url: self.endpoint.expose().to_owned(),
             secret_file: absolute(&self.secret_file),
             token_file: self.token_file.as_deref().map(absolute),
             ca_file: self.endpoint_ca.as_deref().map(absolute),
             timeout_seconds: self.timeout_seconds,
-        }
+            content_type: self.content_type.clone(),
+            headers: headers.map_err(SinkError::config)?,
+        })
     }
 }
 
