@@ -22,6 +22,7 @@ pub mod storage;
 
 pub mod status;
 
+mod keys;
 mod rules;
 mod schemas;
 

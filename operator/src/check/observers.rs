@@ -1,9 +1,9 @@
 //! Reads what the manifests of observers depend on, besides the spec: their key, their volumes, and whether
 //! they can be admitted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_ledger::ids::PublicKey;
+use cairn_api_types::address::parse_key;
 use serde_json::{Value, json};
 
 use super::{Checked, Refusal};
@@ -85,10 +85,16 @@ pub(super) fn skip_inadmissible(checked: &mut Checked) {
         let message = "observers need protocol 3: set spec.chain.protocol to 3".to_owned();
         checked.skipped.push(refusal("ProtocolTooOld", field.into(), message));
     }
+    let mut seen = BTreeSet::new();
     checked.spec.admitted_observers.retain(|observer| {
-        let Err(error) = observer.public_key.parse::<PublicKey>() else { return true };
+        let message = match parse_key(&observer.public_key).map(|key| seen.insert(key)) {
+            Ok(true) => return true,
+            // CEL cannot compare a key with its address.
+            Ok(false) => "another admitted observer has this key: remove one".to_owned(),
+            Err(error) => error.to_string(),
+        };
         let field = format!("spec.admittedObservers[{}].publicKey", observer.name);
-        checked.skipped.push(refusal("SpecInvalid", field, error.to_string()));
+        checked.skipped.push(refusal("SpecInvalid", field, message));
         false
     });
 }

@@ -1,9 +1,10 @@
 //! Repeats the checks of the CRD's schema and CEL rules, for objects that were stored under an
-//! older CRD or an API server whose CRD was changed. Also checks the total voting power, which is
-//! too expensive for CEL.
+//! older CRD or an API server whose CRD was changed. Also checks the total voting power and the
+//! checksums of addresses, which are too expensive for CEL.
 
 use std::collections::BTreeSet;
 
+use cairn_api_types::address::{AddressError, parse_key};
 use cairn_ledger::limits::VOTING_POWER_TOTAL_MAX;
 
 use super::Refusal;
@@ -44,6 +45,18 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
             );
         }
     }
+    for member in members() {
+        for (name, key) in
+            [("consensusKey", &member.consensus_key), ("memberKey", &member.member_key)]
+        {
+            if let Err(error @ AddressError::Mistyped) = parse_key(key) {
+                refuse(
+                    &format!("spec.federation.members[{}].{name}", member.name),
+                    error.to_string(),
+                );
+            }
+        }
+    }
     let powers = spec.validators.iter().map(|v| v.power).chain(members().map(|m| m.power));
     let total: u64 = powers.clone().map(u64::from).sum();
     if powers.clone().any(|power| power == 0) || total > VOTING_POWER_TOTAL_MAX {
@@ -77,4 +90,24 @@ fn is_label(name: &str) -> bool {
         && name.bytes().all(inside)
         && !name.starts_with('-')
         && !name.ends_with('-')
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_address_is_read_as_its_key_unless_it_is_mistyped() {
+        let address = "cairn1xyuchtwun7zlcn7rwkcemfs6gfp7v563nsfns0vcprlnhumwh7wqsjmzn3";
+        let mistyped = address.replace("xyu", "xuy");
+        let bob = json!({"name": "bob", "endpoint": "b:1", "memberKey": address, "consensusKey": mistyped});
+        let spec = json!({"validators": [{"name": "alice"}], "federation": {"members": [bob]}});
+        let spec: BlockchainClusterSpec = serde_json::from_value(spec).unwrap();
+        let fields: Vec<_> = refusals(&spec).into_iter().map(|it| it.field).collect();
+        assert_eq!(fields, ["spec.federation.members[bob].consensusKey"]);
+        let members = spec.federation.unwrap().members;
+        assert_eq!(members[0].member_key, "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD");
+    }
 }

@@ -91,8 +91,9 @@ pub struct AdmittedObserver {
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::label("auditor"))]
     pub name: String,
-    /// Its public key, base58, as status.observers.publicKey of its own object shows it.
-    #[schemars(length(max = 44))]
+    /// Its public key, in base58 or as an address. status.observers.publicKey of its own object shows it.
+    #[serde(deserialize_with = "crate::crd::keys::bare")]
+    #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub public_key: String,
     /// Whether the validators take the transactions that it forwards, without an API key. A change restarts

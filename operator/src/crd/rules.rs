@@ -146,8 +146,8 @@ pub(super) fn only_certificates() -> Rule {
 /// An ed25519 public key.
 pub(super) fn public_key() -> Rule {
     rule(
-        "self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')",
-        "a public key is 43 or 44 characters of base58, as in genesis.json",
+        "self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')",
+        "a public key is 43 or 44 characters of base58, as in genesis.json, or an address of 64 characters",
     )
 }
 

@@ -94,6 +94,15 @@ pub struct WebhookSink {
     /// A Secret with a bearer token. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_secret: Option<SecretKeyRef>,
+    /// The content type of the requests, such as application/json. application/cloudevents+json by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 3, max = 255))]
+    pub content_type: Option<String>,
+    /// Further headers, each with a unique name: at most 16. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(length(max = 16))]
+    pub headers: Vec<WebhookHeader>,
     /// A Secret with the endpoint's certificate authorities, in PEM. The public ones by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKeyRef>,
@@ -104,6 +113,24 @@ pub struct WebhookSink {
     /// Which events are sent. Those of all committed transactions by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<EventFilter>,
+}
+
+/// A header of a webhook's requests. Exactly one of value and valueSecret must be set.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = rules::one_header_value())]
+pub struct WebhookHeader {
+    /// The name, such as X-Api-Key.
+    #[schemars(length(max = 128))]
+    #[x_kube(validation = rules::header_name())]
+    pub name: String,
+    /// A value that is no secret. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub value: Option<String>,
+    /// A Secret with the value. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_secret: Option<SecretKeyRef>,
 }
 
 /// A stream of NATS JetStream.
@@ -125,6 +152,11 @@ pub struct NatsSink {
     /// The prefix of the subjects. cairn by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<String>,
+    /// The size limit in bytes of a stream that the sink creates. Beyond it NATS drops the oldest events. None by
+    /// default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1_048_576))]
+    pub max_bytes: Option<i64>,
     /// The user to log in as. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
@@ -134,6 +166,15 @@ pub struct NatsSink {
     /// A Secret with a token to log in with. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_secret: Option<SecretKeyRef>,
+    /// A Secret with the seed of a user's NKey. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nkey_secret: Option<SecretKeyRef>,
+    /// A Secret with a .creds file, which has a user's JWT and seed. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creds_secret: Option<SecretKeyRef>,
+    /// Whether a connection begins with TLS, for servers that have handshake_first. False by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub handshake_first: Option<bool>,
     /// A Secret with the servers' certificate authorities, in PEM. The public ones by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKeyRef>,
@@ -161,13 +202,13 @@ pub struct EventFilter {
     /// Operations, such as TRANSFER. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Vec<String>>,
-    /// Public keys that a transaction names, base58. All by default.
+    /// Public keys that a transaction names, in base58 or as addresses. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_key: Option<Vec<String>>,
     /// Classes of assets. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<Vec<String>>,
-    /// Public keys of issuers, base58. All by default.
+    /// Public keys of issuers, in base58 or as addresses. All by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer: Option<Vec<String>>,
     /// Kinds of events. Those of transactions by default.

@@ -371,12 +371,14 @@ pub struct MemberSpec {
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::member_name())]
     pub name: String,
-    /// Its public consensus key, base58.
-    #[schemars(length(max = 44))]
+    /// Its public consensus key, in base58 or as an address.
+    #[serde(deserialize_with = "crate::crd::keys::bare")]
+    #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub consensus_key: String,
-    /// Its member's public key, base58.
-    #[schemars(length(max = 44))]
+    /// Its member's public key, in base58 or as an address.
+    #[serde(deserialize_with = "crate::crd::keys::bare")]
+    #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub member_key: String,
     /// Its voting power, at least 1. 1 by default.

@@ -32,6 +32,8 @@ spec:
           signingSecret: {name: shop, key: secret}
           tokenSecret: {name: shop, key: token}
           caSecret: {name: ca, key: ca.crt}
+          contentType: application/json
+          headers: [{name: X-Tenant, value: north}, {name: X-Api-Key, valueSecret: {name: shop, key: api}}]
           from: "7"
           filter: {operation: [TRANSFER], refused: true}
       nats:
@@ -44,3 +46,5 @@ spec:
           caSecret: {name: ca, key: ca.crt}
           tlsSecretName: client
           from: now
+        - {name: keyed, servers: ["tls://a.example:4222"], nkeySecret: {name: bus, key: seed}, handshakeFirst: true}
+        - {name: cloud, servers: ["tls://b.example:4222"], credsSecret: {name: bus, key: creds}, maxBytes: 8589934592}

@@ -102,6 +102,19 @@ pub(in crate::crd) fn webhook_url() -> Rule {
     )
 }
 
+/// In `cairn.toml` the name ends at the first `=` or `:`.
+pub(in crate::crd) fn header_name() -> Rule {
+    rule(
+        "self.matches('^[-A-Za-z0-9_.]+$')",
+        "the name of a header must be one word, for example \"X-Api-Key\"",
+    )
+}
+
+/// A header has one value.
+pub(in crate::crd) fn one_header_value() -> Rule {
+    rule("has(self.value) != has(self.valueSecret)", "set either value or valueSecret")
+}
+
 /// The NetworkPolicy needs the ports.
 pub(in crate::crd) fn nats_urls() -> Rule {
     rule(
@@ -110,11 +123,12 @@ pub(in crate::crd) fn nats_urls() -> Rule {
     )
 }
 
-/// NATS takes a user with a password, or a token.
+/// NATS takes a user with a password, a token, an NKey, or a JWT with its NKey.
 pub(in crate::crd) fn one_login() -> Rule {
     rule(
-        "has(self.user) == has(self.passwordSecret) && !(has(self.user) && has(self.tokenSecret))",
-        "set user with passwordSecret, or tokenSecret, or none of them",
+        "has(self.user) == has(self.passwordSecret) && (has(self.user) ? 1 : 0) + (has(self.tokenSecret) ? 1 : 0) \
+         + (has(self.nkeySecret) ? 1 : 0) + (has(self.credsSecret) ? 1 : 0) <= 1",
+        "set user with passwordSecret, or one of tokenSecret, nkeySecret and credsSecret, or none of them",
     )
 }
 

@@ -9,7 +9,9 @@ use k8s_openapi::api::core::v1::{
 use serde_json::{Value, json};
 
 use crate::{
-    crd::{EventFilter, NatsSink, PostgresSink, SecretKeyRef, SinksSpec, WebhookSink},
+    crd::{
+        EventFilter, NatsSink, PostgresSink, SecretKeyRef, SinksSpec, WebhookHeader, WebhookSink,
+    },
     objects::{
         network::port_of_url,
         parts::{SECRET_MODE, default, only_key, variable},
@@ -75,10 +77,19 @@ impl SinkSetup {
     }
 
     fn add_webhook(&mut self, sink: &WebhookSink) {
+        let (mut texts, mut files) = (Vec::new(), Vec::new());
+        for WebhookHeader { name, value, value_secret } in &sink.headers {
+            texts.extend(value.as_ref().map(|value| format!("{name}={value}")));
+            files.extend(self.file(value_secret.as_ref()).map(|path| format!("{name}={path}")));
+        }
+        let [texts, files] = [texts, files].map(|it: Vec<String>| (!it.is_empty()).then_some(it));
         self.sections["webhook"][&sink.name] = json!({
             "endpoint": sink.url,
             "secret_file": self.file(Some(&sink.signing_secret)),
             "token_file": self.file(sink.token_secret.as_ref()),
+            "content_type": sink.content_type,
+            "header": texts,
+            "header_file": files,
             "endpoint_ca": self.file(sink.ca_secret.as_ref()),
             "from": sink.from,
             "filter": sink.filter.as_ref().map(filter),
@@ -94,6 +105,10 @@ impl SinkSetup {
             "user": sink.user,
             "password_file": self.file(sink.password_secret.as_ref()),
             "token_file": self.file(sink.token_secret.as_ref()),
+            "nkey_file": self.file(sink.nkey_secret.as_ref()),
+            "creds_file": self.file(sink.creds_secret.as_ref()),
+            "handshake_first": sink.handshake_first,
+            "max_bytes": sink.max_bytes,
             "server_ca": self.file(sink.ca_secret.as_ref()),
             "cert_file": certificate,
             "key_file": key,
