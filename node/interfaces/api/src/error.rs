@@ -180,6 +180,8 @@ pub enum ApiError {
     UnknownArguments(String),
     #[error("Not found")]
     NotFound,
+    #[error("{id} is the id of a transaction, not of an asset: its asset is {asset}")]
+    NotAnAsset { id: TransactionId, asset: TransactionId },
     #[error("Method not allowed")]
     MethodNotAllowed,
 }
@@ -297,7 +299,7 @@ impl ApiError {
             Self::NoUpgrade => ErrorCode::UpgradeRequired,
             Self::TooManyStreams(_) => ErrorCode::StreamsFull,
             Self::UnknownArguments(_) | Self::UnknownParameter { .. } => ErrorCode::ParamUnknown,
-            Self::NotFound => ErrorCode::NotFound,
+            Self::NotFound | Self::NotAnAsset { .. } => ErrorCode::NotFound,
             Self::MethodNotAllowed => ErrorCode::Method,
         }
     }

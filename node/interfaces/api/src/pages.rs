@@ -16,7 +16,7 @@ pub use crate::{
         batch::post as submit_transactions,
         blocks::name_of,
         lists::newest,
-        parameters::{QueryParameters, number},
+        parameters::{QueryParameters, key_in_path, moment, number, public_key},
         select::outputs as find_outputs,
         transactions::status_of,
     },

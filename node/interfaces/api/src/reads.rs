@@ -1,7 +1,9 @@
 //! Reads of assets and transactions that API v2 and the pages share.
 
+pub mod asset_ids;
 pub mod assets;
 pub mod catalog;
+pub mod entries;
 pub mod owners;
 pub mod stored;
 pub mod unspent;

@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{assets, owners::Owners},
+    reads::{asset_ids::missing, assets, owners::Owners},
 };
 use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply};
 use cairn_base::text::bare;
@@ -49,11 +49,12 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let has_accounts = !matches!(indexed, Err(ApiError::Pruned(_) | ApiError::NoAccounts));
     let (supply, holders) = if has_accounts { reader::available(indexed)? } else { None }.unzip();
     reader::page(api, height, move |reader| {
-        let made = assets::made(reader.query(), &id, height)?.ok_or(ApiError::NotFound)?;
+        let made = assets::made(reader.query(), &id, height)?.ok_or_else(|| missing(reader.query(), id, height))?;
         let asset = reader.created(&id)?;
         if asset.kind != AssetKind::Asset {
             return transaction::committed(reader, made);
         }
+        let prominent = attestations::prominent(reader, Subject::Asset(id))?;
         let title = reader::title(&asset);
         let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| if it.home.is_some() { it.moved_in } else { it.issued });
         let content = html! {
@@ -64,6 +65,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
                 Some(_) => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
                 None => {}
             }
+            (attestations::summary(reader, &prominent))
             (origin(reader, &asset)?)
             // Later pages continue the provenance.
             @if after.is_none() {
@@ -82,7 +84,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
                         (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
                     }
                 }
-                (attestations::section(reader, Subject::Asset(id), None)?)
+                (attestations::section(reader, Subject::Asset(id), &prominent, None)?)
             }
             (history(reader, &id, after, total)?)
         };

@@ -1,6 +1,6 @@
 //! That data was erased, when and on whose word; and who may ask for it.
 
-use cairn_api_types::{Raw, erasures::Erased};
+use cairn_api_types::{Raw, erasures::Erased, time::period_in_words};
 use cairn_ledger::{
     class::ErasureRule,
     erasure::{Erasure, Ground},
@@ -50,7 +50,7 @@ pub(super) fn targets(id: &TransactionId, data: &Raw) -> Markup {
 pub(super) fn rule(rule: &ErasureRule) -> Markup {
     html! {
         @for ground in &rule.by { div { "At the request of an " (ground) } }
-        @if let Some(seconds) = rule.retention_seconds { div { "At anybody's request after " (period(seconds)) } }
+        @if let Some(seconds) = rule.retention_seconds { div { "At anybody's request after " (period_in_words(seconds.saturating_mul(1000))) } }
         div { "By an election of the members" }
     }
 }
@@ -66,13 +66,5 @@ fn reason(ground: Ground) -> &'static str {
         Ground::Administrator => "as an administrator of the class",
         Ground::Retention => "after the period of retention",
         Ground::Election => "after an election of the members",
-    }
-}
-
-fn period(seconds: u64) -> String {
-    const DAY: u64 = 86_400;
-    match seconds % DAY {
-        0 => layout::count(seconds / DAY, "day", "days"),
-        _ => layout::count(seconds, "second", "seconds"),
     }
 }

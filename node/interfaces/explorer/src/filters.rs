@@ -2,64 +2,82 @@
 
 use std::{fmt::Write, str::FromStr};
 
-use cairn_api::pages::{ApiError, QueryParameters};
+use cairn_api::pages::{ApiError, QueryParameters, moment, public_key};
+use cairn_api_types::time::{Moment, Zone};
 use cairn_base::text::bare;
-use cairn_ledger::class;
+use cairn_ledger::{class, ids::PublicKey};
 use cairn_search::PageToken;
-use jiff::{civil::Date, tz::Offset};
 use maud::{Markup, html};
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-
-/// Whole days in UTC, including the first and the last.
-#[derive(Clone, Copy, Default)]
+/// From one day or instant to another, including both.
+#[derive(Clone, Copy)]
 pub(super) struct Period {
-    pub(super) since: Option<Date>,
-    pub(super) until: Option<Date>,
+    since: Option<Moment>,
+    until: Option<Moment>,
+    /// The zone in which it is shown.
+    pub(super) zone: Zone,
 }
 
 impl Period {
     pub(super) fn of(parameters: &QueryParameters) -> Result<Self, ApiError> {
-        let [since, until] = ["since", "until"].map(|name| {
-            read(parameters, name, "a date such as 2026-12-31", |text| {
-                Date::strptime("%Y-%m-%d", text).ok().filter(|date| date.year() >= 1970)
-            })
-        });
+        let zone: Option<Zone> =
+            parsed(parameters, "zone", "a zone such as Europe/Paris, or an offset such as +01:00")?;
+        let [since, until] = ["since", "until"]
+            .map(|name| given(parameters, name).map(|it| moment(name, it, zone)).transpose());
         let (since, until) = (since?, until?);
-        if since.zip(until).is_some_and(|(since, until)| until < since) {
+        if since.zip(until).is_some_and(|(since, until)| until.last_ms < since.first_ms) {
             return Err(ApiError::Value {
                 name: "until",
                 wanted: "must not be before the first day".to_owned(),
             });
         }
-        Ok(Self { since, until })
+        let named = since.iter().chain(&until).find_map(|it| it.zone);
+        let shown = zone.or(named).unwrap_or(Zone::UTC);
+        let [since, until] = [since, until].map(|end| {
+            end.map(|mut it| {
+                it.zone = it.zone.or(zone);
+                it
+            })
+        });
+        Ok(Self { since, until, zone: shown })
     }
 
     /// Its first millisecond.
     pub(super) fn since_ms(self) -> Option<u64> {
-        self.since.map(start_ms)
+        self.since.map(|it| it.first_ms)
     }
 
     /// Its last millisecond.
     pub(super) fn until_ms(self) -> Option<u64> {
-        self.until.map(|date| start_ms(date).saturating_add(DAY_MS - 1))
+        self.until.map(|it| it.last_ms)
     }
 
     pub(super) fn fields(self) -> Markup {
         html! {
-            label { "First day (UTC)" input type="date" name="since" value=[self.since]; }
-            label { "Last day (UTC)" input type="date" name="until" value=[self.until]; }
+            label { "First day" (self.field("since", self.since, self.since_ms())) }
+            label { "Last day" (self.field("until", self.until, self.until_ms())) }
+            label { "Time zone" input name="zone" value=(self.zone.to_string()) placeholder="Europe/Paris" spellcheck="false"; }
         }
+    }
+
+    /// A field for dates holds neither an instant nor a day of another zone.
+    fn field(self, name: &str, end: Option<Moment>, ms: Option<u64>) -> Markup {
+        let is_day = end.is_none_or(|it| it.is_day && it.zone.unwrap_or(Zone::UTC) == self.zone);
+        let value =
+            ms.map(|ms| self.zone.at(ms)).map(|it| if is_day { it.day() } else { it.to_string() });
+        html! { input type=(if is_day { "date" } else { "text" }) name=(name) value=[value]; }
     }
 }
 
-fn start_ms(date: Date) -> u64 {
-    Offset::UTC
-        .to_timestamp(date.into())
-        .map_or(u64::MAX, |time| time.as_millisecond().unsigned_abs())
+/// A public key or an address.
+pub(super) fn key(
+    parameters: &QueryParameters,
+    name: &'static str,
+) -> Result<Option<PublicKey>, ApiError> {
+    given(parameters, name).map(|text| public_key(name, text)).transpose()
 }
 
-/// An id or a key.
+/// An id or a zone.
 pub(super) fn parsed<T: FromStr>(
     parameters: &QueryParameters,
     name: &'static str,
@@ -83,12 +101,13 @@ pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<PageToken>, Ap
         .transpose()
 }
 
-/// The beginning of a query that repeats these parameters. They have been checked, so nothing needs escapes.
+/// The beginning of a query that repeats these parameters. They have been checked, so only the sign of an offset
+/// needs an escape.
 pub(super) fn repeated(parameters: &QueryParameters, names: &[&str]) -> String {
     let mut query = "?".to_owned();
     for name in names {
         if let Some(value) = given(parameters, name) {
-            let _ = write!(query, "{name}={value}&");
+            let _ = write!(query, "{name}={}&", value.replace('+', "%2B"));
         }
     }
     query

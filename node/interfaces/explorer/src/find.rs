@@ -12,11 +12,12 @@ use cairn_api::{
     pages::{ApiError, QueryParameters, newest, number, status_of},
     reads::stored::StoredTransaction,
 };
+use cairn_api_types::address::{AddressError, parse_key};
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
     class::unique_form,
-    ids::{Hash, Height, PublicKey, TransactionId},
+    ids::{Hash, Height, TransactionId},
     json::Value,
     link::{MoveState, voucher_id},
     registry::unique_key,
@@ -63,8 +64,13 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     {
         return Ok(Found::Path(path));
     }
-    if let Ok(key) = bare(&asked).parse::<PublicKey>() {
-        return Ok(Found::Path(format!("{PATH}/keys/{key}")));
+    match parse_key(bare(&asked)) {
+        Ok(key) => return Ok(Found::Path(format!("{PATH}/keys/{key}"))),
+        // A shorter text can be a word that begins like an address.
+        Err(why @ AddressError::Mistyped) if asked.len() > 40 => {
+            return Err(ApiError::Value { name: "search", wanted: why.to_string() });
+        }
+        Err(_) => {}
     }
     let name = asked.clone();
     let named = api.read(move |query| {
@@ -109,7 +115,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         ul.lines { @for line in &found { (line) } }
         @if found.is_empty() {
             p.muted {
-                "Whole words are searched, in the data of assets and in metadata; so are whole keys, the first 8 or more digits of an id, "
+                "Whole words are searched, in the data of assets and in metadata; so are whole keys and addresses, the first 8 or more digits of an id, "
                 "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
                 code { "asset.price < 300" } " for numbers. " code { "metadata" } " is that of the transaction "

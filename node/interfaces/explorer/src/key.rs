@@ -6,11 +6,10 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters},
+    pages::{ApiError, QueryParameters, key_in_path},
     reads::{assets, stored::StoredTransaction},
 };
-use cairn_api_types::{AssetKind, accounts::OpenEscrow};
-use cairn_base::text::bare;
+use cairn_api_types::{AssetKind, accounts::OpenEscrow, address::address_of, time::Zone};
 use cairn_ledger::{
     ids::{Height, PublicKey},
     terms::Subject,
@@ -41,11 +40,18 @@ pub(super) async fn page(
 async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
         QueryParameters::ask(api, uri, &["all", "after", "from", "escrows", "as_of"]).await?;
-    let owner: PublicKey = bare(key).parse().map_err(|_| ApiError::NotFound)?;
+    let owner = key_in_path(key)?;
     let height = assets::as_of(api, parameters.height("as_of")?).await?;
     let page = move |reader: &Reader, content: Markup| {
         let key = owner.to_string();
-        let content = html! { h1 { (reader.key(&key)) } (layout::copied(&key)) (content) };
+        let content = html! {
+            h1 { (reader.key(&key)) }
+            dl.facts {
+                dt { "Public key" } dd { (layout::copied(&key)) }
+                dt { "Address" } dd { (layout::copied(&address_of(&owner))) }
+            }
+            (content)
+        };
         Ok(Page::new(format!("Account {}", layout::shortened(&key)), height, content))
     };
     if let Some(all) = parameters.boolean("all")? {
@@ -74,7 +80,9 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
     });
     let indexed = reader::available(indexed.await)?;
     reader::page(api, height, move |reader| {
+        let prominent = attestations::prominent(reader, Subject::Key(owner))?;
         let content = html! {
+            (attestations::summary(reader, &prominent))
             (links::other_shards(reader, &format!("/keys/{owner}"))?)
             h2 { "Balances" }
             @if let Some((balances, open, latest)) = &indexed {
@@ -82,14 +90,14 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
                 (escrows(reader, &owner, open)?)
                 @if !latest.items.is_empty() {
                     h2 { "Latest movements" }
-                    (movements::table(reader, &latest.items)?)
+                    (movements::table(reader, &movements::entries_of(reader, &latest.items)?, Zone::UTC)?)
                     p.pages {
                         a.button href={ "/explorer/keys/" (owner) "/statement" } { "Account statement" }
                         a href={ "/explorer/keys/" (owner) "/statement.csv" } { "Download as CSV" }
                     }
                 }
             } @else { (reader::not_indexed("Balances and movements")) }
-            (attestations::section(reader, Subject::Key(owner), None)?)
+            (attestations::section(reader, Subject::Key(owner), &prominent, None)?)
             p.pages {
                 a href={ "/explorer/assets?issuer=" (owner) } { "Assets that it created" }
                 a href="?all=false" { "Unspent outputs" }

@@ -1,8 +1,8 @@
 //! The frame of all pages, and what several pages show in the same way.
 
 use cairn_api::{Api, pages::ApiError, reads::owners::Owners};
+use cairn_api_types::time::Zone;
 use cairn_ledger::ids::{Height, TransactionId};
-use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 
 use crate::Page;
@@ -66,7 +66,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
 pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
     let needs_key = matches!(failure, ApiError::Unauthorized(_) | ApiError::BadToken(_));
     let title = match failure {
-        ApiError::NotFound => "Not found",
+        ApiError::NotFound | ApiError::NotAnAsset { .. } => "Not found",
         ApiError::Pruned(_) => "Pruned history",
         _ if needs_key => "Sign in",
         _ => "That did not work",
@@ -77,6 +77,8 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
             (super::session::form(matches!(failure, ApiError::BadToken(_))))
         } @else if matches!(failure, ApiError::NotFound) {
             p { "This ledger has nothing at this address. If it was made a moment ago, try again." }
+        } @else if let ApiError::NotAnAsset { id, asset } = failure {
+            p { (transaction(id)) " is a transaction, not an asset. " a href={ "/explorer/assets/" (asset) } { "Show its asset" } }
         } @else {
             p { (failure.detail()) }
         }
@@ -86,11 +88,13 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
 
 /// A time as people read it, in UTC.
 pub(super) fn time(ms: u64) -> Markup {
-    let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    let time = time.unwrap_or(Timestamp::MAX);
-    html! {
-        time datetime=(time.strftime("%Y-%m-%dT%H:%M:%SZ")) { (time.strftime("%-d %b %Y, %H:%M:%S")) " UTC" }
-    }
+    time_in(Zone::UTC, ms)
+}
+
+/// The same in any zone.
+pub(super) fn time_in(zone: Zone, ms: u64) -> Markup {
+    let time = zone.at(ms - ms % 1000);
+    html! { time datetime=(time.to_string()) { (time.in_words()) } }
 }
 
 /// A link to a block.

@@ -1,6 +1,10 @@
 //! Lists of transactions, one line for each event.
 
-use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
+use cairn_api::{
+    pages::ApiError,
+    reads::{assets::is_circulating, stored::StoredTransaction},
+};
+use cairn_api_types::AssetKind;
 use cairn_ledger::{
     block::Place,
     erasure::refused_id,
@@ -63,7 +67,9 @@ fn described(
 /// The line of an asset.
 pub(super) fn asset(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
     let asset = reader.created(id)?;
-    let who = html! { "Issued by " (reader.keys(&asset.issuers)) };
+    let is_gone = asset.kind == AssetKind::Asset
+        && is_circulating(reader.query(), id, reader.height)? == Some(false);
+    let who = html! { "Issued by " (reader.keys(&asset.issuers)) @if is_gone { ". " b { "No longer in circulation here." } } };
     Ok(line(&reader.asset(id)?, &who, asset.created.time_ms, id))
 }
 

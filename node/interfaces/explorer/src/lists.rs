@@ -6,10 +6,10 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
     pages::{ApiError, QueryParameters},
-    reads::assets::as_of,
+    reads::{asset_ids::check_filter, assets::as_of},
 };
 use cairn_api_types::AssetKind;
-use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_ledger::ids::TransactionId;
 use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
@@ -24,7 +24,7 @@ use crate::{
 /// Rows of a page.
 const ROWS: usize = 50;
 
-const FILTERS: [&str; 5] = ["class", "issuer", "parent", "since", "until"];
+const FILTERS: [&str; 6] = ["class", "issuer", "parent", "since", "until", "zone"];
 
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     respond(&api, list(&api, &uri, Rows::Assets).await)
@@ -38,11 +38,12 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
     let parameters =
         QueryParameters::ask(api, uri, &[&FILTERS[..], &["after", "as_of"]].concat()).await?;
     let (period, class) = (Period::of(&parameters)?, filters::class(&parameters)?);
-    let issuer: Option<PublicKey> = filters::parsed(&parameters, "issuer", "a whole public key")?;
+    let issuer = filters::key(&parameters, "issuer")?;
     let parent: Option<TransactionId> =
         filters::parsed(&parameters, "parent", "the id of an asset")?;
     let height = as_of(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
+        parent.map_or(Ok(()), |id| check_filter(reader.query(), "parent", id, height))?;
         let labels = [
             // A class can be one of statements.
             (rows == Rows::Assets && class.is_none()).then_some(Label::Kind(AssetKind::Asset)),

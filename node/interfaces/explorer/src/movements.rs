@@ -8,11 +8,13 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{AccountsAt, Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters},
-    reads::assets,
+    pages::{ApiError, QueryParameters, key_in_path},
+    reads::{asset_ids::missing, assets, entries},
 };
-use cairn_api_types::accounts::{Amounts, Balance, Movement, MovementKind};
-use cairn_base::text::bare;
+use cairn_api_types::{
+    accounts::{Amounts, Balance, Movement, MovementKind, StatementEntry},
+    time::Zone,
+};
 use cairn_ledger::{
     block::Place,
     ids::{Height, PublicKey, TransactionId},
@@ -27,13 +29,16 @@ use crate::{
     event::{self, Events},
     filters::{self, Period},
     holdings::APART,
-    layout,
+    layout, links,
     reader::{self, Reader},
     respond,
 };
 
 /// Movements of a page, and balances.
 const ROWS: usize = 100;
+
+/// A page ends early when its transactions have so many bytes.
+const BYTES_MAX: usize = 4 << 20;
 
 /// Counterparties of a row.
 const PARTIES: usize = 2;
@@ -60,7 +65,7 @@ struct AccountStatement {
 
 impl Scope {
     async fn of(api: &Arc<Api>, key: &str, parameters: &QueryParameters) -> Result<Self, ApiError> {
-        let owner = bare(key).parse().map_err(|_| ApiError::NotFound)?;
+        let owner = key_in_path(key)?;
         let (asset, period) =
             (filters::parsed(parameters, "asset", "the id of an asset")?, Period::of(parameters)?);
         let as_of = assets::as_of(api, parameters.height("as_of")?).await?;
@@ -68,14 +73,15 @@ impl Scope {
             let last = |time_ms| query.heights_between(None, time_ms, as_of).map(|it| *it.end());
             let before = period.since_ms().unwrap_or_default().saturating_sub(1);
             let (opening, closing) = (last(Some(before))?, last(period.until_ms())?);
-            let is_known = asset
-                .map_or(Ok(true), |id| assets::made(query, &id, as_of).map(|it| it.is_some()))?;
-            Ok(At {
-                height: as_of,
-                found: is_known.then_some(Self { owner, asset, period, as_of, opening, closing }),
-            })
+            let found = match asset {
+                Some(id) if assets::made(query, &id, as_of)?.is_none() => {
+                    Err(missing(query, id, as_of))
+                }
+                _ => Ok(Self { owner, asset, period, as_of, opening, closing }),
+            };
+            Ok(At { height: as_of, found })
         });
-        answer.await?.found.ok_or(ApiError::NotFound)
+        answer.await?.found
     }
 
     /// At most `most` rows of each list.
@@ -134,16 +140,22 @@ pub(super) async fn page(
 
 async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &["asset", "since", "until", "as_of", "from"]).await?;
+        QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of", "from"])
+            .await?;
     let (scope, from) =
         (Scope::of(api, key, &parameters).await?, parameters.height("from")?.map(|it| it.0));
-    let statement = reader::available(scope.read(api, from, ROWS).await)?;
+    let mut statement = reader::available(scope.read(api, from, ROWS).await)?;
     let query = format!(
         "{}as_of={}",
-        filters::repeated(&parameters, &["asset", "since", "until"]),
+        filters::repeated(&parameters, &["asset", "since", "until", "zone"]),
         scope.as_of
     );
     reader::page(api, scope.as_of, move |reader| {
+        let mut rows = Vec::new();
+        if let Some(AccountStatement { movements, .. }) = &mut statement {
+            rows = entries_of(reader, &movements.items)?;
+            movements.truncate(rows.len());
+        }
         let content = html! {
             h1 { "Account statement" }
             p { (reader.key(&scope.owner)) }
@@ -153,7 +165,7 @@ async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiErro
                 h2 { "Balances" }
                 (balances(reader, statement)?)
                 h2 { "Movements" @if from.is_some() { ", continued" } }
-                (table(reader, &statement.movements.items)?)
+                (table(reader, &rows, scope.period.zone)?)
                 @if let Some(next) = statement.movements.next {
                     p { "The period has " a href={ (query) "&from=" (next) } rel="next" { "more movements" } "." }
                 }
@@ -211,7 +223,19 @@ fn balances(reader: &Reader, statement: &AccountStatement) -> Result<Markup, Api
     })
 }
 
-pub(super) fn table(reader: &Reader, movements: &[Movement]) -> Result<Markup, ApiError> {
+/// The entries of as many movements as fit on a page.
+pub(super) fn entries_of(
+    reader: &Reader,
+    movements: &[Movement],
+) -> Result<Vec<StatementEntry>, StoreError> {
+    entries::of(reader.query(), movements, BYTES_MAX)
+}
+
+pub(super) fn table(
+    reader: &Reader,
+    movements: &[StatementEntry],
+    zone: Zone,
+) -> Result<Markup, ApiError> {
     let mut events = Events::default();
     Ok(html! {
         @if movements.is_empty() { p { "There are none in this period." } }
@@ -220,11 +244,12 @@ pub(super) fn table(reader: &Reader, movements: &[Movement]) -> Result<Markup, A
                 thead { tr { th { "Time" } th { "Movement" } th.figure { "Amount" } th.figure { "Balance" } } }
                 tbody {
                     // The movements of a group are one event.
-                    @for event in movements.chunk_by(|a, b| a.group.is_some() && a.group == b.group) {
-                        @for (at, movement) in event.iter().enumerate() {
+                    @for event in movements.chunk_by(|a, b| a.movement.group.is_some() && a.movement.group == b.movement.group) {
+                        @for (at, entry) in event.iter().enumerate() {
+                            @let movement = &entry.movement;
                             tr.continued[at + 1 < event.len()] {
-                                td { @if at == 0 { (heading(reader, &mut events, movement)?) } }
-                                td { (reader.asset(&movement.asset_id)?) br; (described(reader, movement)) }
+                                td { @if at == 0 { (heading(reader, &mut events, movement, zone)?) } }
+                                td { (reader.asset(&movement.asset_id)?) br; (described(reader, movement)) (details(reader, entry)?) }
                                 td.figure { b { (amounts(movement.net, "+")) } }
                                 td.figure { (amounts(movement.balance, "")) }
                             }
@@ -237,11 +262,16 @@ pub(super) fn table(reader: &Reader, movements: &[Movement]) -> Result<Markup, A
 }
 
 /// The time of a movement, and the title of its group.
-fn heading(reader: &Reader, events: &mut Events, movement: &Movement) -> Result<Markup, ApiError> {
+fn heading(
+    reader: &Reader,
+    events: &mut Events,
+    movement: &Movement,
+    zone: Zone,
+) -> Result<Markup, ApiError> {
     let Movement { transaction_id, decided, group, .. } = movement;
     let place = Place { height: decided.height, index: decided.index };
     Ok(html! {
-        a href={ "/explorer/transactions/" (transaction_id) } { (layout::time(decided.time_ms)) }
+        a href={ "/explorer/transactions/" (transaction_id) } { (layout::time_in(zone, decided.time_ms)) }
         @if let Some(event::Listed::Event(event)) = group.map(|_| events.next(reader, place)).transpose()? { br; b { (event.title()) } }
     })
 }
@@ -259,9 +289,9 @@ fn described(reader: &Reader, movement: &Movement) -> Markup {
         MovementKind::Refunded if movement.net.escrow_in < 0 => ("Escrow taken back", " by "),
         MovementKind::Refunded => ("Escrow taken back", " from "),
         MovementKind::Moved => ("Moved", ", with "),
-        MovementKind::MovedOut => ("Locked for another ledger", ", with "),
-        MovementKind::MovedIn => ("Arrived from another ledger", ", with "),
-        MovementKind::MoveRefunded => ("Move refunded", ", with "),
+        MovementKind::MovedOut => ("Locked for another ledger", ", for "),
+        MovementKind::MovedIn => ("Arrived from another ledger", ", in the name of "),
+        MovementKind::MoveRefunded => ("Move refunded", "; it was meant for "),
     };
     html! {
         (verb)
@@ -272,6 +302,20 @@ fn described(reader: &Reader, movement: &Movement) -> Markup {
         @if movement.counterparties.len() > PARTIES { " and others" }
         @if movement.retired > 0 && movement.kind != MovementKind::Retired { "; " (layout::amount(movement.retired)) " retired" }
     }
+}
+
+/// The move and the metadata.
+fn details(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> {
+    let metadata =
+        reader.metadata(&entry.movement.transaction_id, &entry.metadata, entry.erased.as_ref());
+    Ok(html! {
+        @if let Some(moved) = entry.moved {
+            br; a href={ "/explorer/moves/" (moved.id) } { "Move" }
+            @if entry.movement.kind == MovementKind::MovedIn { " from " (links::ledger(reader, moved.from_chain)?) }
+            @else { " to " (links::ledger(reader, moved.to_chain)?) }
+        }
+        @if let Some(metadata) = metadata { (metadata) }
+    })
 }
 
 /// The own amount, and below it the others that are not 0.

@@ -65,6 +65,7 @@ async fn pages_show_the_ledger() {
     world.commit(&made).await;
     world.commit(&moved).await;
     let (asset, transfer, owner) = (made.id, moved.id, key(2).public());
+    let address = cairn_api_types::address::address_of(&owner);
     #[rustfmt::skip]
     let table = [
         ("/explorer".to_owned(),                          200, "Latest transactions"),
@@ -74,7 +75,13 @@ async fn pages_show_the_ledger() {
         ("/explorer/blocks/3".to_owned(),                 404, "Not found"),
         (format!("/explorer/assets/{asset}"),             200, "Roadster"),
         (format!("/explorer/assets/{asset}"),             200, "Transferred"),
-        (format!("/explorer/assets/{transfer}"),          404, "Not found"),
+        (format!("/explorer/assets/{transfer}"),          404, "Show its asset"),
+        (format!("/explorer/keys/{owner}"),               200, address.as_str()),
+        (format!("/explorer/keys/{address}"),             200, "Roadster"),
+        (format!("/explorer/keys/{address}q"),            400, "typing error"),
+        (format!("/explorer/search?q={address}q"),        400, "typing error"),
+        (format!("/explorer/assets?issuer={address}"),    200, "There are none"),
+        (format!("/explorer/keys/{address}/statement?until=9999-12-31[Asia/Tokyo]"), 200, "1 Jan 1970, 09:00:02 +09:00"),
         (format!("/explorer/transactions/{transfer}"),    200, "committed"),
         (format!("/explorer/transactions/{}", "0".repeat(64)), 404, "Not found"),
         (format!("/explorer/keys/{owner}"),               200, "Roadster"),

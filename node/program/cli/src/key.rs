@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cairn_api::access;
+use cairn_api_types::address::address_of;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
@@ -10,7 +11,7 @@ use cairn_ledger::{ids::PublicKey, signature::SigningKey};
 use clap::Subcommand;
 use serde_json::json;
 
-use crate::console::print::Printed;
+use crate::console::{Output, print::Printed};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -21,7 +22,7 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Show the public key
+    /// Show the public key, and on stderr its address
     #[command(after_help = "Example:\n  cairn key show alice.key")]
     Show {
         /// Key file or signer file
@@ -45,7 +46,18 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: Command) -> Result<Printed, Failure> {
+pub(super) fn run(command: Command, output: Output) -> Result<Printed, Failure> {
+    let printed = execute(command)?;
+    // Scripts cut the key out of the table, so the table gets no further line.
+    if output == Output::Table
+        && let Some(address) = printed.json.as_ref().and_then(|it| it["address"].as_str())
+    {
+        note!("address, with a checksum, to give to payers: {address}");
+    }
+    Ok(printed)
+}
+
+fn execute(command: Command) -> Result<Printed, Failure> {
     match command {
         Command::New { out: None } => Ok(printed(&keys::generate())),
         Command::New { out: Some(file) } => {
@@ -55,7 +67,7 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
             let file = file.display().to_string();
             Ok(Printed::fields(
                 &[("public key", public.clone()), ("file", file.clone())],
-                json!({ "public_key": public, "file": file }),
+                json!({ "public_key": public, "address": address_of(&key.public()), "file": file }),
             ))
         }
         Command::Api { name } => api(&name),
@@ -88,7 +100,10 @@ pub(super) fn proven(key: &MemberKey) -> Result<PublicKey, Failure> {
 }
 
 fn printed_public(key: PublicKey) -> Printed {
-    Printed::fields(&[("public key", key.to_string())], json!({ "public_key": key.to_string() }))
+    Printed::fields(
+        &[("public key", key.to_string())],
+        json!({ "public_key": key.to_string(), "address": address_of(&key) }),
+    )
 }
 
 fn api(name: &str) -> Result<Printed, Failure> {
@@ -105,7 +120,7 @@ fn api(name: &str) -> Result<Printed, Failure> {
 fn printed(key: &SigningKey) -> Printed {
     let public = key.public().to_string();
     let secret = keys::private_text(key);
-    let json = json!({ "public_key": public, "private_key": secret });
+    let json = json!({ "public_key": public, "address": address_of(&key.public()), "private_key": secret });
     Printed::fields(&[("public key", public), ("private key", secret)], json)
 }
 

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::{
     console::{
-        pasted::pasted,
+        pasted::pasted_key,
         print::{Printed, table},
     },
     context::{
@@ -123,7 +123,7 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
         (library.member_name(member.public()).map_err(failure)?, enrolments(client)?);
     let Some(key) = key_of(observer, &own, &before)? else {
         let why = format!("no observer is named {observer}: `cairn observer list` shows them");
-        pasted::<PublicKey>(observer).map_err(|_| Failure::general(why))?;
+        pasted_key(observer).map_err(|_| Failure::general(why))?;
         return Ok(changed(&format!("{observer} is no observer; nothing was sent"), &[], &before));
     };
     let sent =
@@ -146,7 +146,7 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
 
 /// The admitted key that a text names. Enrolments that the member `own` may revoke go first.
 fn key_of(text: &str, own: &str, all: &[ObserverFields]) -> Result<Option<PublicKey>, Failure> {
-    let (key, name) = (pasted::<PublicKey>(text).ok(), text.trim().to_lowercase());
+    let (key, name) = (pasted_key(text).ok(), text.trim().to_lowercase());
     let mut named = all.iter().filter(|it| Some(it.public_key) == key || it.name == name);
     let revocable = named.clone().filter(|it| it.member_left || it.member == own);
     let keys: BTreeSet<_> = revocable.map(|it| it.public_key).collect();

@@ -2,7 +2,7 @@
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    PublicKey, Query,
+    ErrorCode, PublicKey, Query,
     api::{Count, Explain},
     ledger::ids::Hash,
 };
@@ -173,7 +173,8 @@ enum TextCollection {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Assets(Assets { parent, transactions }) => {
-            let rows = Rows::new(context.output, &["height", "asset", "amount", "data", "class"]);
+            let rows =
+                Rows::new(context.output, &["height", "asset", "amount", "data", "class", "state"]);
 
             transactions.print("/api/v2/assets", parent.as_ref(), context, (rows, asset))
         }
@@ -248,7 +249,7 @@ impl Transactions {
             (selection.ledgers(context)?.parts(parent)?, 0_u64, Vec::new());
         for part @ Part { client, .. } in &parts {
             let mut pairs = listing.pairs_on(part, selection)?;
-            pairs.extend(selection.since.map(|time| ("since", dates::utc(time.start_ms()))));
+            pairs.extend(selection.since.map(|time| ("since", format!("{:013}", time.start_ms()))));
             if selection.as_of.is_none() && !client.library().is_certified() {
                 // A search index that lags would count fewer.
                 let status = client.library().status().map_err(failure)?;
@@ -274,7 +275,7 @@ impl Selection {
     fn ledgers(&self, context: &Context) -> Result<Ledgers, Failure> {
         self.since.inspect(|time| time.note_zone("--since"));
         self.until.inspect(|time| time.note_zone("--until"));
-        let ledgers = self.source.ledgers(context, Ledgers::open)?;
+        let ledgers = self.source.ledgers(context, Ledgers::reading)?;
         let flags = [
             ("--sort", self.sort.is_some()),
             ("--as-of", self.as_of.is_some()),
@@ -335,10 +336,24 @@ fn select_on(
     pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
     pairs.extend(explain.then(|| ("explain", "true".to_owned())));
     let query = pairs.into_iter().fold(Query::new(), |all, (name, it)| all.parameter(name, it));
-    let mut pages = client.library().pages::<Item>(path, query);
+    let pages_of = |query| client.library().pages::<Item>(path, query);
+    let (mut pages, mut fallback) = match path {
+        "/api/v2/assets" => {
+            (pages_of(query.clone().parameter("include", "circulation")), Some(query))
+        }
+        _ => (pages_of(query), None),
+    };
     loop {
         pages.set_page_size(left.min(PAGE_MAX));
-        let Some(mut page) = pages.next().transpose().map_err(failure)? else { break };
+        let mut page = match (pages.next(), fallback.take()) {
+            // A validator of an earlier version lacks the parameter.
+            (Some(Err(error)), Some(query)) if error.code() == Some(&ErrorCode::ParamUnknown) => {
+                pages = pages_of(query);
+                continue;
+            }
+            (Some(page), _) => page.map_err(failure)?,
+            (None, _) => break,
+        };
         is_empty &= page.items.is_empty();
         let is_old = |item: &Item| height_of(&json_of(item)) <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
@@ -380,12 +395,18 @@ fn height_of(item: &Json) -> Option<u64> {
 
 fn asset(item: &Json) -> Vec<Vec<String>> {
     let height = &item["created"]["height"];
+    let state = match item["in_circulation"] {
+        Json::Bool(true) => "in circulation",
+        Json::Bool(false) => "retired or moved away",
+        _ => "not known",
+    };
     vec![vec![
         cell(height),
         text(&item["id"]),
         cell(&item["amount"]),
         free(&cells::data(item)),
         cells::class(item),
+        state.to_owned(),
     ]]
 }
 
@@ -418,7 +439,7 @@ fn explained(Explain { index, steps, examined }: &Explain) -> String {
 }
 
 fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
-    let ledgers = Ledgers::open(&words.connection, context)?;
+    let ledgers = Ledgers::reading(&words.connection, context)?;
     let (path, field) = match words.collection {
         TextCollection::Assets => ("/api/v1/assets", "data"),
         TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
@@ -429,6 +450,7 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     let target = format!("{path}{}", query(pairs));
     ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
         let answer = part.client.get(&target)?;
+        warn_of_lag(&part.client, answer.height);
         let found = answer.json()?;
         let shown = if field == "data" { cells::data } else { cells::metadata };
         let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
@@ -439,6 +461,17 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
         }
         Ok(())
     })
+}
+
+/// The validator has waited for its index, but API v1 cannot demand a height.
+fn warn_of_lag(client: &Client, indexed: Option<u64>) {
+    let latest = client.library().seen_height().0;
+    if let Some(indexed) = indexed.filter(|it| *it < latest) {
+        note!(
+            "warning: the search index lags: it has {indexed} of {latest} blocks, so newer results are \
+             missing. Search again later"
+        );
+    }
 }
 
 /// Fails if the server ended a search with fewer results than were wanted.
@@ -492,7 +525,7 @@ mod tests {
         let shown = asset(&Json::from(json!({
             "id": "a", "data": { "k": "v" }, "amount": "5", "created": { "height": 7 },
         })));
-        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}", "-"]]);
+        assert_eq!(shown, [["7", "a", "5", "{\"k\":\"v\"}", "-", "not known"]]);
         let explain = json!({ "index": "fields", "steps": ["one", "two"], "examined": 3 });
         let explain = serde_json::from_value(explain).unwrap();
         assert_eq!(explained(&explain), "explain: index fields, 3 rows examined: one; two");

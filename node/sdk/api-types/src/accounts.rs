@@ -1,10 +1,13 @@
 //! Balances, account statements, holders, supply and open escrows.
 
-use cairn_ledger::ids::{Hash, Height, PublicKey, TransactionId};
+use cairn_ledger::{
+    ids::{ChainId, Hash, Height, PublicKey, TransactionId},
+    link::Move,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{AssetHome, DecisionTime, Reference, schema};
+use crate::{AssetHome, DecisionTime, Raw, Reference, erasures::Erased, schema};
 
 /// The shares of one asset in the outputs that list a key, or a change of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -130,6 +133,7 @@ pub struct OpenEscrow {
 
 /// The net effect of one transaction on the balance of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = MovementEffect)]
 pub struct Movement {
     /// The transaction.
     #[schema(value_type = schema::Id)]
@@ -152,7 +156,8 @@ pub struct Movement {
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
     pub retired: u64,
-    /// Up to 16 keys on the other side: issuers, payers, payees, the other party of an escrow.
+    /// Up to 16 keys on the other side: issuers, payers, payees, the other party of an escrow. For an arrival
+    /// they are the keys that the payer named for a refund, which need not have signed.
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub counterparties: Vec<PublicKey>,
     /// Whether these are all.
@@ -160,6 +165,56 @@ pub struct Movement {
     /// The hash of its group, which all legs of a swap share.
     #[schema(value_type = Option<schema::Hash>)]
     pub group: Option<Hash>,
+}
+
+/// A row of an account statement: the effect of a transaction, and what identifies it in the books.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Movement)]
+#[non_exhaustive]
+pub struct StatementEntry {
+    /// The effect.
+    #[serde(flatten)]
+    pub movement: Movement,
+    /// The metadata of the transaction without `$cairn`; null if it has no other, or is erased.
+    #[serde(default)]
+    #[schema(value_type = schema::FreeForm)]
+    pub metadata: Raw,
+    /// The erasure of that metadata.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erased: Option<Erased>,
+    /// The move between ledgers of which the transaction is the lock, the arrival or the refund.
+    #[serde(default, rename = "move", skip_serializing_if = "Option::is_none")]
+    pub moved: Option<MoveReference>,
+}
+
+impl From<Movement> for StatementEntry {
+    fn from(movement: Movement) -> Self {
+        Self { movement, metadata: None, erased: None, moved: None }
+    }
+}
+
+/// A move between two ledgers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct MoveReference {
+    /// Its id, which is the same on both.
+    #[schema(value_type = schema::Hash)]
+    pub id: Hash,
+    /// The chain that the shares leave.
+    #[schema(value_type = schema::Hash)]
+    pub from_chain: ChainId,
+    /// The chain for which they are meant.
+    #[schema(value_type = schema::Hash)]
+    pub to_chain: ChainId,
+    /// The payer's transaction on `from_chain`. It has the signatures and the metadata.
+    #[schema(value_type = schema::Id)]
+    pub lock: TransactionId,
+}
+
+impl From<&Move> for MoveReference {
+    fn from(record: &Move) -> Self {
+        Self { id: record.id(), from_chain: record.from, to_chain: record.to, lock: record.lock }
+    }
 }
 
 /// What a transaction means for a key.
@@ -258,6 +313,7 @@ pub struct AccountStatement {
     /// The balance at `as_of`; null in a statement of all assets.
     pub closing: Option<Amounts>,
     /// The movements.
+    #[schema(value_type = Vec<StatementEntry>)]
     pub items: Vec<Movement>,
     /// The cursor for the next page; null on the last.
     #[schema(value_type = Option<schema::Cursor>)]

@@ -182,7 +182,8 @@ pub struct PlanRequest {
     #[schema(value_type = Vec<schema::Id>)]
     pub assets: Vec<TransactionId>,
     /// The keys that will sign.
-    #[schema(value_type = Vec<schema::PublicKey>)]
+    #[serde(deserialize_with = "crate::address::deserialize_all")]
+    #[schema(value_type = Vec<schema::KeyOrAddress>)]
     pub signers: Vec<PublicKey>,
     /// `issuer`, `owner`, `administrator`, `retention` or `election`; by default the first that holds.
     pub ground: Option<String>,

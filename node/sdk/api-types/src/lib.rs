@@ -8,6 +8,7 @@
 //! The comments of types with `ToSchema` are the text of `docs/openapi.json`.
 
 pub mod accounts;
+pub mod address;
 mod admin;
 mod assets;
 mod blocks;
@@ -30,6 +31,7 @@ pub mod schema;
 mod search;
 mod sinks;
 pub mod status;
+pub mod time;
 mod transactions;
 
 #[cfg(test)]

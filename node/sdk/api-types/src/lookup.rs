@@ -26,7 +26,8 @@ pub struct Lookup {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct LookupKey {
     /// The payer.
-    #[schema(value_type = schema::PublicKey)]
+    #[serde(deserialize_with = "crate::address::deserialize")]
+    #[schema(value_type = schema::KeyOrAddress)]
     pub payer: PublicKey,
     /// The key.
     #[schema(value_type = schema::Hash)]

@@ -32,6 +32,14 @@ pub struct Hash(String);
 )]
 pub struct PublicKey(String);
 
+/// A public key in base58, or its address, which has a checksum: bech32m with the prefix `cairn`.
+#[derive(ToSchema)]
+#[schema(
+    pattern = "^([1-9A-HJ-NP-Za-km-z]{32,44}|cairn1[02-9ac-hj-np-z]{58}|CAIRN1[02-9AC-HJ-NP-Z]{58})$",
+    example = "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD"
+)]
+pub struct KeyOrAddress(String);
+
 /// A number of shares, as decimal digits in a string, because a double cannot represent large ones
 /// exactly.
 #[derive(ToSchema)]

@@ -1,27 +1,37 @@
 //! Accounts as CSV (RFC 4180), for the command and the explorer.
 
-use cairn_api_types::accounts::{Amounts, Balance, Movement};
-use cairn_base::{terminal::harmless, text::is_blank};
+use cairn_api_types::{
+    accounts::{Amounts, Balance, Movement, StatementEntry},
+    time::Zone,
+};
+use cairn_base::text::is_blank;
 use cairn_ledger::{
-    ids::{Height, PublicKey},
+    ids::{ChainId, Height, PublicKey},
     json::{self, Strictness, Value},
 };
-use jiff::Timestamp;
 
 /// The columns of an account statement.
 #[rustfmt::skip]
-pub const STATEMENT_HEAD: [&str; 17] = [
+pub const STATEMENT_HEAD: [&str; 21] = [
     "time", "height", "kind", "asset", "asset_id",
     "net_own", "net_joint", "net_escrow_in", "net_escrow_out",
     "own", "joint", "escrow_in", "escrow_out",
     "retired", "counterparties", "transaction_id", "group",
+    "metadata", "move_id", "from_ledger", "to_ledger",
 ];
 
-/// Longer unique values are cut.
-const VALUE_CHARS_MAX: usize = 60;
+/// How a statement shows times, keys and ledgers.
+pub struct Style<'a> {
+    /// The zone of its times.
+    pub zone: Zone,
+    /// The text for a key.
+    pub key: &'a dyn Fn(&PublicKey) -> String,
+    /// The text for a ledger.
+    pub ledger: &'a dyn Fn(ChainId) -> String,
+}
 
-/// The name of the asset of a committed CREATE: its class, with its first unique value. Other data could imitate
-/// those.
+/// The name of the asset of a committed CREATE: its class, with the value of the unique field that is first in the
+/// alphabet, because a class has them as a set. Other data could imitate those.
 pub fn asset_name(create: &[u8]) -> String {
     let create = json::parse(create, Strictness::Lenient).unwrap_or(Value::Null);
     let class = |member| create.get("metadata")?.get("$cairn")?.get("class")?.get(member);
@@ -33,10 +43,7 @@ pub fn asset_name(create: &[u8]) -> String {
         Some(Value::Number(digits)) => digits,
         _ => return name.to_owned(),
     };
-    match value.char_indices().nth(VALUE_CHARS_MAX) {
-        None => format!("{name}/{value}"),
-        Some((end, _)) => format!("{name}/{}…", &value[..end]),
-    }
+    format!("{name}/{value}")
 }
 
 /// The name of a voucher with this class. Its unique values are on its home ledger.
@@ -59,22 +66,16 @@ pub fn balance_cells(
     let first = ["", &height.to_string(), kind, asset_name, &balance.asset_id.to_string()]
         .map(str::to_owned);
     let empty = <[String; 4]>::default();
-    [&first[..], &empty, &amount_cells(balance.amounts), &empty].concat()
+    [&first[..], &empty, &amount_cells(balance.amounts), &empty, &empty].concat()
 }
 
 /// The row of a statement with a movement.
-pub fn movement_cells(
-    movement: &Movement,
-    asset_name: &str,
-    name_of_key: &dyn Fn(&PublicKey) -> String,
-) -> Vec<String> {
+pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_>) -> Vec<String> {
+    let StatementEntry { movement, metadata, erased, moved, .. } = entry;
     let Movement { transaction_id, asset_id, decided, kind, net, balance, retired, group, .. } =
         movement;
-    let time =
-        i64::try_from(decided.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    let time = format!("{:.3}", time.unwrap_or(Timestamp::MAX));
     let first = [
-        time,
+        format!("{:.3}", style.zone.at(decided.time_ms)),
         decided.height.to_string(),
         kind.name().to_owned(),
         asset_name.to_owned(),
@@ -83,11 +84,27 @@ pub fn movement_cells(
     let group = group.map(|hash| hash.to_string()).unwrap_or_default();
     let last = [
         retired.to_string(),
-        counterparties(movement, name_of_key),
+        counterparties(movement, style.key),
         transaction_id.to_string(),
         group,
     ];
-    [&first[..], &amount_cells(*net), &amount_cells(*balance), &last].concat()
+    let metadata = match (erased, metadata) {
+        (Some(_), _) => "(erased)".to_owned(),
+        // JSON has these only between its tokens.
+        (None, Some(json)) => json.get().replace(['\n', '\r', '\t'], " "),
+        (None, None) => String::new(),
+    };
+    let ledger = style.ledger;
+    let moved = moved.map(|it| [it.id.to_string(), ledger(it.from_chain), ledger(it.to_chain)]);
+    [
+        &first[..],
+        &amount_cells(*net),
+        &amount_cells(*balance),
+        &last,
+        &[metadata],
+        &moved.unwrap_or_default(),
+    ]
+    .concat()
 }
 
 /// The cells `own`, `joint`, `escrow_in` and `escrow_out`.
@@ -105,9 +122,16 @@ fn field(text: &str) -> String {
     if !text.starts_with('+') && text.parse::<i128>().is_ok() {
         return text.to_owned();
     }
-    // Where the semicolon is the separator of lists, a spreadsheet begins a cell after each.
-    let text = harmless(text).split(';').map(defused).collect::<Vec<_>>().join(";");
-    if text.contains([',', ';', '"']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    // Depending on its separator, a spreadsheet begins a cell after each of these.
+    let breaks = [';', '\t', '\r', '\n'];
+    // The other control characters are no text, and a terminal would obey them.
+    let text = text.replace(|c: char| c.is_control() && !breaks.contains(&c), "\u{fffd}");
+    let text: String = text.split_inclusive(breaks).map(defused).collect();
+    if text.contains(breaks) || text.contains([',', '"']) {
+        format!("\"{}\"", text.replace('"', "\"\""))
+    } else {
+        text
+    }
 }
 
 fn defused(text: &str) -> String {
@@ -149,7 +173,10 @@ mod tests {
             ("  @SUM(A1)",  "'  @SUM(A1)"),
             ("＝1",         "'＝1"),
             ("a;=1",        "\"a;'=1\""),
-            ("a\r\n=1\t=1", "a\u{fffd}\u{fffd}=1\u{fffd}=1"),
+            ("a\r\n=1\t=1", "\"a\r\n'=1\t'=1\""),
+            ("two\nlines",  "\"two\nlines\""),
+            ("א\u{200f}1",  "א\u{200f}1"),
+            ("\u{1b}[2J",   "\u{fffd}[2J"),
         ];
         for (text, expected) in table {
             assert_eq!(line(&[text, ""]), format!("{expected},\r\n"));

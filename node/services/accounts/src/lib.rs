@@ -38,6 +38,7 @@ mod writer;
 
 pub use cursor::remove_if_unusable;
 use cursor::{Cursor, Demand, Progress, Shared};
+pub use posting::add_counterparties;
 pub use reader::{AccountsAt, Listed, MovementRange};
 
 /// The name of the index in a validator's data directory.

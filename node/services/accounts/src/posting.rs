@@ -18,6 +18,17 @@ use crate::rows::{Owners, Shares};
 /// square of its keys.
 const COUNTERPARTIES_MAX: usize = 16;
 
+/// Adds keys on another ledger to the counterparties of a movement.
+pub fn add_counterparties(movement: &mut Movement, keys: Vec<PublicKey>) {
+    for key in keys {
+        if !movement.counterparties.contains(&key) {
+            movement.counterparties.push(key);
+        }
+    }
+    movement.counterparties_complete &= movement.counterparties.len() <= COUNTERPARTIES_MAX;
+    movement.counterparties.truncate(COUNTERPARTIES_MAX);
+}
+
 /// The parts of a transaction that concern accounts.
 #[derive(Default)]
 pub(crate) struct Posting {

@@ -140,7 +140,7 @@ impl AccountsAt {
         let key = |place: u64| Family::Movement.key(&(owner, place));
         // One more row is the start of the next part.
         let rows = most.saturating_add(1);
-        let mut items: Vec<Movement> = match asset {
+        let items: Vec<Movement> = match asset {
             None => self.table.scan(key(first)..=key(last), newest_first, rows)?,
             Some(asset) => {
                 let bound = |place| Family::MovementOfAsset.key(&((owner, asset), place));
@@ -151,9 +151,18 @@ impl AccountsAt {
                     .collect::<Result<_, _>>()?
             }
         };
-        let next = items.get(most).map(|it| ordinal(it.decided.height, it.decided.index));
-        items.truncate(most);
-        Ok(Listed { items, next })
+        let mut listed = Listed { items, next: None };
+        listed.truncate(most);
+        Ok(listed)
+    }
+}
+
+impl Listed<Movement> {
+    /// Leaves the rows after the first `most` to the next part.
+    pub fn truncate(&mut self, most: usize) {
+        let next = self.items.get(most).map(|it| ordinal(it.decided.height, it.decided.index));
+        self.next = next.or(self.next);
+        self.items.truncate(most);
     }
 }
 

@@ -131,6 +131,30 @@ pub fn created_at(
     Ok((asset, bytes.len()))
 }
 
+/// Whether an asset has an unspent output on this ledger. `None` if its newest transactions do not tell.
+pub fn is_circulating(
+    query: &Query,
+    id: &TransactionId,
+    as_of: Height,
+) -> Result<Option<bool>, StoreError> {
+    // The last transaction tells, unless it retires or locks all that it spends.
+    let (mut after, mut bytes) = (None, 0);
+    while bytes < PAGE_BYTES_MAX / 16 {
+        let previous = Stretch { to: as_of, newest_first: true, after, most: 1 };
+        let Some(place) = query.transactions_along(id, &previous)?.pop() else {
+            return Ok(Some(false));
+        };
+        let (stored, body) = StoredTransaction::at(query, place, None)?;
+        let spenders = query.spenders(stored.references(), as_of)?;
+        let mut outputs = stored.outputs.iter().zip(spenders);
+        if outputs.any(|(it, spender)| spender.is_none() && !it.retired && it.moved_to.is_none()) {
+            return Ok(Some(true));
+        }
+        (after, bytes) = (Some(place), bytes + body.len());
+    }
+    Ok(None)
+}
+
 /// Transactions of an asset, and the place of the last one if there are more.
 type SomeTransactions = (Vec<AssetTransaction>, Option<Place>);
 

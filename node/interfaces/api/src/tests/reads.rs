@@ -13,6 +13,7 @@ use super::*;
 mod accounts;
 mod assets;
 mod catalog;
+mod mistakes;
 mod openapi;
 
 /// A chain with an asset of ten shares that is split and partly transferred, a second asset, and a

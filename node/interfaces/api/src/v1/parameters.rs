@@ -2,6 +2,7 @@
 //! invalid one is reported.
 
 use axum::{extract::Query, http::Uri};
+use cairn_api_types::address::parse_key;
 use cairn_ledger::{
     ids::{PublicKey, TransactionId},
     transaction::Operation,
@@ -102,13 +103,15 @@ impl Parameters {
         })
     }
 
-    /// A key that matches BigchainDB's expression. The inner value is `None` if it is not a valid
+    /// An address, or a key that matches BigchainDB's expression. The inner value is `None` if it is not a valid
     /// public key, which therefore owns nothing.
     pub(super) fn key(&self, name: &'static str) -> Result<Option<Option<PublicKey>>, ApiError> {
         self.get(name, "Invalid base58 ed25519 key", |text| {
             let is_base58 = |c: char| c.is_ascii_alphanumeric() && !"Il0O".contains(c);
             let looks_right = (43..=44).contains(&text.len()) && text.chars().all(is_base58);
-            looks_right.then(|| text.parse().ok())
+            let is_address = text.len() > 44;
+            let key = parse_key(text).ok();
+            (looks_right || is_address && key.is_some()).then_some(key)
         })
     }
 

@@ -6,12 +6,13 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, MovementRange};
 use cairn_api_types::{
     accounts::{
-        AccountPage, AccountStatement, Balance, Cutoff, Holding, OpenEscrow, Supply, SupplyAt,
+        AccountPage, AccountStatement, Amounts, Balance, Cutoff, Holding, OpenEscrow,
+        StatementEntry, Supply, SupplyAt,
     },
     schema,
 };
 use cairn_base::text::bare;
-use cairn_ledger::ids::{Height, PublicKey, TransactionId};
+use cairn_ledger::ids::{Height, TransactionId};
 use cairn_query::At;
 use serde::Serialize;
 use utoipa::IntoParams;
@@ -20,14 +21,19 @@ use super::{
     cursor::{Cursor, CursorScope},
     filters::dates,
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, public_key},
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment, at,
     certified::malformed_path,
     error::ApiError,
-    reads::assets::{as_of, made},
+    reads::{
+        PAGE_BYTES_MAX,
+        asset_ids::missing,
+        assets::{as_of, made},
+        entries,
+    },
 };
 
 #[derive(IntoParams)]
@@ -36,7 +42,8 @@ use crate::{
 struct CutoffParameters {
     /// The height of the response; by default the latest
     as_of: Option<u64>,
-    /// Instead of `as_of`: the last day (UTC) or time that counts, as in RFC 3339 or in Unix milliseconds
+    /// Instead of `as_of`: the last day or time that counts: a day in UTC, a day such as `2026-12-31[Asia/Tokyo]`,
+    /// a time of RFC 3339, or Unix milliseconds
     until: Option<String>,
 }
 
@@ -60,7 +67,7 @@ struct PageParameters {
     operation_id = "get_balances",
     tag = "accounts",
     params(
-        ("key" = schema::PublicKey, Path, description = "The owner"),
+        ("key" = schema::KeyOrAddress, Path, description = "The owner"),
         ("asset_id" = Option<schema::Id>, Query, description = "Only the row of this asset, also if it is zero"),
         CutoffParameters,
         PageParameters,
@@ -74,7 +81,7 @@ pub(super) async fn balances(
 ) -> Response {
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["asset_id", "limit", "cursor"]).await?;
-        let (owner, asset) = (public_key(&key)?, request.asset(&api).await?);
+        let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
         let (from, most) = (request.from.unwrap_or(0), request.most);
         let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
             let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
@@ -83,6 +90,18 @@ pub(super) async fn balances(
         Ok(request.page(listed.await?))
     };
     respond(answer.await)
+}
+
+/// An [`AccountStatement`] with whole entries. The items of that released type cannot get further fields.
+#[derive(Serialize)]
+struct StatementPage {
+    #[serde(flatten)]
+    cutoff: Cutoff,
+    opening_height: Height,
+    opening: Option<Amounts>,
+    closing: Option<Amounts>,
+    items: Vec<StatementEntry>,
+    next_cursor: Option<String>,
 }
 
 /// An account statement
@@ -94,7 +113,7 @@ pub(super) async fn balances(
     operation_id = "get_account_statement",
     tag = "accounts",
     params(
-        ("key" = schema::PublicKey, Path, description = "The owner"),
+        ("key" = schema::KeyOrAddress, Path, description = "The owner"),
         ("asset_id" = Option<schema::Id>, Query, description = "Only this asset, with its opening and closing balance"),
         ("opening_height" = Option<u64>, Query, description = "The last block before the period; by default 0"),
         ("since" = Option<String>, Query, description = "Instead of `opening_height`: the first day or time of the period"),
@@ -115,7 +134,7 @@ pub(super) async fn statement(
         let AccountRequest { mut cutoff, from, most, .. } = request;
         let newest_first =
             request.parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-        let (owner, asset) = (public_key(&key)?, request.asset(&api).await?);
+        let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
         let opening = request.opening_height(&api).await?;
         // Without a block in the period, the next one can still fall before its beginning.
         let has = |name| request.parameters.text(name).is_some();
@@ -123,20 +142,27 @@ pub(super) async fn statement(
             cutoff.is_final = false;
         }
         let range = MovementRange { owner, asset, opening, newest_first, from, most };
-        let statement = api.read_accounts(cutoff.as_of, move |accounts| {
+        let indexed = api.read_accounts(cutoff.as_of, move |accounts| {
             let balance =
                 |height| asset.map(|it| accounts.earlier(height).balance(&owner, &it)).transpose();
-            let Listed { items, next } = accounts.movements(&range)?;
-            Ok(AccountStatement {
+            Ok((balance(opening)?, accounts.movements(&range)?, balance(cutoff.as_of)?))
+        });
+        let (before, mut movements, closing) = indexed.await?;
+        let statement = api.read(move |query| {
+            let items = entries::of(query, &movements.items, PAGE_BYTES_MAX)?;
+            movements.truncate(items.len());
+            let next_cursor = request.cursor(movements.next);
+            let found = StatementPage {
                 cutoff,
                 opening_height: opening,
-                opening: balance(opening)?,
-                closing: balance(cutoff.as_of)?,
+                opening: before,
+                closing,
                 items,
-                next_cursor: request.cursor(next),
-            })
+                next_cursor,
+            };
+            Ok(At { height: cutoff.as_of, found })
         });
-        Ok(at(cutoff.as_of, axum::Json(statement.await?)))
+        Ok(at(cutoff.as_of, axum::Json(statement.await?.found)))
     };
     respond(answer.await)
 }
@@ -149,7 +175,7 @@ pub(super) async fn statement(
     path = "/api/v2/accounts/{key}/escrows",
     operation_id = "get_escrows",
     tag = "accounts",
-    params(("key" = schema::PublicKey, Path, description = "The sender or the receiver"), CutoffParameters, PageParameters),
+    params(("key" = schema::KeyOrAddress, Path, description = "The sender or the receiver"), CutoffParameters, PageParameters),
     responses((status = 200, description = "A page", body = AccountPage<OpenEscrow>), CommonFailures),
 )]
 pub(super) async fn escrows(
@@ -159,7 +185,8 @@ pub(super) async fn escrows(
 ) -> Response {
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let (party, from, most) = (public_key(&key)?, request.from.unwrap_or(0), request.most);
+        let (party, from, most) =
+            (public_key("key", &key)?, request.from.unwrap_or(0), request.most);
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.escrows(&party, from, most));
         Ok(request.page(listed.await?))
@@ -301,12 +328,11 @@ async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Hei
 /// Fails for an id of no asset, so that a typing error is not answered with zero.
 async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, ApiError> {
     let height = api.latest();
-    let place = api.read(move |query| Ok(At { height, found: made(query, &id, height)? })).await?;
-    place.found.map(|_| id).ok_or(ApiError::NotFound)
-}
-
-fn public_key(text: &str) -> Result<PublicKey, ApiError> {
-    bare(text).parse().map_err(|_| invalid("key", "must be a public key (32 bytes in base58)"))
+    let checked = api.read(move |query| {
+        let found = made(query, &id, height)?.map(|_| id).ok_or_else(|| missing(query, id, height));
+        Ok(At { height, found })
+    });
+    checked.await?.found
 }
 
 fn invalid(name: &'static str, text: &'static str) -> ApiError {

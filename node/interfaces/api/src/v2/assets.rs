@@ -28,6 +28,7 @@ use crate::{
     error::ApiError,
     json_text,
     reads::{
+        asset_ids::missing,
         assets::{as_of, created_at, made, transactions_along},
         stored::{StoredTransaction, decision_time},
         unspent::{self, Unspent, UnspentLimits},
@@ -58,10 +59,10 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let limits = api.settings.unspent;
     let answer = api.read(move |query| {
-        let found = now(query, &id, as_of, limits)?;
+        let found = now(query, &id, as_of, limits)?.ok_or_else(|| missing(query, id, as_of));
         Ok(At { height: as_of, found })
     });
-    let asset = answer.await?.found.ok_or(ApiError::NotFound)?;
+    let asset = answer.await?.found?;
     Ok(at(as_of, axum::Json(asset)))
 }
 
@@ -136,10 +137,11 @@ async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
     // One row more than requested shows whether there is another page.
     let stretch = Stretch { to, newest_first, after, most: most + 1 };
     let answer = api.read(move |query| {
-        let found = page_of_steps(query, &id, &stretch, &scope)?;
+        let found =
+            page_of_steps(query, &id, &stretch, &scope)?.ok_or_else(|| missing(query, id, to));
         Ok(At { height: to, found })
     });
-    let text = answer.await?.found.ok_or(ApiError::NotFound)?;
+    let text = answer.await?.found?;
     Ok(at(to, json_text(StatusCode::OK, text)))
 }
 

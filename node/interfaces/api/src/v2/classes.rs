@@ -25,7 +25,7 @@ use crate::{
     Api, ApiState, PathSegment, at,
     certified::malformed_path,
     error::ApiError,
-    reads::{assets::as_of, catalog::class_at},
+    reads::{asset_ids::missing, assets::as_of, catalog::class_at},
 };
 
 /// Maximum size of a body with unique values.
@@ -85,9 +85,12 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     let height = as_of(api, parameters.height("as_of")?).await?;
     // A name is shorter than an id.
     let class = if let (Ok(asset), None) = (name.parse(), version) {
-        let read =
-            move |query: &Query| Ok(At { height, found: query.class_of_asset(asset, height)? });
-        api.read(read).await?.found
+        let read = move |query: &Query| {
+            let found =
+                query.class_of_asset(asset, height)?.ok_or_else(|| missing(query, asset, height));
+            Ok(At { height, found })
+        };
+        Some(api.read(read).await?.found?)
     } else {
         class_name(name).ok_or_else(malformed_path)?;
         read_class(api, name, version, height).await?

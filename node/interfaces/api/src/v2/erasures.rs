@@ -25,7 +25,7 @@ use super::{
     receipts::is_json,
     respond,
 };
-use crate::{Api, ApiState, PathSegment, at, error::ApiError};
+use crate::{Api, ApiState, PathSegment, at, error::ApiError, reads::asset_ids::check_filters};
 
 const PLAN_BYTES_MAX: usize = 1 << 20;
 
@@ -156,9 +156,13 @@ async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
     let height = api.query.height();
     api.erasing.get().inspect(|(eraser, _)| eraser.index_refusals());
     let (eraser, _) = api.erasing(height).await?;
+    let assets = asked.assets.clone();
     match api.read(move |_| Ok(At { height, found: eraser.plan(&asked, height) })).await?.found {
         Ok(plan) => Ok(at(height, Json(plan))),
         Err(PlanError::Store(error)) => Err(error.into()),
-        Err(PlanError::Request(wanted)) => Err(invalid(wanted)),
+        Err(PlanError::Request(wanted)) => {
+            check_filters(api, "assets", assets).await?;
+            Err(invalid(wanted))
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The parameters that select the rows of a list. The structs describe them for the OpenAPI document.
 #![expect(dead_code, reason = "only the descriptions of the fields are used")]
 
-use cairn_api_types::{AssetKind, schema};
+use cairn_api_types::{AssetKind, address::parse_key, schema};
 use cairn_base::text::bare;
 use cairn_ledger::{
     class::is_name,
@@ -10,11 +10,10 @@ use cairn_ledger::{
 };
 use cairn_query::Query;
 use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, SortBy};
-use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use utoipa::IntoParams;
 
-use super::parameters::{QueryParameters, number};
-use crate::error::ApiError;
+use super::parameters::{QueryParameters, moment};
+use crate::{error::ApiError, reads::asset_ids::check_filter};
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -48,7 +47,7 @@ pub(super) struct ByContent {
     /// Only rows of assets of this class
     class: Option<String>,
     /// Only rows of assets whose CREATE this key has signed, and of further issues that it has signed
-    issuer: Option<schema::PublicKey>,
+    issuer: Option<schema::KeyOrAddress>,
 }
 
 #[derive(IntoParams)]
@@ -64,7 +63,8 @@ pub(super) struct ByKind {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct ByTransaction {
-    /// Only rows of blocks from this time on: a day in UTC, a time of RFC 3339, or Unix milliseconds
+    /// Only rows of blocks from this time on: a day in UTC, a day such as `2026-12-31[Asia/Tokyo]`, a time of
+    /// RFC 3339, or Unix milliseconds
     since: Option<String>,
     /// Only rows of blocks up to this time, or to the end of this day
     until: Option<String>,
@@ -83,7 +83,7 @@ pub(super) struct ByTransaction {
 #[into_params(parameter_in = Query)]
 pub(super) struct ByOutput {
     /// Only outputs with this key among their owners
-    public_key: Option<schema::PublicKey>,
+    public_key: Option<schema::KeyOrAddress>,
     /// Only outputs of this asset
     asset_id: Option<schema::Id>,
     /// Only spent outputs, or only unspent ones. A retired or locked output is spent
@@ -96,7 +96,7 @@ pub(super) struct ByOutput {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct ByStatement {
-    /// Only statements about the asset with this id, or about this public key
+    /// Only statements about the asset with this id, or about this public key or address
     about: Option<String>,
     /// Only revoked statements, or only those in force
     revoked: Option<bool>,
@@ -113,10 +113,6 @@ pub(super) const BY_STATEMENT: &[&str] = &["about", "revoked"];
 
 /// What the parameter `class` must be.
 pub(super) const CLASS_NAME: &str = "the name of a class: letters, digits, `-` and `_`";
-
-/// What a parameter that [`period`] reads must be.
-pub(super) const TIME: &str = "a day such as 2026-12-31, a time such as 2026-12-31T18:00:00Z or \
-                    2026-12-31T18:00:00%2B01:00, or Unix milliseconds (13 digits)";
 
 /// A selection whose dates are not yet heights.
 pub(super) struct Criteria {
@@ -149,12 +145,16 @@ impl Criteria {
     /// The selection at a height. A mistyped class is an error, so that it does not look like one without assets.
     pub(super) fn at(self, query: &Query, as_of: Height) -> Result<Selection, ApiError> {
         for label in &self.selection.labels {
-            if let Label::Class(name) = label
-                && query.class(name, None, query.height())?.is_none()
-            {
-                return Err(unknown_class(name));
+            match label {
+                Label::Class(name) if query.class(name, None, query.height())?.is_none() => {
+                    return Err(unknown_class(name));
+                }
+                Label::About(Subject::Asset(id)) => check_filter(query, "about", *id, as_of)?,
+                Label::Parent(id) => check_filter(query, "parent", *id, as_of)?,
+                _ => {}
             }
         }
+        self.selection.asset.map_or(Ok(()), |id| check_filter(query, "asset_id", id, as_of))?;
         let heights = query.heights_between(self.since_ms, self.until_ms, as_of)?;
         Ok(Selection { heights, as_of, ..self.selection })
     }
@@ -162,8 +162,10 @@ impl Criteria {
 
 /// The first millisecond of `since`, and the last of `until`.
 pub(super) fn dates(parameters: &QueryParameters) -> Result<(Option<u64>, Option<u64>), ApiError> {
-    let since_ms = parameters.read("since", TIME, period)?.map(|(first, _)| first);
-    let until_ms = parameters.read("until", TIME, period)?.map(|(_, last)| last);
+    let read =
+        |name: &'static str| parameters.text(name).map(|it| moment(name, it, None)).transpose();
+    let since_ms = read("since")?.map(|it| it.first_ms);
+    let until_ms = read("until")?.map(|it| it.last_ms);
     if since_ms.zip(until_ms).is_some_and(|(since, until)| since > until) {
         let wanted = "must not be before `since`".to_owned();
         return Err(ApiError::Value { name: "until", wanted });
@@ -212,13 +214,19 @@ fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind
 fn labels(parameters: &QueryParameters) -> Result<impl Iterator<Item = Label>, ApiError> {
     const HASH: &str = "a hash (64 hexadecimal digits)";
     let subject = |text: &str| {
-        let key = || bare(text).parse().ok().map(Subject::Key);
+        let key = || parse_key(bare(text)).ok().map(Subject::Key);
         bare(text).parse().ok().map(Subject::Asset).or_else(key)
     };
     let labels = [
         parameters.read("class", CLASS_NAME, class_name)?.map(Label::Class),
         parameters.key("issuer")?.map(Label::Issuer),
-        parameters.read("about", "the id of an asset, or a public key", subject)?.map(Label::About),
+        parameters
+            .read(
+                "about",
+                "the id of an asset, a public key, or an address with a valid checksum",
+                subject,
+            )?
+            .map(Label::About),
         parameters.transaction("parent")?.map(Label::Parent),
         parameters.read("file", HASH, hash)?.map(Label::File),
         parameters.read("group", HASH, hash)?.map(Label::Group),
@@ -238,39 +246,4 @@ fn sort(text: &str) -> Result<(SortBy, bool), ApiError> {
         ApiError::Value { name: "sort", wanted }
     })?;
     Ok((SortBy::Field(path), descending))
-}
-
-/// The first and the last millisecond of a day or a moment.
-pub(super) fn period(text: &str) -> Option<(u64, u64)> {
-    const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-    let ms = |time: Timestamp| u64::try_from(time.as_millisecond()).unwrap_or(0);
-    match (number(text), text.len()) {
-        // Other numbers are years, days without hyphens, seconds or microseconds.
-        (Some(moment), digits) => (13..=15).contains(&digits).then_some((moment, moment)),
-        (None, 10) => {
-            let day: Date = text.parse().ok()?;
-            let first = ms(TimeZone::UTC.to_timestamp(day.into()).unwrap_or(Timestamp::MAX));
-            Some((first, first + DAY_MS - 1))
-        }
-        (None, _) => text.parse().ok().map(ms).map(|moment| (moment, moment)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_times_with_one_meaning_are_read() {
-        let (day, noon) = (1_798_675_200_000, 1_798_718_400_000);
-        assert_eq!(period("2026-12-31"), Some((day, day + 86_399_999)));
-        for text in ["2026-12-31T12:00Z", "2026-12-31T13:00:00+01:00", "1798718400000"] {
-            assert_eq!(period(text), Some((noon, noon)), "{text}");
-        }
-        for text in
-            ["", "2026", "20261231", "1798718400", "2026-12-31T12:00", "31.12.2026", "2026-02-30"]
-        {
-            assert_eq!(period(text), None, "{text}");
-        }
-    }
 }

@@ -14,7 +14,7 @@ use cairn_ledger::idempotency::IdempotencyKey;
 use super::{
     super::{Api, ApiState, certified::malformed_path, error::ApiError},
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, key_in_path},
     respond,
     transactions::report_of,
 };
@@ -29,7 +29,7 @@ use super::{
     operation_id = "get_idempotency_key",
     tag = "transactions",
     params(
-        ("payer" = schema::PublicKey, Path, description = "The payer's public key"),
+        ("payer" = schema::KeyOrAddress, Path, description = "The payer's public key"),
         ("key" = schema::Id, Path, description = "The key, as in the transaction"),
     ),
     responses((status = 200, description = "The transaction and its block", body = Report), NotFound, CommonFailures),
@@ -39,19 +39,20 @@ pub(super) async fn one(
     path: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Response {
-    let key = path.ok().and_then(|Path((payer, hash))| {
-        Some(IdempotencyKey { payer: bare(&payer).parse().ok()?, hash: bare(&hash).parse().ok()? })
+    let key = path.map_err(|_| malformed_path()).and_then(|Path((payer, hash))| {
+        let hash = bare(&hash).parse().map_err(|_| malformed_path())?;
+        Ok(IdempotencyKey { payer: key_in_path(&payer)?, hash })
     });
     respond(report(&api, key, &uri).await)
 }
 
 async fn report(
     api: &Arc<Api>,
-    key: Option<IdempotencyKey>,
+    key: Result<IdempotencyKey, ApiError>,
     uri: &Uri,
 ) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let key = key.ok_or_else(malformed_path)?;
+    let key = key?;
     let user = api.read(move |query| query.user_of(&key)).await?;
     report_of(api, user.found.ok_or(ApiError::NotFound)?).await
 }

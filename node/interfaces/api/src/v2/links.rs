@@ -112,6 +112,7 @@ pub(super) async fn one(
     let answer = async {
         let asset =
             QueryParameters::ask(&api, &uri, &["asset_id"]).await?.transaction("asset_id")?;
+        crate::reads::asset_ids::check_filters(&api, "asset_id", Vec::from_iter(asset)).await?;
         Ok(at(api.query.height(), Json(named(&api, &name, asset).await?)))
     };
     respond(answer.await)

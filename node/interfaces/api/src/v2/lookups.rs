@@ -42,8 +42,12 @@ async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
     if !is_json(request.headers()) {
         return Err(ApiError::MediaTypeJson);
     }
-    let asked = serde_json::from_slice::<Lookup>(&api.body(request, 1 << 20).await?).ok();
-    let asked = asked.filter(|it| it.ids.len().max(it.idempotency_keys.len()) <= LOOKUP_MAX);
+    let asked =
+        serde_json::from_slice::<Lookup>(&api.body(request, 1 << 20).await?).map_err(|why| {
+            let wanted = format!("must have `ids` or `idempotency_keys`: {:.200}", why.to_string());
+            ApiError::Value { name: "body", wanted }
+        })?;
+    let asked = Some(asked).filter(|it| it.ids.len().max(it.idempotency_keys.len()) <= LOOKUP_MAX);
     let wanted = format!("must have at most {LOOKUP_MAX} `ids`, and as many `idempotency_keys`");
     let (asked, as_of) = (asked.ok_or(ApiError::Value { name: "body", wanted })?, api.latest());
     let read = api.read(move |query| {

@@ -6,10 +6,14 @@
 use std::sync::Arc;
 
 use axum::http::Uri;
+use cairn_api_types::{
+    address::{AddressError, parse_key},
+    time::{Moment, TimeError, Zone},
+};
 use cairn_base::text::bare;
 use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 
-use super::super::{Api, error::ApiError};
+use super::super::{Api, certified::malformed_path, error::ApiError};
 
 /// Maximum number of rows in a page.
 pub(super) const LIMIT_MAX: usize = 1000;
@@ -123,7 +127,7 @@ impl QueryParameters {
     }
 
     pub(super) fn key(&self, name: &'static str) -> Result<Option<PublicKey>, ApiError> {
-        self.read(name, "a public key (32 bytes in base58)", |text| bare(text).parse().ok())
+        self.text(name).map(|text| public_key(name, text)).transpose()
     }
 
     /// The parameters that identify a list: the same for all its pages.
@@ -156,6 +160,38 @@ pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {
     let known: Vec<_> = known.iter().chain(&[MIN_HEIGHT]).map(|name| format!("`{name}`")).collect();
     let end = name.floor_char_boundary(ECHO_BYTES_MAX);
     ApiError::UnknownParameter { name: name[..end].to_owned(), known: known.join(", ") }
+}
+
+/// Parses a public key or an address.
+pub fn public_key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
+    parse_key(bare(text)).map_err(|why| {
+        let wanted = match why {
+            AddressError::NoKey => {
+                "must be a public key (32 bytes in base58) or an address".to_owned()
+            }
+            mistyped => mistyped.to_string(),
+        };
+        ApiError::Value { name, wanted }
+    })
+}
+
+/// The same for a part of a path, where a text that resembles no key is not found.
+pub fn key_in_path(text: &str) -> Result<PublicKey, ApiError> {
+    match parse_key(bare(text)) {
+        Err(AddressError::NoKey) => Err(malformed_path()),
+        _ => public_key("key", text),
+    }
+}
+
+/// Parses a day or an instant. Unless the request has chosen a `zone`, a day is in UTC, and a time needs its own.
+pub fn moment(name: &'static str, text: &str, zone: Option<Zone>) -> Result<Moment, ApiError> {
+    let wanted = match Moment::parse(bare(text), zone.unwrap_or(Zone::UTC)) {
+        Ok(moment) if moment.is_day || moment.zone.or(zone).is_some() => return Ok(moment),
+        Ok(_) => "a time of day needs a zone: add Z, %2B01:00 or [Europe/Paris]".to_owned(),
+        Err(why @ TimeError::NoTime) => format!("{why}; in a URL, + is written %2B"),
+        Err(why) => why.to_string(),
+    };
+    Err(ApiError::Value { name, wanted })
 }
 
 /// Parses a height.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::Uri, response::Response};
-use cairn_api_types::{AssetKind, Page, PolicyInForce, PolicyVotes};
+use cairn_api_types::{AssetKind, Page, PolicyInForce, PolicyVotes, address::parse_key};
 use cairn_base::text::bare;
 use cairn_ledger::{
     ids::{Height, PublicKey},
@@ -68,8 +68,11 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         QueryParameters::ask(api, uri, &["number", "classes_only", "class_makers"]).await?;
     let named = parameters.read("number", "a whole number", |it| number(it)?.try_into().ok())?;
     let classes_only = parameters.boolean("classes_only")?.unwrap_or(false);
-    let class_makers =
-        parameters.read("class_makers", "public keys with commas between them", keys)?;
+    let class_makers = parameters.read(
+        "class_makers",
+        "public keys or addresses with commas between them",
+        keys,
+    )?;
     let height = api.query.height();
     followed(api).await?;
     let read = api.read(move |query| {
@@ -81,7 +84,7 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 }
 
 fn keys(text: &str) -> Option<Vec<PublicKey>> {
-    text.split_terminator(',').map(|key| bare(key).parse().ok()).collect()
+    text.split_terminator(',').map(|key| parse_key(bare(key)).ok()).collect()
 }
 
 /// Proposed policies

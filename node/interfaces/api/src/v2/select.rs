@@ -5,6 +5,7 @@ use cairn_api_types::{Asset, Attestation, Count, Output, Page, Reference, Step};
 use cairn_ledger::ids::Height;
 use cairn_query::Query;
 use cairn_search::{Row, Rows, Selection};
+use serde::Serialize;
 
 use super::{
     filters::{
@@ -18,7 +19,7 @@ use super::{
 use crate::{
     ApiState,
     reads::{
-        assets::{created_at, measured_at},
+        assets::{created_at, is_circulating, measured_at},
         catalog,
         stored::{StoredTransaction, decision_time},
     },
@@ -34,11 +35,27 @@ use crate::{
     path = "/api/v2/assets",
     operation_id = "find_assets",
     tag = "assets",
-    params(ByContent, ByKind, ByTransaction, Paging, AsOf),
+    params(
+        ByContent, ByKind, ByTransaction, Paging, AsOf,
+        ("include" = Option<String>, Query, pattern = "^circulation$", description = "`circulation` adds \
+            `in_circulation` to each asset: false if all its shares are retired or on other ledgers, and null if \
+            only its supply can tell"),
+    ),
     responses((status = 200, description = "A page", body = Page<Asset>), CommonFailures),
 )]
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Assets).page(&api, &uri, asset_at).await)
+    let list = List {
+        filters: &[BY_CONTENT, BY_KIND, BY_TRANSACTION, &["include"]],
+        ..list_of(Rows::Assets)
+    };
+    let answer = async {
+        let included = list.parameters(&uri, PAGING)?.word("include", &[("circulation", ())])?;
+        match included {
+            Some(()) => list.page(&api, &uri, asset_with_circulation).await,
+            None => list.page(&api, &uri, asset_at).await,
+        }
+    };
+    respond(answer.await)
 }
 
 /// Count assets
@@ -142,6 +159,19 @@ fn list_of(rows: Rows) -> List {
 fn asset_at(query: &Query, row: &Row, _: Height) -> Shown<Asset> {
     let (asset, bytes) = created_at(query, row.place, row.body.as_ref())?;
     Ok(whole(asset, bytes))
+}
+
+#[derive(Serialize)]
+struct AssetWithCirculation {
+    #[serde(flatten)]
+    asset: Asset,
+    in_circulation: Option<bool>,
+}
+
+fn asset_with_circulation(query: &Query, row: &Row, as_of: Height) -> Shown<AssetWithCirculation> {
+    let (asset, bytes) = created_at(query, row.place, row.body.as_ref())?;
+    let in_circulation = is_circulating(query, &asset.id, as_of)?;
+    Ok(whole(AssetWithCirculation { asset, in_circulation }, bytes))
 }
 
 fn step_at(query: &Query, row: &Row, as_of: Height) -> Shown<Step> {

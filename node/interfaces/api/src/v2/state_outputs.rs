@@ -17,7 +17,11 @@ use super::{
     parameters::{QueryParameters, stored},
     select::output_at,
 };
-use crate::{Api, at, certified, error::ApiError, reads::PAGE_BYTES_MAX};
+use crate::{
+    Api, at, certified,
+    error::ApiError,
+    reads::{PAGE_BYTES_MAX, asset_ids},
+};
 
 /// `None` if nothing is pruned, or the state cannot answer this query.
 pub(super) async fn page(
@@ -42,6 +46,7 @@ pub(super) async fn page(
     if let Some(least) = cursor.as_ref().map(|it| it.as_of).max(parameters.min_height()?) {
         stored(api, least).await?;
     }
+    asset_ids::check_filters(api, "asset_id", Vec::from_iter(selection.asset)).await?;
     let list = StateList { owner, selection, scope, cursor };
     let page =
         api.read(move |query| Ok(At { height: Height(0), found: list.page(query) })).await?.found?;

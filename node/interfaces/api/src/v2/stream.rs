@@ -15,16 +15,14 @@ use axum::{
 use bytes::Bytes;
 use cairn_api_types::{EventKind, Problem, TransactionEvent, operation_named};
 use cairn_base::text::bare;
-use cairn_ledger::{
-    ids::{Height, PublicKey},
-    transaction::Operation,
-};
+use cairn_ledger::{ids::Height, transaction::Operation};
 use futures_util::stream;
 
 use super::{
     super::{
         Api, ApiState,
         error::ApiError,
+        reads::asset_ids,
         stream_stop::StreamStop,
         websocket::{self, MessageFormat},
     },
@@ -134,6 +132,7 @@ async fn follow(
     if let Some(last) = headers.get("last-event-id") {
         next = Some(behind("Last-Event-ID", last.to_str().ok())?);
     }
+    asset_ids::check_filters(api, "asset_id", filter.assets.clone()).await?;
     api.streams.check_kept(next, &filter)?;
     let full = || ApiError::TooManyStreams(api.streams.limits().streams);
     let wants_upgrade = headers
@@ -194,8 +193,8 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
                 let known = operation_named(&text.to_ascii_uppercase());
                 filter.operations.push(known.ok_or_else(unknown_operation)?);
             }
-            "public_key" => filter.owners.push(key("public_key", text)?),
-            "issuer" => filter.issuers.push(key("issuer", text)?),
+            "public_key" => filter.owners.push(parameters::public_key("public_key", text)?),
+            "issuer" => filter.issuers.push(parameters::public_key("issuer", text)?),
             "class" => {
                 let wrong = || invalid("class", &format!("must be {CLASS_NAME}"));
                 filter.classes.push(class_name(text).ok_or_else(wrong)?);
@@ -232,10 +231,6 @@ fn from(text: &str) -> Result<StreamPosition, ApiError> {
         Some(_) => StreamPosition::behind(id),
         None => StreamPosition::of(id.height),
     })
-}
-
-fn key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
-    bare(text).parse().map_err(|_| invalid(name, "must be an ed25519 key in base58"))
 }
 
 fn include(fields: &str, details: &mut Details) -> Result<(), ApiError> {

@@ -11,8 +11,9 @@ use cairn_accounts::{Listed, csv};
 use cairn_api::{
     Api, ApiState, PathSegment, at,
     pages::{ApiError, QueryParameters},
+    reads::entries,
 };
-use cairn_api_types::accounts::Balance;
+use cairn_api_types::accounts::{Balance, StatementEntry};
 use cairn_query::{At, Query, StoreError};
 
 use super::{AccountStatement, Scope};
@@ -20,6 +21,9 @@ use crate::respond_failure;
 
 /// Most movements of a file, and balances.
 const ROWS_MAX: usize = if cfg!(test) { 150 } else { 10_000 };
+
+/// Most bytes of transactions that are read for a file.
+const BYTES_MAX: usize = 32 << 20;
 
 pub(crate) async fn download(
     State(api): ApiState,
@@ -30,17 +34,23 @@ pub(crate) async fn download(
 }
 
 async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["asset", "since", "until", "as_of"]).await?;
+    let parameters =
+        QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of"]).await?;
     let scope = Scope::of(api, key, &parameters).await?;
     let (owner, statement) = (scope.owner, scope.read(api, None, ROWS_MAX).await?);
+    let too_much = ApiError::TooMuch(format!(
+        "a download has at most {ROWS_MAX} movements and assets, from {} MiB of transactions: choose a shorter \
+         period or one asset, or run `cairn statement --owner {owner} -o csv`",
+        BYTES_MAX >> 20
+    ));
     if statement.movements.next.is_some() || !statement.has_all_balances() {
-        return Err(ApiError::TooMuch(format!(
-            "a download has at most {ROWS_MAX} movements and assets: choose a shorter period or one asset, or run \
-             `cairn statement --owner {owner} -o csv`"
-        )));
+        return Err(too_much);
     }
     let text = api.read(move |query| {
-        Ok(At { height: scope.closing, found: text(query, scope, &statement)? })
+        let entries = entries::of(query, &statement.movements.items, BYTES_MAX)?;
+        let is_whole = entries.len() == statement.movements.items.len();
+        let found = is_whole.then(|| text(query, scope, &statement, &entries)).transpose()?;
+        Ok(At { height: scope.closing, found })
     });
     let name = format!("attachment; filename=\"statement-{owner}-{}.csv\"", scope.closing);
     let headers = [
@@ -49,11 +59,16 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CACHE_CONTROL, "private, no-cache"),
     ];
-    Ok(at(scope.closing, (headers, text.await?.found).into_response()))
+    Ok(at(scope.closing, (headers, text.await?.found.ok_or(too_much)?).into_response()))
 }
 
-/// A cell has no room for the source of a name, so keys have none.
-fn text(query: &Query, scope: Scope, statement: &AccountStatement) -> Result<String, StoreError> {
+/// A cell has no room for the source of a name, so keys and ledgers have none.
+fn text(
+    query: &Query,
+    scope: Scope,
+    statement: &AccountStatement,
+    entries: &[StatementEntry],
+) -> Result<String, StoreError> {
     let mut labels = HashMap::new();
     for id in statement.assets() {
         let name = match query.committed_at(&id, scope.as_of)? {
@@ -74,9 +89,13 @@ fn text(query: &Query, scope: Scope, statement: &AccountStatement) -> Result<Str
     };
     let mut rows = vec![csv::STATEMENT_HEAD.map(str::to_owned).to_vec()];
     rows.extend(balances("opening", scope.opening, &statement.opening));
-    let movements = statement.movements.items.iter();
+    let style = csv::Style {
+        zone: scope.period.zone,
+        key: &|key| key.to_string(),
+        ledger: &|chain| chain.to_string(),
+    };
     rows.extend(
-        movements.map(|it| csv::movement_cells(it, &labels[&it.asset_id], &|key| key.to_string())),
+        entries.iter().map(|it| csv::movement_cells(it, &labels[&it.movement.asset_id], &style)),
     );
     rows.extend(balances("closing", scope.closing, &statement.closing));
     Ok(rows.iter().map(|cells| csv::line(cells)).collect())

@@ -6,7 +6,6 @@ use cairn_accounts::csv;
 use cairn_base::exit::Failure;
 use cairn_client::{Error, Origin, Pages, TransactionId};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use super::when_indexed;
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
 };
 
 /// The cells of a row, and its JSON.
-pub(super) type Line = (Vec<String>, Value);
+pub(super) type Line<J> = (Vec<String>, J);
 
 /// So many rows are aligned with each other.
 const ROWS_HELD: usize = 1000;
@@ -31,7 +30,7 @@ pub(super) struct Sheet<'a> {
     client: &'a Client,
     context: &'a Context,
     rows: Rows,
-    held: Vec<Line>,
+    held: Vec<Line<String>>,
     asset_names: HashMap<TransactionId, String>,
     /// Whether stdout still has a reader.
     is_read: bool,
@@ -40,16 +39,16 @@ pub(super) struct Sheet<'a> {
 impl<'a> Sheet<'a> {
     pub(super) fn new(client: &'a Client, context: &'a Context, head: &[&str]) -> Self {
         let rows = Rows::new(context.output, head);
-        let head = (head.iter().map(|it| (*it).to_owned()).collect(), Value::Null);
+        let head = (head.iter().map(|it| (*it).to_owned()).collect(), String::new());
         let held = if context.is_csv { vec![head] } else { Vec::new() };
         Self { client, context, rows, held, asset_names: HashMap::new(), is_read: true }
     }
 
     /// Adds a row for each item of all pages.
-    pub(super) fn add<T: DeserializeOwned>(
+    pub(super) fn add<T: DeserializeOwned, J: ToString>(
         &mut self,
         pages: impl Fn() -> Pages<T>,
-        mut line: impl FnMut(&mut Self, &T) -> Result<Line, Failure>,
+        mut line: impl FnMut(&mut Self, &T) -> Result<Line<J>, Failure>,
     ) -> Result<(), Failure> {
         let mut items = when_indexed(|| {
             let mut items = pages().items();
@@ -64,15 +63,15 @@ impl<'a> Sheet<'a> {
         Ok(())
     }
 
-    pub(super) fn push(&mut self, line: Line) -> Result<(), Failure> {
-        self.held.push(line);
+    pub(super) fn push(&mut self, (cells, json): Line<impl ToString>) -> Result<(), Failure> {
+        self.held.push((cells, json.to_string()));
         if self.held.len() >= ROWS_HELD { self.flush() } else { Ok(()) }
     }
 
     pub(super) fn flush(&mut self) -> Result<(), Failure> {
         let held = self.held.drain(..);
         self.is_read = match self.context.is_csv {
-            true => print::out(&held.map(|(cells, _)| csv::line(&cells)).collect::<String>())?,
+            true => print::out_csv(&held.map(|(cells, _)| csv::line(&cells)).collect::<String>())?,
             false => {
                 self.rows.print(held.map(|(cells, json)| Row::line(cells, &json)).collect())?
             }

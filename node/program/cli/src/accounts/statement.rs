@@ -1,23 +1,36 @@
 //! `cairn statement`: the opening balances of a key, its movements, and its closing balances.
 
+use std::cell::LazyCell;
+
 use cairn_accounts::csv;
+use cairn_api_types::time::Zone;
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::api::accounts::{AccountStatement, Amounts, Balance, Movement};
+use cairn_client::api::accounts::{
+    AccountStatement, Amounts, Balance, MovementKind, StatementEntry,
+};
+use cairn_ledger::ids::ChainId;
+use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::json;
 
 use super::{Account, When, explain, sheet::Sheet, when_indexed};
 use crate::{
-    console::print::Printed,
+    asset::cells,
+    console::{
+        pasted::pasted,
+        print::{Printed, cell},
+    },
     context::{
         Context,
+        client::json_of,
         dates::{self, Moment},
         names,
+        pages::Item,
     },
 };
 
-const TABLE_HEAD: [&str; 7] =
-    ["time", "kind", "asset", "amount", "balance", "counterparties", "transaction"];
+const TABLE_HEAD: [&str; 8] =
+    ["time", "kind", "asset", "amount", "balance", "counterparties", "transaction", "metadata"];
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
@@ -26,22 +39,36 @@ const TABLE_HEAD: [&str; 7] =
 pub(crate) struct Arguments {
     #[command(flatten)]
     account: Account,
-    /// The first day or moment; UTC unless it has a zone [default: the beginning of the chain]
-    #[arg(long, value_name = "DATE", value_parser = dates::moment)]
-    since: Option<Moment>,
+    /// The first day or moment [default: the beginning of the chain]
+    #[arg(long, value_name = "DATE", value_parser = checked)]
+    since: Option<String>,
     /// The last day or moment, which is included [default: now]
-    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
-    until: Option<Moment>,
+    #[arg(long, value_name = "DATE", value_parser = checked, conflicts_with = "as_of")]
+    until: Option<String>,
     /// End with the block at this height
     #[arg(long, value_name = "HEIGHT")]
     as_of: Option<u64>,
+    /// Show times in this zone, such as Asia/Tokyo, and read dates without a zone in it [default: times are shown in the zone of --since or --until, or in UTC]
+    #[arg(long, allow_hyphen_values = true, value_parser = pasted::<Zone>)]
+    zone: Option<Zone>,
+}
+
+/// A date stays a text until `--zone` is known.
+fn checked(text: &str) -> Result<String, String> {
+    dates::moment(text).map(|_| text.to_owned())
 }
 
 pub(crate) fn run(
-    Arguments { account, since, until, as_of }: &Arguments,
+    Arguments { account, since, until, as_of, zone }: &Arguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    if since.zip(*until).is_some_and(|(since, until)| since.start_ms() >= until.end_ms()) {
+    let [since, until] = [("--since", since), ("--until", until)].map(|(flag, text)| {
+        let read = text.as_deref().map(|it| dates::moment_in(it, *zone)).transpose();
+        read.map_err(|why| Failure::new(ExitCode::Usage, format!("{flag}: {why}")))
+    });
+    let (since, until) = (since?, until?);
+    let zone = zone.or(since.into_iter().chain(until).find_map(Moment::zone)).unwrap_or(Zone::UTC);
+    if since.zip(until).is_some_and(|(since, until)| since.start_ms() >= until.end_ms()) {
         return Err(Failure::new(ExitCode::Usage, "--since is after --until"));
     }
     let (ledgers, owner) = account.open(context)?;
@@ -51,7 +78,7 @@ pub(crate) fn run(
         since.note_zone("--since");
         first = first.since_ms(since.start_ms());
     }
-    let (library, end) = (client.library(), When { at: *until, as_of: *as_of });
+    let (library, end) = (client.library(), When { at: until, as_of: *as_of });
     let first = end.select(first, "--until");
     let AccountStatement { cutoff, opening_height, .. } =
         when_indexed(|| library.account_statement(&owner, first.clone()))?;
@@ -72,31 +99,52 @@ pub(crate) fn run(
     };
     add_balances(&mut sheet, "opening", opening_height)?;
     let period = query.clone().parameter("opening_height", opening_height).as_of(cutoff.as_of);
+    let links = LazyCell::new(|| client.link_names());
+    let ledger = |chain: ChainId| match links.get(&chain.to_string()) {
+        Some(name) if context.is_csv => format!("{name} ({chain})"),
+        Some(name) => name.clone(),
+        None => chain.to_string(),
+    };
+    let style = csv::Style { zone, key: &names::shown, ledger: &ledger };
     sheet.add(
-        || library.movements(&owner, period.clone()),
-        |sheet, movement: &Movement| {
-            let name = sheet.asset_name(&movement.asset_id)?;
+        || library.pages(&format!("/api/v2/accounts/{owner}/statement"), period.clone()),
+        |sheet, item: &Item| {
+            let entry: StatementEntry = serde_json::from_str(item.get()).map_err(|why| {
+                Failure::general(format!("{} lists an invalid movement: {why}", client.url()))
+            })?;
+            let (name, json) = (sheet.asset_name(&entry.movement.asset_id)?, json_of(item));
             let cells = match context.is_csv {
-                true => csv::movement_cells(movement, &name, &names::shown),
-                false => table_cells(movement, &name),
+                true => csv::movement_cells(&entry, &name, &style),
+                false => table_cells(&entry, &json, &name, &style),
             };
-            Ok((cells, json!(movement)))
+            Ok((cells, json))
         },
     )?;
     add_balances(&mut sheet, "closing", cutoff.as_of)?;
     sheet.flush().map(|()| Printed::nothing())
 }
 
-fn table_cells(movement: &Movement, asset_name: &str) -> Vec<String> {
+fn table_cells(
+    entry: &StatementEntry,
+    json: &Json,
+    asset_name: &str,
+    style: &csv::Style<'_>,
+) -> Vec<String> {
+    let movement = &entry.movement;
+    let elsewhere = entry.moved.map(|it| match movement.kind {
+        MovementKind::MovedIn => format!(" (move from {})", (style.ledger)(it.from_chain)),
+        _ => format!(" (move to {})", (style.ledger)(it.to_chain)),
+    });
     let group = movement.group.map(|hash| format!(" in group {:.8}", hash.to_string()));
     vec![
-        dates::utc(movement.decided.time_ms / 1000 * 1000),
+        style.zone.at(movement.decided.time_ms / 1000 * 1000).to_string(),
         movement.kind.name().to_owned() + &group.unwrap_or_default(),
         with_id(asset_name, &movement.asset_id),
         described(movement.net, "+"),
         described(movement.balance, ""),
-        csv::counterparties(movement, &names::shown),
+        csv::counterparties(movement, style.key) + &elsewhere.unwrap_or_default(),
         movement.transaction_id.to_string(),
+        cell(&cells::own_metadata(json)),
     ]
 }
 

@@ -1,6 +1,7 @@
 //! What `cairn asset show` adds to an asset from other transactions: who declared its class, what was
 //! retired for it, what was made from it, and what others have said about it.
 
+use cairn_api::reads::catalog::one_of_each_class;
 use cairn_base::exit::Failure;
 use cairn_client::{PublicKey, Query, TransactionId, ledger::terms::Subject};
 use cairn_tables::json::Json;
@@ -30,7 +31,7 @@ pub(super) fn add(
     let about =
         statements_by.into_iter().fold(query.clone().about(Subject::Asset(*id)), Query::issuer);
     let lists = [
-        ("statements", "/api/v2/statements", about),
+        ("statements", "/api/v2/statements", about.clone()),
         ("children", "/api/v2/assets", query.parent(id)),
     ];
     let mut has_index = true;
@@ -50,6 +51,29 @@ pub(super) fn add(
         asset.set(name, items.map_or(Json::Null, Json::Array));
         asset.set(&format!("{name}_complete"), json!(is_complete));
     }
+    if has_index && asset["statements_complete"] == false {
+        add_newest_of_each_class(client, &about, asset)?;
+    }
+    Ok(())
+}
+
+/// Many earlier statements must not hide one that has a class.
+fn add_newest_of_each_class(
+    client: &Client,
+    about: &Query,
+    asset: &mut Json,
+) -> Result<(), Failure> {
+    let newest = about.clone().parameter("revoked", false).sort("-height").page_size(1);
+    let found = one_of_each_class(|filter| {
+        let pages =
+            client.library().pages::<Item>("/api/v2/statements", newest.clone().filter(filter));
+        let first = pages.items().next().transpose().map_err(failure)?.map(|it| json_of(&it));
+        Ok::<_, Failure>(first.map(|it| (cells::class(&it), it)))
+    })?;
+    let oldest = asset["statements"].elements();
+    let further = found.into_iter().filter(|it| !oldest.contains(it));
+    let all = further.chain(oldest.iter().cloned()).collect();
+    asset.set("statements", Json::Array(all));
     Ok(())
 }
 
@@ -96,9 +120,12 @@ fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result
 /// The tables of children and statements, each after an empty line.
 pub(super) fn described(asset: &Json) -> String {
     let id = text(&asset["id"]);
-    let children = section(asset, "children", &["made into", "class", "issued by", "data"], child);
+    let children =
+        section(asset["children"].elements(), &["made into", "class", "issued by", "data"], child);
     let head = ["statement", "said by", "time", "state", "class", "content"];
-    let statements = section(asset, "statements", &head, statement);
+    let mut statements = asset["statements"].elements().to_vec();
+    statements.sort_by_key(|it| it["class"].is_null() || !it["revoked"].is_null());
+    let statements = section(&statements, &head, statement);
     let more = |name: &str, command: String| match &asset[format!("{name}_complete").as_str()] {
         Json::Bool(false) if asset[name].is_null() => format!("\n{name} are not known now\n"),
         Json::Bool(false) => format!("there are more {name}: {command}\n"),
@@ -113,9 +140,9 @@ pub(super) fn described(asset: &Json) -> String {
     .concat()
 }
 
-fn section(asset: &Json, name: &str, head: &[&str], line: fn(&Json) -> Vec<String>) -> String {
+fn section(items: &[Json], head: &[&str], line: fn(&Json) -> Vec<String>) -> String {
     let mut rows = vec![head.iter().map(|it| (*it).to_owned()).collect()];
-    rows.extend(asset[name].elements().iter().map(line));
+    rows.extend(items.iter().map(line));
     if rows.len() == 1 { String::new() } else { format!("\n{}", table(&rows)) }
 }
 

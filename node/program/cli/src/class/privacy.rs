@@ -1,5 +1,6 @@
 //! The rules of a class for salt, sealed fields and erasure.
 
+use cairn_api_types::time::TimeError;
 use cairn_base::exit::Failure;
 use cairn_client::{ClassDefinition, ErasureDefinition, SealedDefinition};
 use cairn_ledger::erasure::Ground;
@@ -23,7 +24,7 @@ pub(super) struct PrivacyFlags {
     /// Who may erase data without an election; name all of them
     #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
     erasable_by: Vec<String>,
-    /// The age at which the validators erase the data of a transaction, such as 365d; or none
+    /// The age at which the validators erase the data of a transaction, such as 90d, 6mo or 10y; or none
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     retention: Option<u64>,
 }
@@ -106,7 +107,7 @@ fn is_allowed(class: &ClassDefinition, path: &str) -> bool {
 }
 
 /// 0 stands for `none`.
-fn seconds(text: &str) -> Result<u64, &'static str> {
+fn seconds(text: &str) -> Result<u64, TimeError> {
     if text.eq_ignore_ascii_case("none") {
         Ok(0)
     } else {

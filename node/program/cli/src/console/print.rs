@@ -176,8 +176,17 @@ impl Rows {
 
 /// Prints to stdout. Returns false if its reader has closed it (`| head`), which is no error.
 pub(crate) fn out(text: &str) -> Result<bool, Failure> {
+    write_out(&escaped(text))
+}
+
+/// The same for CSV, which has no escapes: a file or a pipe gets the text as it is.
+pub(crate) fn out_csv(text: &str) -> Result<bool, Failure> {
+    if io::IsTerminal::is_terminal(&io::stdout()) { out(text) } else { write_out(text) }
+}
+
+fn write_out(text: &str) -> Result<bool, Failure> {
     let mut stdout = io::stdout().lock();
-    match stdout.write_all(escaped(text).as_bytes()).and_then(|()| stdout.flush()) {
+    match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
         Err(error) => Err(Failure::general(format!("the result cannot be written: {error}"))),

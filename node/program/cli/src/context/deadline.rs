@@ -1,12 +1,12 @@
-//! The value of `--until` in commands that write: a duration from now, or a date.
+//! Periods in flags, and the value of `--until` in commands that write: a period from now, or a date.
 
+use cairn_api_types::time::{TimeError, period_in_words, period_ms};
 use cairn_base::{clock, text::bare};
-use jiff::{Span, SpanRelativeTo};
 
 use super::dates;
 
 const FORMS: &str =
-    "must be a duration such as 90s, 15m, 1h or 7d, or a date such as 2026-12-31T18:00+01:00";
+    "must be a duration such as 90s, 15m, 1h, 7d or 6mo, or a date such as 2026-12-31T18:00+01:00";
 
 /// Parses a deadline into milliseconds since 1970. A day counts until its end.
 pub(crate) fn parse(text: &str) -> Result<u64, String> {
@@ -14,25 +14,31 @@ pub(crate) fn parse(text: &str) -> Result<u64, String> {
 }
 
 fn after(now_ms: u64, text: &str) -> Result<u64, String> {
-    if text.get(4..5) == Some("-") {
+    if text.get(4..5) == Some("-") || text.len() >= 13 && text.parse::<u64>().is_ok() {
         let moment = dates::moment(text)?;
         moment.note_zone("--until");
         return Ok(moment.deadline_ms());
     }
-    duration(text).map(|ms| now_ms + ms).map_err(|_| FORMS.to_owned())
+    let ms = period_ms(text).map_err(|why| match why {
+        TimeError::NoPeriod => FORMS.to_owned(),
+        other => other.to_string(),
+    })?;
+    note!(
+        "--until {text} is read as {} from now: {}",
+        period_in_words(ms),
+        dates::utc(now_ms + ms)
+    );
+    Ok(now_ms + ms)
 }
 
-/// Parses a positive duration into milliseconds.
-pub(crate) fn duration(text: &str) -> Result<u64, &'static str> {
-    let wanted = "must be a duration such as 90s, 15m, 1h or 7d";
-    // `18:00:00` may be a time of day, `1M` a month, and `1,000s` a thousand seconds.
-    if text.contains([':', ',']) || text.ends_with('M') {
-        return Err(wanted);
+/// Parses a period into milliseconds, and says on stderr how it was read.
+pub(crate) fn duration(text: &str) -> Result<u64, TimeError> {
+    let (text, ms) = (bare(text), period_ms(bare(text))?);
+    // Plain seconds have one meaning, and the defaults of flags are written so.
+    if text != format!("{}s", ms / 1000) {
+        note!("{text} is read as {}", period_in_words(ms));
     }
-    let span = text.to_ascii_lowercase().parse::<Span>();
-    let duration = span.and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()));
-    let ms = duration.ok().and_then(|it| u64::try_from(it.as_millis()).ok());
-    ms.filter(|ms| *ms > 0).ok_or(wanted)
+    Ok(ms)
 }
 
 #[cfg(test)]
@@ -45,11 +51,12 @@ mod tests {
         let table = [
             ("90s", 90_007), ("1H", 3_600_007), ("1h 30m", 5_400_007), ("2 days", 172_800_007),
             ("1970-01-01[UTC]", 86_400_000), ("1970-01-01T01:01+01:00", 60_000),
+            ("1 month", 2_592_000_007), ("9999-12-31", 253_402_300_799_999),
         ];
         for (text, ms) in table {
             assert_eq!(after(7, text), Ok(ms), "{text}");
         }
-        for text in ["", "60", "0s", "-1h", "1h ago", "1M", "1 month", "18:00:00", "31.12.2026"] {
+        for text in ["", "60", "0s", "-1h", "1h ago", "1M", "18:00:00", "31.12.2026"] {
             assert!(after(7, text).is_err(), "{text}");
         }
     }

@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap, env, ffi::OsString, fmt, path::PathBuf, str::FromStr, sync::OnceLock,
 };
 
+use cairn_api_types::address::parse_key;
 use cairn_base::{exit::Failure, text::bare};
 use cairn_ledger::{
     class::is_name,
@@ -83,10 +84,10 @@ pub(crate) fn cell(key: &Json) -> String {
     text(key).parse().map_or_else(|_| text(key), |key| short(&key))
 }
 
-/// Parses a public key, or looks up a name.
+/// Parses a public key or an address, or looks up a name.
 pub(crate) fn key(text: &str) -> Result<PublicKey, String> {
     let text = bare(text);
-    let error = match text.parse::<PublicKey>() {
+    let error = match parse_key(text) {
         Ok(key) => return Ok(key),
         Err(error) => error.to_string(),
     };

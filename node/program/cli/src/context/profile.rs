@@ -14,6 +14,7 @@ use std::{
     str::FromStr,
 };
 
+use cairn_api_types::address::parse_key;
 use cairn_base::{
     exit::{ExitCode, Failure},
     text::{self, bare},
@@ -47,7 +48,7 @@ CAIRN_PROFILE names. Paths in it are relative to it. All fields are optional:
   ca = \"federation-ca.pem\"
   output = \"table\"
   [names]                       for flags that take a public key, as in --to alice
-  alice = \"4K9s…\"
+  alice = \"cairn1xyuc…\"         an address or a bare key
 
 Flags override CAIRN_URL, CAIRN_SHARDS, CAIRN_KEY, CAIRN_API_KEY, CAIRN_CA and CAIRN_OUTPUT, which override the profile.";
 
@@ -212,7 +213,7 @@ impl Profile {
             OneOrMany::Many(urls) => urls,
         };
         let urls = checked(urls).map_err(|why| format!("urls: {why}"))?;
-        let key_of = |(name, key): (String, String)| match bare(&key).parse() {
+        let key_of = |(name, key): (String, String)| match parse_key(bare(&key)) {
             Ok(key) => Ok((bare(&name).to_owned(), key)),
             Err(error) => Err(format!("names.{name}: {error}")),
         };

@@ -14,7 +14,6 @@ use cairn_base::{
 };
 use cairn_ledger::{
     genesis::{Genesis, Validator},
-    ids::PublicKey,
     protocol::Protocol,
 };
 use cairn_tables::json::Json;
@@ -22,7 +21,7 @@ use clap::Subcommand;
 use serde_json::json;
 
 use crate::console::{
-    pasted::pasted,
+    pasted::pasted_key,
     print::{Printed, table},
 };
 
@@ -98,7 +97,7 @@ impl FromStr for FoundingValidator {
             }
         }
         let key = |field: &str, text: Option<&str>| {
-            pasted::<PublicKey>(text.ok_or_else(|| format!("{field} is missing"))?)
+            pasted_key(text.ok_or_else(|| format!("{field} is missing"))?)
                 .map_err(|error| format!("{field}: {error}"))
         };
         Ok(Self(Validator {

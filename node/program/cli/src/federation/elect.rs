@@ -27,7 +27,7 @@ use super::{ChainFields, Signing, Validators, chain, machines, validators};
 use crate::{
     asset::{send, send_advising},
     console::{
-        pasted::pasted,
+        pasted::pasted_key,
         print::{Printed, table},
     },
     context::{Context, client::Client},
@@ -42,10 +42,10 @@ const VOTING_WITHIN: Duration = Duration::from_secs(15);
 #[group(required = true, multiple = true)]
 pub(crate) struct Fields {
     /// Public key with which it votes on blocks
-    #[arg(long, value_name = "KEY", value_parser = pasted::<PublicKey>)]
+    #[arg(long, value_name = "KEY", value_parser = pasted_key)]
     consensus_key: Option<PublicKey>,
     /// Public key with which it connects to others and votes in elections
-    #[arg(long, value_name = "KEY", value_parser = pasted::<PublicKey>)]
+    #[arg(long, value_name = "KEY", value_parser = pasted_key)]
     member_key: Option<PublicKey>,
     /// Where other validators connect to it
     #[arg(long, value_name = "HOST[:PORT]", value_parser = machines::with_port)]

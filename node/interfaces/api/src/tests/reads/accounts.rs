@@ -23,6 +23,8 @@ async fn a_balance_names_its_height_and_whether_that_is_final() {
         ("until=1970-01-01T00:00:01.999Z", 1, true,  "0"),
         ("until=1970-01-01T00:00:02Z",     2, true,  "4"),
         ("until=1970-01-01",               3, false, "1"),
+        ("until=1969-12-31[-01:00]",       3, false, "1"),
+        ("until=9999-12-31[Asia/Tokyo]",   3, false, "1"),
     ];
     for (when, height, is_final, amount) in table {
         let page = story
@@ -78,6 +80,7 @@ async fn neither_a_mistake_nor_an_index_that_is_behind_is_answered_with_zero() {
         ("/accounts/alice/balances".to_owned(), "PARAM_INVALID"),
         (format!("{account}/balances?as_of=1&until=2026-12-31"), "PARAM_INVALID"),
         (format!("{account}/statement?since=2027-01-01&until=2026-12-31"), "PARAM_INVALID"),
+        (format!("{account}/balances?until=2026-12-31T12:00"), "PARAM_INVALID"),
         (format!("{account}/statement?opening_height=4"), "PARAM_INVALID"),
         (format!("{account}/escrows?as_of=4"), "HEIGHT_NOT_REACHED"),
         (format!("{account}/escrows"), "INDEX_BEHIND"),

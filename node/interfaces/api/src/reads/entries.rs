@@ -1,0 +1,58 @@
+//! Completes the movements of an account statement from their transactions.
+//!
+//! The index of accounts never removes a row, so it must not have metadata, which can be erased.
+
+use std::collections::BTreeMap;
+
+use cairn_api_types::{
+    Raw,
+    accounts::{MoveReference, Movement, StatementEntry},
+};
+use cairn_ledger::block::Place;
+use cairn_query::{Query, StoreError};
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::{catalog::parsed_at, stored::StoredTransaction};
+
+/// The entries of the first movements. It ends early when it has read more than `bytes_max`.
+pub fn of(
+    query: &Query,
+    movements: &[Movement],
+    bytes_max: usize,
+) -> Result<Vec<StatementEntry>, StoreError> {
+    let (mut entries, mut bytes) = (Vec::new(), 0);
+    for movement in movements {
+        if bytes > bytes_max {
+            break;
+        }
+        let place = Place { height: movement.decided.height, index: movement.decided.index };
+        let (stored, body) = StoredTransaction::at(query, place, None)?;
+        bytes += body.len();
+        let mut entry = StatementEntry::from(movement.clone());
+        if stored.terms.lock.is_some() || stored.terms.payout().is_some() {
+            let parsed = parsed_at(query, place)?;
+            entry.moved = parsed.moved().map(MoveReference::from);
+            let others = parsed.moved().map(|record| match stored.terms.arrival {
+                Some(_) => record.refund.keys(),
+                None => record.receiver.keys(),
+            });
+            // A lock can also pay keys of this ledger, which have no part in the move.
+            if stored.terms.lock.is_none() || movement.net.own + movement.net.joint < 0 {
+                cairn_accounts::add_counterparties(&mut entry.movement, others.unwrap_or_default());
+            }
+        }
+        entry.metadata =
+            stored.metadata.filter(|_| stored.erased.is_none()).and_then(without_terms);
+        entry.erased = stored.erased;
+        entries.push(entry);
+    }
+    Ok(entries)
+}
+
+/// Metadata without `$cairn`, with its values as they were written; `None` if it has no other member.
+fn without_terms(metadata: Box<RawValue>) -> Raw {
+    let members = serde_json::from_str::<BTreeMap<String, Box<RawValue>>>(metadata.get());
+    let Ok(mut members) = members else { return Some(metadata) };
+    members.remove("$cairn");
+    to_raw_value(&members).ok().filter(|_| !members.is_empty())
+}

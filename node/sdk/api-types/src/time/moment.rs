@@ -1,0 +1,87 @@
+//! Reads days and instants.
+
+use jiff::{
+    Timestamp,
+    civil::{Date, DateTime},
+    fmt::temporal::{Pieces, PiecesOffset, TimeZoneAnnotationKind},
+    tz::TimeZone,
+};
+
+use super::{CYCLE_MS, CYCLE_YEARS, TimeError, Zone};
+
+/// The last millisecond of 9999 in UTC. Few programs can show a later time.
+const LAST_MS: u64 = 253_402_300_799_999;
+
+/// A day or an instant, in Unix milliseconds. What is before 1970 counts as 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Moment {
+    /// The instant, or the first millisecond of the day.
+    pub first_ms: u64,
+    /// The instant, or the last millisecond of the day.
+    pub last_ms: u64,
+    /// Whether the text has no time of day.
+    pub is_day: bool,
+    /// The zone or the offset that the text names.
+    pub zone: Option<Zone>,
+}
+
+impl Moment {
+    /// Reads a day or an instant. If the text names no zone, it is in `default`.
+    pub fn parse(text: &str, default: Zone) -> Result<Self, TimeError> {
+        if text.bytes().all(|byte| byte.is_ascii_digit()) {
+            // Other numbers are years, days without hyphens, seconds or microseconds.
+            let ms = text.parse::<u64>().ok().filter(|_| (13..=15).contains(&text.len()));
+            let ms = ms.ok_or(TimeError::NoTime)?;
+            return Ok(Self { first_ms: ms, last_ms: ms, is_day: false, zone: Some(Zone::UTC) });
+        }
+        let pieces = Pieces::parse(text).map_err(|_| TimeError::NoTime)?;
+        let (zone, written) = (zone_of(&pieces)?, pieces.date());
+        let rules = zone.unwrap_or(default).rules();
+        let (years, shift) = if written.year() > 9000 { (CYCLE_YEARS, CYCLE_MS) } else { (0, 0) };
+        let day = valid(Date::new(written.year() - years, written.month(), written.day()))?;
+        let ms = |time: Timestamp| shift.saturating_add_signed(time.as_millisecond());
+        if let Some(time) = pieces.time() {
+            let ms = ms(instant(day.to_datetime(time), &pieces, &rules)?);
+            return Ok(Self { first_ms: ms, last_ms: ms, is_day: false, zone });
+        }
+        let start = |day: Date| valid(rules.to_timestamp(day.into())).map(ms);
+        let last_ms = start(valid(day.tomorrow())?)?.saturating_sub(1);
+        Ok(Self { first_ms: start(day)?, last_ms, is_day: true, zone })
+    }
+
+    /// As a deadline, which is the first millisecond that is too late. A day counts until its end.
+    pub fn deadline_ms(self) -> u64 {
+        if self.is_day { (self.last_ms + 1).min(LAST_MS) } else { self.first_ms }
+    }
+}
+
+fn valid<T>(result: Result<T, jiff::Error>) -> Result<T, TimeError> {
+    result.map_err(|_| TimeError::NoTime)
+}
+
+fn zone_of(pieces: &Pieces<'_>) -> Result<Option<Zone>, TimeError> {
+    let offset = pieces.to_numeric_offset().map(Zone::fixed);
+    match pieces.time_zone_annotation().map(|it| it.kind()) {
+        None => Ok(offset),
+        Some(TimeZoneAnnotationKind::Offset(offset)) => Ok(Some(Zone::fixed(*offset))),
+        // The offset suffices where the zone is unknown.
+        Some(TimeZoneAnnotationKind::Named(name)) => {
+            name.as_str().parse::<Zone>().or_else(|unknown| offset.ok_or(unknown)).map(Some)
+        }
+        Some(_) => Err(TimeError::NoTime),
+    }
+}
+
+fn instant(local: DateTime, pieces: &Pieces<'_>, rules: &TimeZone) -> Result<Timestamp, TimeError> {
+    let Some(written) = pieces.to_numeric_offset() else {
+        return rules.to_ambiguous_timestamp(local).unambiguous().map_err(|_| TimeError::Ambiguous);
+    };
+    let time = valid(written.to_timestamp(local))?;
+    let actual = rules.to_offset(time);
+    // By RFC 9557, Z gives the instant and says nothing about the zone.
+    if written != actual && !matches!(pieces.offset(), Some(PiecesOffset::Zulu)) {
+        return Err(TimeError::OtherOffset(Zone::fixed(actual).to_string()));
+    }
+    Ok(time)
+}
