@@ -209,7 +209,12 @@ fn note_guessable(receipt: &Json) {
 
 /// The keys that sign. The first is the issuer, or receives the remainder of a transfer.
 pub(super) fn signers(signer: &Signer, context: &Context) -> Result<Vec<SigningKey>, Failure> {
-    context.profile.keys(signer)?.iter().map(|file| crate::key::private(file)).collect()
+    context
+        .profile
+        .keys(signer)?
+        .iter()
+        .map(|file| cairn_keys::member::MemberKey::read(file)?.for_owner())
+        .collect()
 }
 
 /// The key of a command that one key signs.

@@ -186,7 +186,6 @@ fn create(
         home: home.transpose()?,
         ..ClassDefinition::default()
     })?;
-    check_unique(&class)?;
     version.declare(&client, &class, &keys)
 }
 
@@ -257,7 +256,7 @@ impl Version {
         let (client, own) = (client.library(), Vec::from_iter(keys));
         if self.is_printed() {
             let mut prepared = client.prepare_class(class, &self.signing(keys)).map_err(invalid)?;
-            prepared.sign(&own);
+            prepared.try_sign(&own).map_err(Failure::general)?;
             return Ok(cosign::printed(&prepared));
         }
         let sent = client.declare_class(class, &own).map_err(invalid)?;
@@ -305,23 +304,6 @@ fn schema(flag: &str, value: Option<&str>) -> Result<Option<Box<RawValue>>, Fail
 fn field(text: &str) -> Result<String, &'static str> {
     let why = "give one --unique for each field; each is unique on its own";
     if text.contains(',') { Err(why) } else { Ok(text.trim().to_owned()) }
-}
-
-/// A mistyped unique field would spoil the name of the class for ever.
-fn check_unique(class: &ClassDefinition) -> Result<(), Failure> {
-    let schema =
-        class.data_schema.as_deref().map(crate::context::client::json_of).unwrap_or_default();
-    let is_unknown = |field: &&String| {
-        let is_required = schema["required"].elements().iter().any(|it| it == field.as_str());
-        !schema["properties"].is_null()
-            && schema["properties"][field.as_str()].is_null()
-            && !is_required
-    };
-    class.unique.iter().find(is_unknown).map_or(Ok(()), |field| {
-        Err(Failure::general(format!(
-            "--unique {field}: the schema has no such property. Unique fields never change: correct it, or add it to the schema"
-        )))
-    })
 }
 
 fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Failure> {

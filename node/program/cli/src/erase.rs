@@ -21,7 +21,6 @@ use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
 use crate::{
-    ballot,
     console::{pasted::pasted, print::Printed},
     context::{
         Context,
@@ -179,7 +178,7 @@ fn erase(
     Ok(Printed::fields(&fields, json))
 }
 
-/// Sends the votes that this member has not cast yet. A plan is no [`ballot::Ballot`]: it can need several elections,
+/// Sends the votes that this member has not cast yet. A plan is no [`cairn_client::ballot::Ballot`]: it can need several elections,
 /// and its declarations take the path of every other erasure.
 fn vote(
     client: &cairn_client::Client,
@@ -192,9 +191,11 @@ fn vote(
     {
         let has_voted = VoteCount::of(&planned.voters).has_voted(member.public());
         if !has_voted && cast.insert(erasure.vote_key(&member.public())) {
-            ballot::commit(client, member, |key| {
-                erasure.vote(chain, key).map_err(Failure::general)
-            })?;
+            let vote =
+                member.sign_with(|key| erasure.vote(chain, key).map_err(Failure::general))??;
+            client
+                .send(&vote, cairn_client::Wait::Committed)
+                .map_err(crate::context::client::repeatable_failure)?;
         }
     }
     Ok(())

@@ -157,7 +157,7 @@ fn sign(file: &GroupFile, signer: &Signer, context: &Context) -> Result<Printed,
     let (client, mut review) = file.review(context)?;
     note!("{}", review::with_members(&review, client.library()).table);
     review.check_state().map_err(|error| failed(error, REMEDY))?;
-    if review.group.sign(&Vec::from_iter(&keys)) == 0 {
+    if review.group.try_sign(&Vec::from_iter(&keys)).map_err(failure)? == 0 {
         return Err(cosign::not_needed(&file.file, &keys));
     }
     Ok(printed(&review.group))

@@ -85,10 +85,7 @@ pub(super) fn private(file: &Path) -> Result<SigningKey, Failure> {
         MemberKey::Local(key) => Ok(SigningKey::from_seed(key.seed())),
         MemberKey::External(_) => Err(Failure::new(
             ExitCode::Key,
-            format!(
-                "{} is a signer file and has no private key: it serves validators, `cairn federation` and `cairn policy`",
-                file.display()
-            ),
+            format!("{} is a signer file and has no private key", file.display()),
         )),
     }
 }

@@ -7,7 +7,6 @@
 //! * `context` has the profile, the client with its error messages, and names and dates in flags.
 //! * `admin_port` sends requests to a node's admin port.
 //! * `validator_config` reads a validator's configuration.
-//! * `ballot` casts a member's vote.
 
 #[macro_use]
 mod console;
@@ -18,7 +17,6 @@ mod archive;
 mod asset;
 mod attest;
 mod backup;
-mod ballot;
 mod bigchaindb;
 mod certified;
 mod class;

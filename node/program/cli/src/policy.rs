@@ -13,11 +13,10 @@ use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 use crate::{
-    ballot::{self, Ballot, Standing},
     console::print::Printed,
     context::{
         Context,
-        client::{Client, failure},
+        client::{Client, failure, repeatable_failure},
         ledgers::Ledgers,
         names,
         profile::{Connection, Signer},
@@ -124,69 +123,27 @@ fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
         (MemberKey::read(file)?, Ledgers::open(&arguments.connection, context)?.first()?);
     let client = client.library();
     let chain = client.chain_for_terms().map_err(failure)?;
-    let current = || client.policy().map(|it| Policy::from(it.policy)).map_err(failure);
     // The vote builds on the policy in force, which a validator that is behind does not know.
     client.current_height().map_err(|error| failure(error).advise("no vote was sent"))?;
-    let before = current()?;
+    let before = Policy::from(client.policy().map_err(failure)?.policy);
     let policy = arguments.applied_to(&before);
     if policy == before {
         note!("this policy is in force already, and needs no vote");
         return Ok(if arguments.dry_run { Printed::nothing() } else { in_force(&policy) });
     }
     let policy = Policy { number: before.number.saturating_add(1), ..policy };
-    let ballot = PolicyBallot { client, chain, member: key.public(), policy: &policy };
     if arguments.dry_run {
-        note!("{}", proposed(&ballot.read_votes()?).table.trim_end());
-        let table =
-            format!("{}\n", String::from_utf8_lossy(&key.sign_with(|key| ballot.vote(key))??));
-        return Ok(Printed { table, json: None });
+        client.member_name(key.public()).map_err(failure)?;
+        note!("{}", proposed(&client.policy_votes(&policy).map_err(failure)?).table.trim_end());
+        let vote = key.sign_with(|key| policy.vote(chain, key))?.map_err(Failure::general)?;
+        return Ok(Printed { table: format!("{}\n", String::from_utf8_lossy(&vote)), json: None });
     }
-    let result = ballot::cast(&ballot, client, &key).map(|standing| match standing {
-        Standing::Open(votes) => proposed(&votes),
-        Standing::InForce => in_force(&policy),
-    });
-    // Other members may have ended the election meanwhile.
-    match current() {
-        Ok(now) if now == policy => Ok(in_force(&policy)),
-        Ok(now) if now.number >= policy.number => Err(Failure::general(
-            "another policy has come into force meanwhile: read it with `cairn policy show` before you vote again",
-        )),
-        Ok(_) | Err(_) => result,
-    }
-}
-
-struct PolicyBallot<'a> {
-    client: &'a cairn_client::Client,
-    chain: ChainId,
-    member: PublicKey,
-    policy: &'a Policy,
-}
-
-impl Ballot for PolicyBallot<'_> {
-    type Votes = PolicyVotes;
-    const SUBJECT: &'static str = "policy";
-
-    fn read_votes(&self) -> Result<PolicyVotes, Failure> {
-        let (votes, key) = (self.client.policy_votes(self.policy).map_err(failure)?, self.member);
-        if votes.voters.iter().all(|it| it.member_key != key) {
-            return Err(Failure::general(format!(
-                "{key} is not the member key of a validator: `cairn federation members` lists them"
-            )));
-        }
-        Ok(votes)
-    }
-
-    fn count(votes: &PolicyVotes) -> VoteCount<'_> {
-        VoteCount::of(&votes.voters)
-    }
-
-    fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
-        self.policy.vote(self.chain, member).map_err(Failure::general)
-    }
-
-    fn declaration(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
-        self.policy.declaration(self.chain, member).map_err(Failure::general)
-    }
+    let open = key.sign_with(|key| {
+        client.vote_for_policy(policy.classes_only, policy.class_makers.as_deref(), key)
+    })?;
+    Ok(open
+        .map_err(repeatable_failure)?
+        .map_or_else(|| in_force(&policy), |votes| proposed(&votes)))
 }
 
 fn in_force(policy: &Policy) -> Printed {

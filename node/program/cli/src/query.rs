@@ -2,7 +2,7 @@
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    ErrorCode, PublicKey, Query,
+    ErrorCode, PublicKey, Query, Searched, TextMatch,
     api::{Count, Explain},
     ledger::ids::Hash,
 };
@@ -440,38 +440,32 @@ fn explained(Explain { index, steps, examined }: &Explain) -> String {
 
 fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     let ledgers = Ledgers::reading(&words.connection, context)?;
-    let (path, field) = match words.collection {
-        TextCollection::Assets => ("/api/v1/assets", "data"),
-        TextCollection::Metadata => ("/api/v1/metadata", "metadata"),
+    let (within, field) = match words.collection {
+        TextCollection::Assets => (Searched::Assets, "data"),
+        TextCollection::Metadata => (Searched::Metadata, "metadata"),
     };
-    let mut pairs = vec![("search", words.words.clone())];
     // One more shows whether there are more.
-    pairs.extend(words.limit.map(|limit| ("limit", (limit.min(1 << 32) + 1).to_string())));
-    let target = format!("{path}{}", query(pairs));
+    let limit = words.limit.map(|limit| limit.min(1 << 32) + 1);
     ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
-        let answer = part.client.get(&target)?;
-        warn_of_lag(&part.client, answer.height);
-        let found = answer.json()?;
+        let found = part
+            .client
+            .library()
+            .search(&words.words, within, limit)
+            .map_err(crate::context::client::failure)?;
         let shown = if field == "data" { cells::data } else { cells::metadata };
-        let row = |item: &Json| Row::line(vec![text(&item["id"]), free(&shown(item))], item);
+        let row = |it: &TextMatch| {
+            let mut item = Json::Object(Vec::new());
+            item.set(field, crate::context::client::json_of(&it.content));
+            item.set("id", Json::from(serde_json::json!(it.id)));
+            Row::line(vec![it.id.to_string(), free(&shown(&item))], &item)
+        };
         let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
-        let page = found.elements().iter().take(most).map(row).collect();
+        let page = found.items.iter().take(most).map(row).collect();
         if rows.print(page)? {
-            check_end(found.elements().len(), most, answer.is_incomplete)?;
+            check_end(found.items.len(), most, !found.is_complete)?;
         }
         Ok(())
     })
-}
-
-/// The validator has waited for its index, but API v1 cannot demand a height.
-fn warn_of_lag(client: &Client, indexed: Option<u64>) {
-    let latest = client.library().seen_height().0;
-    if let Some(indexed) = indexed.filter(|it| *it < latest) {
-        note!(
-            "warning: the search index lags: it has {indexed} of {latest} blocks, so newer results are \
-             missing. Search again later"
-        );
-    }
 }
 
 /// Fails if the server ended a search with fewer results than were wanted.

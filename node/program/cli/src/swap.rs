@@ -75,6 +75,9 @@ pub(super) struct Accept {
     /// Accept only if you get exactly this
     #[arg(long, value_name = "ASSET[:AMOUNT]", requires = "give")]
     get: Vec<Quantity>,
+    /// Accept only if all transfers, or that of one asset, have exactly this metadata
+    #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
+    metadata: Vec<(Option<AssetName>, String)>,
     /// Do not ask, also on a terminal
     #[arg(short, long)]
     yes: bool,
@@ -104,20 +107,8 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
     let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
     let assets: Vec<_> = gives.into_keys().chain(gets.into_keys()).collect();
-    // `None`, for all assets, is first in the order of this map.
-    let mut metadata = BTreeMap::new();
-    for (name, text) in &arguments.metadata {
-        let asset = name.as_ref().map(|name| ledgers.resolve(name)).transpose()?;
-        let is_repeated = metadata.insert(asset, json_text("--metadata", text)?).is_some();
-        if is_repeated || asset.is_some_and(|it| !assets.contains(&it)) {
-            return Err(Failure::general(
-                "give --metadata at most once for all, and once for each asset of the swap",
-            ));
-        }
-    }
-    for (only, text) in metadata {
-        let chosen = assets.iter().filter(|asset| only.is_none_or(|it| it == **asset));
-        swap = chosen.fold(swap, |swap, asset| swap.metadata(*asset, &text));
+    for (asset, text) in by_asset(&arguments.metadata, &assets, &ledgers)? {
+        swap = swap.metadata(asset, text);
     }
     let client = ledgers.first()?.0;
     let named = client.shard_name().filter(|_| ledgers.shards().is_none());
@@ -131,7 +122,7 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
 }
 
 fn accept(
-    Accept { give, get, yes, signer, file }: &Accept,
+    Accept { give, get, metadata, yes, signer, file }: &Accept,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let asks = !yes && give.is_empty();
@@ -152,6 +143,11 @@ fn accept(
                 "the offer differs from {flag}; nothing was signed"
             )));
         }
+    }
+    for (asset, text) in
+        by_asset(metadata, &Vec::from_iter(offer.assets.keys().copied()), &ledgers)?
+    {
+        offer.check_metadata(&asset, text).map_err(failure)?;
     }
     if offer.state == GroupState::Open {
         if let Some(other) = offer.group.missing().iter().find(|it| **it != key.public()) {
@@ -189,6 +185,28 @@ fn resolved(all: &[Quantity], ledgers: &Ledgers) -> Result<BTreeMap<TransactionI
             "--give or --get names an asset twice: name it once, with the sum",
         )),
     }
+}
+
+/// The metadata that the flags give to each of these assets.
+fn by_asset(
+    flags: &[(Option<AssetName>, String)],
+    assets: &[TransactionId],
+    ledgers: &Ledgers,
+) -> Result<Vec<(TransactionId, String)>, Failure> {
+    let mut given = BTreeMap::new();
+    for (name, text) in flags {
+        let asset = name.as_ref().map(|name| ledgers.resolve(name)).transpose()?;
+        let is_repeated = given.insert(asset, json_text("--metadata", text)?).is_some();
+        if is_repeated || asset.is_some_and(|it| !assets.contains(&it)) {
+            return Err(Failure::general(
+                "give --metadata at most once for all, and once for each asset of the swap",
+            ));
+        }
+    }
+    Ok(assets
+        .iter()
+        .filter_map(|it| Some((*it, given.get(&Some(*it)).or(given.get(&None))?.clone())))
+        .collect())
 }
 
 /// Parses `JSON`, `@FILE`, and either of them after `ASSET=`.

@@ -21,7 +21,8 @@ impl Client {
         let mut statement = content.clone().about(about).deterministic();
         loop {
             let sent = self.create(&statement, issuer)?;
-            let is_revoked = sent.resubmitted && sent.is_committed && self.is_revoked(&sent.id)?;
+            let is_revoked =
+                sent.resubmitted && sent.is_committed && self.revocation(&sent.id)?.is_some();
             if !is_revoked || self.transaction(&sent.id)?.mark().is_some() {
                 return Ok(sent);
             }
@@ -47,8 +48,14 @@ impl Client {
     }
 
     /// The only transfer that a statement can have is its revocation.
-    fn is_revoked(&self, statement: &TransactionId) -> Result<bool> {
+    pub(crate) fn revocation(&self, statement: &TransactionId) -> Result<Option<TransactionId>> {
         self.current_height()?;
-        Ok(self.history(statement).items().collect::<Result<Vec<_>>>()?.len() > 1)
+        Ok(self
+            .history(statement)
+            .items()
+            .take(2)
+            .collect::<Result<Vec<_>>>()?
+            .get(1)
+            .map(|it| it.id))
     }
 }

@@ -1,5 +1,7 @@
 //! Declares classes and their next versions.
 
+mod fields;
+
 use cairn_api_types::ClassVersion;
 use cairn_ledger::{
     class::Class,
@@ -122,7 +124,7 @@ impl Client {
     pub fn declare_class(&self, class: &ClassDefinition, keys: &[&SigningKey]) -> Result<Sent> {
         let signers: Vec<_> = keys.iter().map(|key| key.public()).collect();
         let mut prepared = self.prepare_class(class, &signers)?;
-        prepared.sign(keys);
+        prepared.try_sign(keys)?;
         self.send(&prepared.signed().ok_or(PaymentError::SignatureMissing)?, Wait::Committed)
     }
 
@@ -137,6 +139,9 @@ impl Client {
     ) -> Result<Prepared> {
         let (data, mut signers) = (class.to_json(), signers.to_vec());
         Class::parse(data.as_bytes()).map_err(Error::refused)?;
+        if let Err(error) = class.check_fields(None) {
+            class.check_fields(Some(&self.current_class(&class.name).map_err(|_| error)?))?;
+        }
         make_set(&mut signers);
         if signers.is_empty() {
             return Err(PaymentError::NoKey.into());
@@ -201,6 +206,17 @@ impl Client {
         self.confirmed_class(&found, name, version)?;
         let definition = serde_json::from_str(found.definition.get());
         Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, found.id))
+    }
+
+    /// The version of its class that an asset has.
+    pub(crate) fn class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
+        let declared = self.origin(asset).and_then(|origin| {
+            origin.class.map(|it| Ok(self.declared(&it.name, Some(it.version))?.0)).transpose()
+        });
+        match declared {
+            Err(error) if error.needs_state() => self.class_from_state(asset),
+            found => found,
+        }
     }
 
     fn confirmed_class(

@@ -12,10 +12,10 @@ use cairn_ledger::{
 use cairn_seal::free_form;
 
 use crate::{
-    Client, Difference, Error, ErrorCode, Height, Notice, Operation, PaymentError, Prepared,
-    Protection, PublicKey, Repeatable, Result, SealingError, Seals, Sent, Share, Signed,
+    Client, Difference, Error, ErrorCode, Height, NotFound, Notice, Operation, PaymentError,
+    Prepared, Protection, PublicKey, Repeatable, Result, SealingError, Seals, Sent, Share, Signed,
     SigningKey, TermsError, TransactionId, Transient, Wait,
-    idempotency::{Earlier, key_of, random_key},
+    idempotency::{Earlier, key_of, random_key, random_name},
     outbox::{Content, Template},
     sealing::Salting,
     sending::{checked_metadata, has_members},
@@ -28,7 +28,7 @@ pub struct Create {
     data: String,
     metadata: String,
     seals: Seals,
-    shares: Vec<Share>,
+    pub(crate) shares: Vec<Share>,
     pub(crate) class: Option<String>,
     /// Without the class, whose version is read at each call.
     pub(crate) terms: Terms,
@@ -260,6 +260,13 @@ impl<'a> Creation<'a> {
     /// Adds terms, protection and the idempotency key.
     fn completed(self, client: &Client) -> Result<Self> {
         let Self { asset, issuer, .. } = self;
+        // The ledger also takes the id of a transfer, and no asset would show that statement.
+        if let Some(Subject::Asset(subject)) = asset.terms.about
+            && let Err(error @ (Error::NotFound(NotFound::IsTransfer { .. }) | Error::Transient(_))) =
+                client.origin(&subject)
+        {
+            return Err(error);
+        }
         let class = client.class_of(asset)?;
         let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
         let metadata = client.with_terms(&self.metadata, &terms)?;
@@ -279,6 +286,10 @@ impl<'a> Creation<'a> {
         // The ledger commits a body with terms once, whatever its signature is.
         let key = match key_of(client, issuer, asset.idempotency_key.as_deref())? {
             None if asset.is_deterministic => unsalted_key.filter(|_| !derives),
+            // An external key cannot tell equal calls apart by their signatures.
+            None if self.secret.is_some_and(SigningKey::is_external) => {
+                key_of(client, issuer, Some(&random_name()))?
+            }
             None => (has_terms || is_sealed).then(|| random_key(issuer)),
             named => named,
         };
@@ -333,7 +344,7 @@ impl<'a> Creation<'a> {
     fn sign(&self, issuer: &SigningKey) -> Result<Vec<u8>> {
         let distinct = (!self.asset.is_deterministic).then(|| issuer.with_entropy(clock::random()));
         let mut prepared = self.prepare()?;
-        prepared.sign(&[distinct.as_ref().unwrap_or(issuer)]);
+        prepared.try_sign(&[distinct.as_ref().unwrap_or(issuer)])?;
         Ok(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
     }
 

@@ -68,6 +68,9 @@ pub enum Error {
     /// No shard can take the call.
     #[error(transparent)]
     Shard(Box<ShardError>),
+    /// The signer of an [external key](crate::SigningKey::external) has failed.
+    #[error("{0}; this transaction was not sent")]
+    Signer(#[from] cairn_ledger::signature::SignError),
     /// A setting of the client is invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
@@ -182,6 +185,9 @@ pub enum Transient {
     /// No two validators gave the same answer about this subject.
     #[error("no second validator confirms {0}: try again, or add the URL of another")]
     Unconfirmed(&'static str),
+    /// The search index of this validator lacks blocks that the client has seen.
+    #[error("the search index of {0} lags: try again")]
+    IndexLags(String),
 }
 
 /// A failed connection to one validator.
@@ -322,6 +328,11 @@ pub enum NotFound {
     /// The transaction with this id was refused.
     #[error("transaction {0} was refused")]
     Refused(TransactionId),
+    /// No transaction that counts has attached the file with this SHA-256.
+    #[error(
+        "no such transaction has this file (SHA-256 {0}): it was changed, revoked, or never attached"
+    )]
+    File(cairn_ledger::ids::Hash),
 }
 
 /// An invalid setting.

@@ -108,7 +108,12 @@ impl Group {
     /// Signs every input that names one of these keys, and returns the number of new signatures. Read the
     /// [`Client::review`] of another party's group first.
     pub fn sign(&mut self, keys: &[&SigningKey]) -> usize {
-        self.members.iter_mut().map(|member| member.prepared.sign(keys)).sum()
+        self.try_sign(keys).unwrap_or(0)
+    }
+
+    /// The same, with the error of an [external](SigningKey::external) signer.
+    pub fn try_sign(&mut self, keys: &[&SigningKey]) -> Result<usize> {
+        self.members.iter_mut().map(|member| Ok(member.prepared.try_sign(keys)?)).sum()
     }
 
     /// Adds the signatures of another copy of this group.

@@ -37,6 +37,11 @@ pub(crate) fn random_key(payer: PublicKey) -> IdempotencyKey {
     IdempotencyKey { payer, hash: Hash(clock::random()) }
 }
 
+/// A random text for an idempotency key.
+pub(crate) fn random_name() -> String {
+    Hash(clock::random()).to_string()
+}
+
 impl Client {
     /// Whether a committed transaction has the idempotency key with this text.
     pub(crate) fn has_used(&self, payer: PublicKey, text: &str) -> Result<bool> {
@@ -89,7 +94,8 @@ impl Earlier {
         signer: Option<&SigningKey>,
     ) -> bool {
         let (own, is_erased) = (self.transaction.bytes(), self.transaction.mark().is_some());
-        let (equal, is_certain) = Sealed::read(own).compare(draft, signer);
+        let (equal, is_certain) =
+            Sealed::read(own).compare(draft, signer.filter(|it| !it.is_external()));
         if !is_certain {
             client.notify(&Notice::NotCompared(self.sent.id));
         }

@@ -2,7 +2,9 @@
 
 mod accounts;
 mod attest;
+pub mod ballot;
 mod batches;
+mod blank;
 mod builder;
 mod catalog;
 mod certified;
@@ -14,6 +16,7 @@ mod erasures;
 mod error;
 mod escrow;
 mod exchange;
+mod files;
 mod groups;
 pub mod http;
 mod idempotency;
@@ -28,6 +31,7 @@ mod pruned;
 mod reads;
 mod receipts;
 mod sealing;
+mod search;
 mod second_opinions;
 mod sending;
 mod shards;
@@ -63,6 +67,7 @@ pub use self::{
     },
     escrow::{EscrowEnd, Escrowed},
     exchange::{Group, GroupState, Party, Review, Split, Swap},
+    files::AttachedBy,
     groups::signed_unit,
     moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
@@ -70,6 +75,7 @@ pub use self::{
     pages::{Pages, Query},
     receipts::Receipt,
     sealing::{Protection, PublishedKey, Repeatable, Seals},
+    search::{Searched, TextMatch, TextMatches},
     sending::{Sent, Signed, Wait},
     shards::{OnShard, ShardEntry, ShardList, ShardedBalance, Shards},
     stream::{RawEvent, Stream, Subscription},
@@ -78,8 +84,9 @@ pub use self::{
     unspent::{Unspent, condition_of, output_condition},
 };
 
-/// Private keys, and the key files of the `cairn` command.
+/// Addresses, private keys, and the key files of the `cairn` command.
 pub mod keys {
+    pub use cairn_api_types::address::{AddressError, address_of, parse_key};
     pub use cairn_keys::{InvalidKey, KeyFileError, generate, load, parse, private_text, save};
 }
 

@@ -122,7 +122,7 @@ impl Move {
             Some(amount) => transfer.share(Share { amount, condition }),
             None => transfer.everything_to(condition),
         };
-        let key = self.idempotency_key.clone().unwrap_or_else(|| Hash(clock::random()).to_string());
+        let key = self.idempotency_key.clone().unwrap_or_else(crate::idempotency::random_name);
         transfer.metadata(&self.metadata).seals(self.seals.clone()).idempotency_key(key)
     }
 }

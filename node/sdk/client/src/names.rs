@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use cairn_api_types::AssetHome;
-use cairn_base::text::bare;
+use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     class::{Class, is_name, unique_form},
     json::Value,
@@ -62,7 +62,7 @@ impl FromStr for AssetName {
     type Err = InvalidAssetName;
 
     fn from_str(text: &str) -> Result<Self, InvalidAssetName> {
-        let text = bare(text);
+        let text = if text.contains('/') { unquoted(text) } else { bare(text) };
         if text.len() >= MISTYPED_ID_DIGITS && text.bytes().all(|it| it.is_ascii_hexdigit()) {
             return text.parse().map(Self::Id).map_err(|_| InvalidAssetName);
         }
@@ -74,6 +74,16 @@ impl FromStr for AssetName {
         };
         name.ok_or(InvalidAssetName)
     }
+}
+
+/// `CLASS/VALUE` without a pair of quotes around it. Any other last character belongs to the value, as in `screen/24"`.
+fn unquoted(text: &str) -> &str {
+    const PAIRS: [(char, char); 6] =
+        [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('„', '“'), ('‘', '’')];
+    let inner = |(open, close): (char, char)| {
+        text.trim_matches(is_blank).strip_prefix(open)?.strip_suffix(close)
+    };
+    PAIRS.into_iter().find_map(inner).unwrap_or(text).trim_start_matches(is_blank).trim_ascii_end()
 }
 
 impl fmt::Display for AssetName {
@@ -102,6 +112,12 @@ impl Client {
                 value.map_or_else(|| self.first_two(&class), |it| self.with_value(&class, it));
             Ok(Some(found?).filter(|it| !it.is_empty()))
         })?;
+        // A pasted name can end with an invisible character that no value has.
+        if let (None, Some(value)) = (&found, value)
+            && let Some(shorter) = value.strip_suffix(is_blank).filter(|it| !it.is_empty())
+        {
+            return self.resolve(&AssetName::Unique(class.name, shorter.to_owned()));
+        }
         let form = |field| format!("{}/{field}={}", class.name, value.unwrap_or("VALUE"));
         Err(Error::from(match found {
             Some(assets) if assets.len() == 1 => return Ok(assets[0]),

@@ -67,4 +67,8 @@ pub enum Notice<'a> {
         /// The validator that is asked next.
         url: &'a str,
     },
+    /// The ledger has this vote of the member.
+    VotedAlready,
+    /// The first transaction is a statement that has attached the file, and the second has revoked it.
+    Revoked(TransactionId, TransactionId),
 }

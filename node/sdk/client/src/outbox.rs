@@ -144,6 +144,16 @@ impl Outbox {
         struct Stored {
             name: String,
         }
+        // A local setting outlasts its statement only in a transaction, which ROLLBACK would take from the caller.
+        db.text("SELECT set_config('cairn.probe', 'open', true)", &[])
+            .map_err(OutboxError::Database)?;
+        let probe =
+            db.text("SELECT current_setting('cairn.probe')", &[]).map_err(OutboxError::Database)?;
+        if probe.as_deref() == Some("open") {
+            let message =
+                "a two-phase commit begins its own transaction: end the open one first".to_owned();
+            return Err(OutboxError::Declined { code: "SETUP".to_owned(), message });
+        }
         db.text("BEGIN", &[]).map_err(OutboxError::Database)?;
         let mut open = Open { db, is_ended: false };
         let claimed = self.claim(open.db, write, true)?;

@@ -81,11 +81,27 @@ impl Seals {
             let mut paths = Vec::from(paths_of(name));
             paths.retain(|path| contents.iter().any(|it| has_field(it, path)));
             if paths.is_empty() {
+                paths_of(name)
+                    .iter()
+                    .try_for_each(|path| check_way(path, contents, &Audiences::new()))?;
                 return Err(SealingError::NoField(name.clone()).into());
             }
             paths.into_iter().for_each(|path| found.entry(path).or_default().extend(readers));
         }
         Ok(found)
+    }
+
+    /// Fails if a field that is nearly one of these is not among the `sealed` ones.
+    pub(crate) fn check_spelling(&self, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
+        self.0
+            .keys()
+            .flat_map(|name| paths_of(name))
+            .try_for_each(|path| check_spelling(&path, contents, sealed))
+    }
+
+    /// Checks the names against all members of a group, of which each then takes [`Self::within`].
+    pub(crate) fn check_group(&self, contents: &[Vec<u8>]) -> Result<()> {
+        self.check_spelling(contents, &self.paths_in(contents)?)
     }
 
     /// Those for one member of a group.
@@ -133,7 +149,8 @@ impl Protection {
             let terms = Terms { chain: self.chain, ..Terms::default() }.add_to("null");
             draft = cairn_seal::with_terms(&draft, &terms.map_err(PaymentError::Build)?)?;
         }
-        Ok(cairn_seal::protect(&draft, salt, &self.fields, signer)?)
+        // The other libraries cannot compare sealed values by an external key.
+        Ok(cairn_seal::protect(&draft, salt, &self.fields, signer.filter(|it| !it.is_external()))?)
     }
 
     /// An upper bound for the bytes that envelopes add to metadata.
@@ -203,15 +220,8 @@ impl Client {
         metadata: &str,
         seals: &Seals,
     ) -> Result<Protection> {
-        let class = || match self.origin(asset)?.class {
-            Some(it) => self.declared(&it.name, Some(it.version)).map(|(class, _)| Some(class)),
-            None => Ok(None),
-        };
         let asks = has_data(&free_form("null", metadata)) && self.salting()? == Salting::On;
-        let class = match if asks { class() } else { Ok(None) } {
-            Err(error) if error.needs_state() => self.class_from_state(asset)?,
-            found => found?,
-        };
+        let class = if asks { self.class_of_asset(asset)? } else { None };
         self.protection_of((None, metadata), class.as_ref(), seals)
     }
 
@@ -226,6 +236,7 @@ impl Client {
         if let Some(class) = class {
             self.add_demands(class, contents, &mut audiences)?;
         }
+        seals.check_spelling(contents, &audiences)?;
         if audiences.is_empty() {
             let salting = match contents.iter().find(|it| has_data(it)) {
                 None => Salting::Off,
@@ -247,7 +258,9 @@ impl Client {
             return Err(SealingError::Unique(field.clone()).into());
         }
         let mut demands = Vec::from_iter(&class.sealed);
-        demands.retain(|demand| contents.iter().any(|it| has_field(it, &demand.field)));
+        demands.retain(|demand| {
+            is_covered(&demand.field, to) || contents.iter().any(|it| has_field(it, &demand.field))
+        });
         if !demands.is_empty() {
             self.confirm_version(class)?;
         }
@@ -261,7 +274,10 @@ impl Client {
                 self.notify(&Notice::DemandedReaders { field: &demand.field, readers: &added });
             }
         }
-        check_spelling(class, contents, to)
+        class.sealed.iter().try_for_each(|demand| {
+            check_way(&demand.field, contents, to)
+                .and_then(|()| check_spelling(&demand.field, contents, to))
+        })
     }
 
     /// A chain that takes salt always will, so that answer is kept.
@@ -285,21 +301,32 @@ impl Client {
     }
 }
 
-/// Fails for a field in clear that differs from a demanded one only by case or white space. Validators accept it.
-fn check_spelling(class: &Class, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
-    let is_clear =
-        |path: &String| !sealed.keys().any(|it| format!("{path}.").starts_with(&format!("{it}.")));
-    for demand in &class.sealed {
-        let mut similar = contents.iter().flat_map(|it| similar_fields(it, &demand.field));
-        if let Some(path) = similar.find(is_clear) {
-            return Err(SealingError::Misspelled(path, demand.field.clone()).into());
-        }
-    }
-    Ok(())
+/// Whether a field is sealed, or lies within one that is.
+fn is_covered(path: &str, sealed: &Audiences) -> bool {
+    let is_within = |rest: &str| rest.is_empty() || rest.starts_with('.') || rest.starts_with("[]");
+    sealed.keys().any(|it| path.strip_prefix(it.as_str()).is_some_and(is_within))
+}
+
+/// Fails for a field in clear whose path is nearly `meant`. Validators accept it.
+fn check_spelling(meant: &str, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
+    let clear =
+        contents.iter().flat_map(|it| similar_fields(it, meant)).find(|it| !is_covered(it, sealed));
+    clear.map_or(Ok(()), |path| Err(SealingError::Misspelled(path, meant.to_owned()).into()))
+}
+
+/// Fails if the path leads through a value in clear that is no object. Validators would see it before they refuse it.
+fn check_way(path: &str, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
+    let clear = contents
+        .iter()
+        .filter_map(|it| cairn_seal::obstacle(it, path))
+        .find(|it| !is_covered(it, sealed));
+    clear.map_or(Ok(()), |outer| {
+        Err(SealingError::NoObject(outer.to_owned(), path.to_owned()).into())
+    })
 }
 
 /// The paths that a name can mean.
-fn paths_of(name: &str) -> [String; 3] {
+fn paths_of(name: &str) -> [String; 4] {
     let whole = name.strip_prefix("asset.").unwrap_or(name);
-    [whole.to_owned(), format!("data.{name}"), format!("metadata.{name}")]
+    [whole.to_owned(), format!("data.{whole}"), format!("data.{name}"), format!("metadata.{name}")]
 }

@@ -225,6 +225,9 @@ pub fn parse(file: &str) -> Result<SigningKey, InvalidKey> {
 pub fn save(path: impl AsRef<Path>, key: &SigningKey) -> Result<(), KeyFileError> {
     let path = path.as_ref();
     let write = || -> io::Result<()> {
+        if key.is_external() {
+            return Err(io::Error::other("only its signer has this private key"));
+        }
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         file.write_all(file_text(key, true).as_bytes())?;
         file.sync_all()?;

@@ -70,6 +70,20 @@ impl MemberKey {
         }
     }
 
+    /// The key as an owner of assets uses it. A signer gets a first request now.
+    ///
+    /// # Errors
+    /// When the signer fails.
+    pub fn for_owner(self) -> Result<SigningKey, Failure> {
+        match self {
+            Self::Local(key) => Ok(SigningKey::from_seed(key.seed())),
+            Self::External(signer) => {
+                SigningKey::external(signer.public(), move |it| signer.sign_unlimited(it))
+                    .map_err(|error| Failure::new(ExitCode::Key, error))
+            }
+        }
+    }
+
     /// The signer, unless the key is in memory.
     pub fn signer(&self) -> Option<&Arc<Signer>> {
         match self {

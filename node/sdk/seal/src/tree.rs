@@ -22,21 +22,39 @@ pub fn has_field(transaction: &[u8], path: &str) -> bool {
     field(&mut parse(transaction), path).is_some()
 }
 
-/// The fields of a transaction that have this path, without regard to case and white space.
+/// The fields of a transaction whose path has the letters and digits of this one, in any case. A field of the
+/// elements of an array has a path such as `data.lines[].price`.
 pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
-    let folded = |name: &str| name.replace(char::is_whitespace, "").to_lowercase();
-    let (root, mut names) = (parse(transaction), path.split('.'));
-    let part = names.next().unwrap_or_default();
-    let start = root.get(part).or_else(|| root.get("asset")?.get(part));
-    let mut found = Vec::from_iter(start.map(|it| (part.to_owned(), it)));
-    for wanted in names.map(folded) {
-        for (path, parent) in std::mem::take(&mut found) {
-            let members = parent.as_object().unwrap_or_default().iter();
-            let similar = members.filter(|(name, _)| folded(name) == wanted);
-            found.extend(similar.map(|(name, value)| (format!("{path}.{name}"), value)));
+    fn collect(value: &Value<'_>, path: &str, paths: &mut Vec<String>) {
+        for element in value.as_array().unwrap_or_default() {
+            collect(element, &format!("{path}[]"), paths);
+        }
+        for (name, member) in
+            value.as_object().unwrap_or_default().iter().filter(|it| it.0 != RESERVED)
+        {
+            paths.push(format!("{path}.{name}"));
+            collect(member, &format!("{path}.{name}"), paths);
         }
     }
-    found.into_iter().map(|(path, _)| path).collect()
+    // Earlier commands declared `asset.price` as `data.asset.price`.
+    let folded = |path: &str| {
+        path.replace(".asset.", ".").to_lowercase().replace(|it: char| !it.is_alphanumeric(), "")
+    };
+    let (root, part, mut paths) =
+        (parse(transaction), path.split('.').next().unwrap_or_default(), Vec::new());
+    if let Some(start) = root.get(part).or_else(|| root.get("asset")?.get(part)) {
+        collect(start, part, &mut paths);
+    }
+    let wanted = folded(path);
+    paths.retain(|it| folded(it) == wanted);
+    paths
+}
+
+/// The field on the way to a path that is no object, such as the array `data.lines` for `data.lines.price`.
+pub fn obstacle<'p>(transaction: &[u8], path: &'p str) -> Option<&'p str> {
+    let mut root = parse(transaction);
+    let mut outer = path.match_indices('.').map(|(at, _)| &path[..at]);
+    outer.find(|it| field(&mut root, it).is_some_and(|it| it.as_object().is_none()))
 }
 
 /// A text that is no JSON counts as null, which has no fields.

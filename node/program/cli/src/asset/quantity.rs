@@ -18,10 +18,19 @@ pub(crate) struct Quantity {
     /// The number of shares; an asset of one share needs none
     #[arg(value_parser = number::amount)]
     amount: Option<u64>,
+    /// The whole text as a name, if its last colon may be a part of the value.
+    #[arg(skip)]
+    whole: Option<AssetName>,
 }
 
 impl Quantity {
     pub(crate) fn resolve(&self, ledgers: &Ledgers) -> Result<(TransactionId, u64), Failure> {
+        if let Some(whole) = self.whole.as_ref().filter(|it| ledgers.resolve(it).is_ok()) {
+            return Err(Failure::general(format!(
+                "{whole} is the name of an asset, and can also mean an amount of {}: add the amount, as in {whole}:1, or use an id",
+                self.asset
+            )));
+        }
         let id = ledgers.resolve(&self.asset)?;
         match self.amount {
             Some(amount) => Ok((id, amount)),
@@ -43,10 +52,14 @@ impl FromStr for Quantity {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let Some((asset, amount)) = bare(text).rsplit_once(':') else {
-            return Ok(Self { asset: text.parse()?, amount: None });
+            return Ok(Self { asset: text.parse()?, amount: None, whole: None });
         };
         let wrong = |why| format!("the amount after the last colon, {amount:?}: {why}");
-        Ok(Self { asset: asset.parse()?, amount: Some(number::amount(amount).map_err(wrong)?) })
+        Ok(Self {
+            asset: asset.parse()?,
+            amount: Some(number::amount(amount).map_err(wrong)?),
+            whole: text.parse().ok(),
+        })
     }
 }
 

@@ -35,19 +35,9 @@ impl PrivacyFlags {
         mut class: ClassDefinition,
     ) -> Result<ClassDefinition, Failure> {
         class.salted = self.salted.unwrap_or(class.salted);
-        class.sealed.retain(|it| !self.no_seal.iter().any(|name| paths(name).contains(&it.field)));
+        self.no_seal.iter().for_each(|name| class.unseal(name));
         for (name, readers) in self.sealed.fields()? {
-            let mut paths = paths(name);
-            paths.retain(|path| is_allowed(&class, path));
-            if paths.is_empty() {
-                return Err(Failure::general(format!(
-                    "--seal {name}: the schemas allow no such field"
-                )));
-            }
-            class.sealed.retain(|it| !paths.contains(&it.field));
-            class.sealed.extend(
-                paths.into_iter().map(|field| SealedDefinition { field, readers: readers.clone() }),
-            );
+            class.seal(name, &readers).map_err(crate::context::client::failure)?;
         }
         let mut rule = class.erasure.take().unwrap_or_default();
         if !self.erasable_by.is_empty() {
@@ -82,28 +72,6 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
     });
     fields.extend(by.iter().map(Ground::to_string).chain(anybody).map(|who| ("erasable by", who)));
     fields
-}
-
-/// A name without `data.` or `metadata.` means that member of both.
-fn paths(name: &str) -> Vec<String> {
-    let whole = name.strip_prefix("asset.").unwrap_or(name);
-    match whole.split_once('.') {
-        Some(("data" | "metadata", _)) => vec![whole.to_owned()],
-        _ => vec![format!("data.{name}"), format!("metadata.{name}")],
-    }
-}
-
-fn is_allowed(class: &ClassDefinition, path: &str) -> bool {
-    let schema =
-        if path.starts_with("data.") { &class.data_schema } else { &class.metadata_schema };
-    let member = |schema: Json, name: &str| {
-        let inner = schema["properties"][name].clone();
-        (!inner.is_null() || schema["additionalProperties"] != false).then_some(inner)
-    };
-    path.split('.')
-        .skip(1)
-        .try_fold(schema.as_deref().map(json_of).unwrap_or_default(), member)
-        .is_some()
 }
 
 /// 0 stands for `none`.

@@ -209,7 +209,7 @@ pub(super) fn approve(
     Voter { client: &client, key, member }.vote(&election, &change_of(&open))
 }
 
-/// A member that votes on the validators. This is no [`crate::ballot::Ballot`]: as in BigchainDB, a vote spends an
+/// A member that votes on the validators. This is no [`cairn_client::ballot::Ballot`]: as in BigchainDB, a vote spends an
 /// output of the election, and the rules conclude the election without a declaration.
 struct Voter<'a> {
     client: &'a Client,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cairn_api_types::VoteCount;
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Height, api::links::LinkVotes};
+use cairn_client::{Client, Height, api::links::LinkVotes, ballot::Ballot};
 use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     block::Lineage,
@@ -17,7 +17,6 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    ballot::{self, Ballot, Standing},
     console::{number, print::Printed},
     context::{
         Context,
@@ -314,11 +313,8 @@ impl Voter {
 }
 
 fn send(own: &Side, link: &Link, key: &MemberKey) -> Result<Printed, Failure> {
-    own.client.member_name(key.public()).map_err(failure)?;
-    Ok(match ballot::cast(&LinkBallot { own, link }, &own.client, key)? {
-        Standing::Open(votes) => printed(link, Some(&votes)),
-        Standing::InForce => printed(link, None),
-    })
+    let open = key.sign_with(|key| own.client.cast(&LinkBallot { own, link }, key))?;
+    Ok(printed(link, open.map_err(crate::context::client::repeatable_failure)?.as_ref()))
 }
 
 struct LinkBallot<'a> {
@@ -328,21 +324,20 @@ struct LinkBallot<'a> {
 
 impl Ballot for LinkBallot<'_> {
     type Votes = LinkVotes;
-    const SUBJECT: &'static str = "version";
 
-    fn read_votes(&self) -> Result<LinkVotes, Failure> {
-        self.own.client.link_votes(self.link).map_err(failure)
+    fn read_votes(&self, client: &Client) -> cairn_client::Result<LinkVotes> {
+        client.link_votes(self.link)
     }
 
     fn count(votes: &LinkVotes) -> VoteCount<'_> {
         VoteCount::of(&votes.voters)
     }
 
-    fn vote(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+    fn signed_vote(&self, _: &Client, member: &dyn Sign) -> cairn_client::Result<Vec<u8>> {
         Ok(Author::new(self.own.state.chain, member).vote(self.link))
     }
 
-    fn declaration(&self, member: &dyn Sign) -> Result<Vec<u8>, Failure> {
+    fn signed_result(&self, _: &Client, member: &dyn Sign) -> cairn_client::Result<Vec<u8>> {
         let state = &self.own.state;
         Ok(Author::new(state.chain, member).elect(self.link, state.links.len() as u32))
     }

@@ -68,7 +68,7 @@ pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failu
     }
     let rows = content(&transaction).into_iter().map(|(name, value)| vec![name.to_owned(), value]);
     eprint!("{}", table(&rows.collect::<Vec<_>>()));
-    if prepared.sign(&keys.iter().collect::<Vec<_>>()) == 0 {
+    if prepared.try_sign(&keys.iter().collect::<Vec<_>>()).map_err(Failure::general)? == 0 {
         return Err(not_needed(file, &keys));
     }
     Ok(printed(&prepared))

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
-use cairn_client::{Query, TransactionId, api::Step, attachment};
+use cairn_client::{AttachedBy, Error, NotFound, PublicKey, TransactionId, attachment};
 use cairn_ledger::terms::File;
 use cairn_verifier::{Outcome, Trust};
 use clap::Args;
@@ -18,13 +18,10 @@ use crate::{
     context::{
         Context,
         client::{Client, failure},
-        names::AssetName,
+        names::{self, AssetName},
         profile::Connection,
     },
 };
-
-/// The most transactions that are verified and shown for one file.
-const SHOWN_MAX: usize = 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -39,9 +36,12 @@ pub(crate) struct Arguments {
     /// The transaction or statement that attached it
     #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>, group = "source")]
     transaction: Option<TransactionId>,
-    /// The asset of which a transaction attached it; statements about the asset do not count
+    /// The asset of which a transaction attached it; statements about the asset count only with --signer
     #[arg(long, group = "source")]
     asset: Option<AssetName>,
+    /// The key that must have signed that transaction or statement
+    #[arg(long, value_name = "KEY", value_parser = names::key, conflicts_with = "receipt")]
+    signer: Option<PublicKey>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -107,87 +107,30 @@ fn fetch(
     file: &File,
     trust: &Trust,
 ) -> Result<Vec<ReceiptCheck>, Failure> {
-    let asset = arguments.asset.as_ref().map(|asset| asset.resolve(client)).transpose()?;
-    let ids = arguments.transaction.map_or_else(|| find(client, file, asset), |id| Ok(vec![id]))?;
-    let mut checks = Vec::new();
-    for id in ids {
-        let check = receipt_of(client, id, asset, trust)?;
-        if check.content.terms.about.is_none() || !is_revoked(client, id, trust)? {
-            checks.push(check);
+    let mut by = AttachedBy::default();
+    by.asset = arguments.asset.as_ref().map(|asset| asset.resolve(client)).transpose()?;
+    (by.signer, by.transaction) = (arguments.signer, arguments.transaction);
+    let receipts = client.library().verify_file(file, by, trust).map_err(|error| match error {
+        Error::NotFound(NotFound::File(_)) if by.asset.is_some() && by.signer.is_none() => {
+            failure(error).advise("with --signer, that key's statements about the asset count too")
         }
-    }
-    if checks.is_empty() {
-        return Err(Failure::general("each statement that was found with this file is revoked"));
-    }
-    Ok(checks)
-}
-
-/// The receipt of a committed transaction, which a validator has listed for `asset`.
-fn receipt_of(
-    client: &Client,
-    id: TransactionId,
-    asset: Option<TransactionId>,
-    trust: &Trust,
-) -> Result<ReceiptCheck, Failure> {
-    let receipt = client.library().verify(&id, trust).map_err(failure)?;
-    let check = ReceiptCheck::of(format!("transaction {id}"), Ok(receipt.json), trust);
-    match asset.filter(|asset| asset.to_string() != check.content.asset()) {
-        None => Ok(check),
-        Some(asset) => Err(Failure::general(format!(
-            "{} lists transaction {id} for asset {asset}, and its receipt shows another asset",
-            client.url()
-        ))),
-    }
-}
-
-/// Asks whether a statement is revoked, and prints the answer. Only a revocation has a proof.
-fn is_revoked(client: &Client, statement: TransactionId, trust: &Trust) -> Result<bool, Failure> {
-    let second = client.library().history(&statement).items().take(2).last();
-    let second = second.transpose().map_err(failure)?.filter(|step| step.id != statement);
-    let Some(Step { id, .. }) = second else {
-        note!("{} knows no revocation of statement {statement}", client.url());
-        return Ok(false);
-    };
-    receipt_of(client, id, Some(statement), trust)?;
-    note!("statement {statement} is revoked, by transaction {id}");
-    Ok(true)
-}
-
-fn find(
-    client: &Client,
-    file: &File,
-    asset: Option<TransactionId>,
-) -> Result<Vec<TransactionId>, Failure> {
-    // Anybody can attach the hash with a false size.
-    let is_wanted = |step: &Step| {
-        asset.is_none_or(|asset| step.asset_id == Some(asset))
-            && step.files.iter().any(|it| (it.size, it.sha256) == (file.size, file.sha256))
-    };
-    let steps = client.library().transactions(Query::new().file(&file.sha256)).items();
-    let steps = steps.filter(|step| step.as_ref().map_or(true, is_wanted)).take(SHOWN_MAX + 1);
-    let ids = steps.map(|step| step.map(|step| step.id).map_err(failure));
-    let mut ids = ids.collect::<Result<Vec<_>, _>>()?;
-    if ids.is_empty() {
-        let (scope, hint) = match asset {
-            Some(asset) => {
-                (format!(" of asset {asset}"), "; without --asset, statements are searched too")
-            }
-            None => (String::new(), ""),
-        };
-        return Err(Failure::general(format!(
-            "{} lists no transaction{scope} with this file (SHA-256 {}): it was changed, or never attached{hint}",
-            client.url(),
-            file.sha256
-        )));
-    }
-    if ids.len() > SHOWN_MAX {
+        error => failure(error),
+    })?;
+    if receipts.len() == AttachedBy::RECEIPTS_MAX {
         note!(
-            "more than {SHOWN_MAX} transactions have this file: --asset or --transaction selects others"
+            "more transactions may have this file: --asset, --signer or --transaction selects others"
         );
-        ids.truncate(SHOWN_MAX);
     }
-    if asset.is_none() {
+    if (by.asset, by.signer, by.transaction) == (None, None, None) {
         note!("anybody can attach any file: look at who signed, and for which asset");
     }
-    Ok(ids)
+    let checks = receipts.into_iter().map(|receipt| {
+        let id = TransactionId(receipt.proven.transaction_id.unwrap_or_default());
+        let check = ReceiptCheck::of(format!("transaction {id}"), Ok(receipt.json), trust);
+        if check.content.terms.about.is_some() {
+            note!("{} knows no revocation of statement {id}", client.url());
+        }
+        check
+    });
+    Ok(checks.collect())
 }

@@ -84,6 +84,9 @@ pub enum ShardError {
         "shard {0} has not got the current version of the class `{1}` yet: check its link to the first shard"
     )]
     ClassBehind(String, String),
+    /// The destination of a move has another transaction with its idempotency key.
+    #[error("another transaction has used this idempotency key, on {0}; nothing was moved")]
+    KeyUsed(String),
 }
 
 impl MoveError {

@@ -196,6 +196,11 @@ pub enum PaymentError {
     /// The ledger would refuse the transaction, so it was not sent.
     #[error("{}: {}", .0.code(), .0.detail())]
     Invalid(Refusal, ErrorCode),
+    /// The payer's shares have to be merged or moved first, and the class takes no blank metadata for that.
+    #[error(
+        "the shares have to be merged or moved first, and their class requires metadata that cannot be blank: transfer or move them to yourself, up to 100 outputs at a time and with metadata of your choice"
+    )]
+    NeedsMetadata,
 }
 
 /// How the transaction of an idempotency key differs from a call with the same key.

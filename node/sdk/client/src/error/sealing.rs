@@ -29,9 +29,9 @@ pub enum SealingError {
         /// The path of the field.
         field: String,
     },
-    /// The write has the first field, and its class demands a seal for the second.
+    /// The write has the first field, and the caller or the class wants the second one sealed.
     #[error(
-        "`{0}` would be sent in clear, and the class seals `{1}`: rename the field, or seal it too; nothing was sent"
+        "`{0}` would be sent in clear, and `{1}` is to be sealed: rename the field, or seal it too; nothing was sent"
     )]
     Misspelled(String, String),
     /// The CREATE of this asset cannot be checked, and no two nodes agree on its class.
@@ -83,6 +83,11 @@ pub enum SealingError {
     /// An envelope cannot be made.
     #[error(transparent)]
     Envelope(SealError),
+    /// The first field is on the path of the second, and is an array or a single value.
+    #[error(
+        "`{1}` cannot be sealed, because `{0}` is no object: seal `{0}` as a whole; nothing was sent"
+    )]
+    NoObject(String, String),
 }
 
 impl From<SealingError> for Error {

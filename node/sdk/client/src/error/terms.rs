@@ -140,6 +140,15 @@ pub enum TermsError {
     /// The swap is between these other keys.
     #[error("this swap is between {}, and the signer is neither", joined(.0, " and "))]
     NoParty(Vec<PublicKey>),
+    /// A class would seal this field, or make it unique, and no asset could have it for this reason.
+    #[error("the field `{0}` is invalid: {1}; nothing was sent")]
+    ClassField(String, String),
+    /// An offer has this other metadata for this asset.
+    #[error("the offer has other metadata for asset {0}: {1}; nothing was signed")]
+    OtherMetadata(TransactionId, String),
+    /// The election has ended with another result.
+    #[error("another policy has come into force meanwhile: read it before you vote again")]
+    OtherPolicy,
 }
 
 impl From<TermsError> for Error {

@@ -27,7 +27,7 @@ pub(super) struct Member {
     pub(super) outputs: Vec<Share>,
     pub(super) terms: Terms,
     pub(super) has_idempotency_key: bool,
-    metadata: String,
+    pub(super) metadata: String,
 }
 
 impl Member {

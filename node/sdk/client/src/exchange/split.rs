@@ -7,8 +7,8 @@ use cairn_seal::free_form;
 
 use super::check_size;
 use crate::{
-    Client, Create, Difference, PaymentError, PublicKey, Result, Seals, Sent, SigningKey,
-    TransactionId, Transfer, Wait, create::Creation,
+    Client, Create, Difference, PaymentError, PublicKey, Result, Seals, Sent, Share, SigningKey,
+    TransactionId, Transfer, Wait, create::Creation, ledger::class::Class,
 };
 
 /// A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
@@ -33,7 +33,7 @@ impl Split {
         Self { parent, amount, metadata, parts: Vec::new(), seals, idempotency_key: None }
     }
 
-    /// Adds a new asset, of at most 15.
+    /// Adds a new asset, of at most 15. By default it has the owner and the class of the parent.
     pub fn part(mut self, part: Create) -> Self {
         self.parts.push(part.parent(self.parent));
         self
@@ -54,6 +54,21 @@ impl Split {
         Self { idempotency_key: Some(text.into()), ..self }
     }
 
+    /// Gives the parts the parent's owner and class, unless they name their own.
+    pub(crate) fn inheriting(&self, owner: PublicKey, class: Option<&Class>) -> Self {
+        let mut split = self.clone();
+        for part in &mut split.parts {
+            if let Some(class) = class.filter(|it| part.class.is_none() && !is_other_kind(part, it))
+            {
+                part.class = Some(class.name.clone());
+            }
+            if part.shares.is_empty() {
+                part.shares.push(Share::to(owner, 1));
+            }
+        }
+        split
+    }
+
     /// Each part has an idempotency key of its own, by which a repeated call compares it.
     pub(crate) fn members(&self, owner: PublicKey) -> (Transfer, Vec<Create>) {
         let retire = Transfer::of(self.parent).retire(owner, self.amount).metadata(&self.metadata);
@@ -66,6 +81,13 @@ impl Split {
     }
 }
 
+/// A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+fn is_other_kind(part: &Create, class: &Class) -> bool {
+    let lacks =
+        |field| cairn_seal::similar_fields(&part.content(), &format!("data.{field}")).is_empty();
+    !part.shares.is_empty() && !class.unique.is_empty() && class.unique.iter().all(lacks)
+}
+
 impl Client {
     /// Retires shares of `owner`, and lets `issuer` create the parts, all or none. Returns the transfer,
     /// and then the parts in their order.
@@ -76,10 +98,11 @@ impl Client {
         issuer: &SigningKey,
     ) -> Result<Vec<Sent>> {
         check_size(split.parts.len() + 1)?;
+        let split = split.inheriting(owner.public(), self.class_of_asset(&split.parent)?.as_ref());
         let contents = split.parts.iter().map(Create::content);
         split
             .seals
-            .paths_in(&Vec::from_iter(contents.chain([free_form("null", &split.metadata)])))?;
+            .check_group(&Vec::from_iter(contents.chain([free_form("null", &split.metadata)])))?;
         let (retire, parts) = split.members(owner.public());
         let parts = parts.iter().map(|part| Creation::of(self, part, issuer));
         let parts = parts.collect::<Result<Vec<_>>>()?;
@@ -92,7 +115,7 @@ impl Client {
             let members = [first].into_iter().chain(parts.iter().map(Creation::prepare));
             let members = members.collect::<Result<Vec<_>>>()?;
             let mut group = self.bind(&members, clock::unix_ms() + DEADLINE_MS)?;
-            group.sign(&[owner, issuer]);
+            group.try_sign(&[owner, issuer])?;
             self.send_group(&group.signed()?, Wait::Committed)
         };
         // Another call with the same key may be faster.

@@ -2,13 +2,16 @@
 
 use std::{collections::BTreeMap, fmt::Display};
 
+use cairn_base::clock;
 use cairn_ledger::terms::Terms;
 use cairn_seal::free_form;
 
 use super::{GroupState, Member, Party, Review, check_size};
 use crate::{
-    Client, Condition, Error, PublicKey, Result, Seals, Sent, SigningKey, TermsError,
-    TransactionId, Transfer, Wait, terms::value_of,
+    Client, Condition, Error, PaymentError, PublicKey, Result, Seals, Sent, SigningKey, TermsError,
+    TransactionId, Transfer, Wait,
+    ledger::{json, terms::add_salt},
+    terms::value_of,
 };
 
 /// An exchange, for [`Client::offer`].
@@ -71,7 +74,7 @@ impl Client {
         }
         check_size(swap.gives.len() + swap.gets.len())?;
         swap.seals
-            .paths_in(&Vec::from_iter(swap.metadata.values().map(|it| free_form("null", it))))?;
+            .check_group(&Vec::from_iter(swap.metadata.values().map(|it| free_form("null", it))))?;
         let (mut members, mut assets) = (Vec::new(), Vec::new());
         for (legs, from, to) in [(&swap.gives, own, other), (&swap.gets, other, own)] {
             for &(asset, amount) in legs {
@@ -84,10 +87,13 @@ impl Client {
                 members.push(self.prepare_transfer(&transfer, &[from])?);
             }
         }
+        // Without salt, two equal offers would be one deal.
+        let salt = add_salt("null", clock::random()).map_err(PaymentError::Build)?;
+        members[0] = cairn_seal::with_terms(&members[0], &salt)?;
         let mut review = self.review(self.bind(&members, swap.until)?)?;
         review.side_of(own)?;
         review.check_state()?;
-        review.group.sign(&[key]);
+        review.group.try_sign(&[key])?;
         Ok(review)
     }
 
@@ -100,7 +106,7 @@ impl Client {
             return Ok(members.clone());
         }
         let mut group = offer.group.clone();
-        group.sign(&[key]);
+        group.try_sign(&[key])?;
         self.send_group(&group.signed()?, Wait::Committed)
     }
 
@@ -133,6 +139,22 @@ impl Review {
         Err(TermsError::NoSwap(why).into())
     }
 
+    /// Checks that the transfers of an asset have exactly this metadata, which the other party has chosen.
+    ///
+    /// # Errors
+    /// [`TermsError::OtherMetadata`].
+    pub fn check_metadata(&self, asset: &TransactionId, metadata: impl Display) -> Result<()> {
+        let wanted = without_terms(&metadata.to_string())?;
+        let other = |found| Err(TermsError::OtherMetadata(*asset, found).into());
+        if !self.assets.contains_key(asset) {
+            return other("it has no such asset".to_owned());
+        }
+        self.group.members.iter().filter(|it| it.asset == Some(*asset)).try_for_each(|member| {
+            let found = without_terms(&member.metadata)?;
+            if found == wanted { Ok(()) } else { other(found) }
+        })
+    }
+
     /// What a key gives and gets, if the group is a swap and the key one of its parties.
     pub fn side_of(&self, key: PublicKey) -> Result<&Party> {
         self.check_swap()?;
@@ -140,6 +162,15 @@ impl Review {
         let side = self.parties.iter().find(|party| party.owners == Condition::Ed25519(key));
         side.ok_or_else(|| TermsError::NoParty(keys()).into())
     }
+}
+
+/// The canonical text of the caller's part of metadata.
+fn without_terms(metadata: &str) -> Result<String> {
+    let (mut members, mut text) =
+        (value_of("metadata", metadata)?.as_object().unwrap_or_default().to_vec(), Vec::new());
+    members.retain(|(name, _)| name != "$cairn");
+    json::write_canonical(&json::Value::Object(members), &mut text);
+    Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
 /// An idempotency key would be used up in the name of the party that accepts.

@@ -63,7 +63,7 @@ impl Template<'_> {
             .collect();
         let mut prepared =
             self.protection.apply(self.prepare(key.public(), &spends)?, Some(key))?;
-        prepared.sign(&[key]);
+        prepared.try_sign(&[key]).map_err(crate::Error::Signer)?;
         Ok(prepared.signed().expect("the key owns every input"))
     }
 

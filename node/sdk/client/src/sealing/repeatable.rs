@@ -42,8 +42,8 @@ impl Protection {
     ) -> Result<Repeatable> {
         let sign = |prepared: &Prepared| {
             let mut prepared = prepared.clone();
-            prepared.sign(keys);
-            prepared.signed().ok_or(PaymentError::SignatureMissing)
+            prepared.try_sign(keys)?;
+            Result::<_>::Ok(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
         };
         let (signed, prepared, clear) = (sign(draft)?, draft.clone(), draft.to_json());
         let unsalted =

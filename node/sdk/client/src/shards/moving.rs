@@ -110,9 +110,11 @@ impl Shards {
     fn move_first(&self, part: Move, payment: &Transfer, key: &SigningKey) -> Result<()> {
         match self.move_asset(&part, &[key]) {
             // The class of the asset asks for metadata in every transaction.
-            Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => self
-                .move_asset(&part.metadata(&payment.metadata, payment.seals.clone()), &[key])
-                .map(drop),
+            Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => {
+                let (home, asset) = self.locate(&payment.asset)?;
+                let (metadata, seals) = home.blank_metadata(&asset, &payment.seals)?;
+                self.move_asset(&part.metadata(metadata, seals), &[key]).map(drop)
+            }
             // Another payment was faster, and this one finds out what is left.
             Err(error) if is_short(&error) => Ok(()),
             outcome => outcome.map(drop),
@@ -130,8 +132,9 @@ impl Shards {
             // A wrong name must not leave the shares half way.
             home.link(&self.hop(home, wanted)?.to_ledger, None)?;
         }
-        let source = match &wanted.from {
-            Some(name) => self.shard(name)?,
+        let named = wanted.from.as_ref().map(|name| self.shard(name)).transpose()?;
+        let source = match self.earlier_source(wanted, owners[0])?.or(named) {
+            Some(source) => source,
             None => self.source(wanted, &owners)?,
         };
         if source.label() == wanted.to_ledger {
@@ -166,16 +169,29 @@ impl Shards {
         Ok(moved)
     }
 
+    /// The shard that an earlier call with this idempotency key has left, whatever its destination was. The lock
+    /// there then compares both calls. A shard that is down is passed over, so that it stops no moves of others.
+    fn earlier_source(&self, wanted: &Move, payer: PublicKey) -> Result<Option<&Client>> {
+        let (home, mut used) = (self.home(&wanted.asset)?.index(), Vec::new());
+        for shard in &self.0 {
+            match has_run(shard, wanted, payer) {
+                Ok(true) if shard.label() == wanted.to_ledger => {
+                    return Err(ShardError::KeyUsed(shard.label()).into());
+                }
+                Ok(true) => used.push(shard),
+                Err(error) if !error.is_transient() => return Err(error),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        Ok(used.into_iter().min_by_key(|it| it.index() == home))
+    }
+
     /// The hop that reaches the receiver must leave the same shard in every run. That is the home, or for a move to
     /// the home the only shard with enough: a pending lock has not spent its inputs, and a committed one is found.
     fn source(&self, wanted: &Move, owners: &[PublicKey]) -> Result<&Client> {
         let home = self.home(&wanted.asset)?;
         let goes_home = wanted.to_ledger == home.label();
-        let has_run = |shard: &Client| {
-            let Some(text) = &wanted.idempotency_key else { return Ok(false) };
-            let ask = |it: &Client| it.current_height().and_then(|_| it.has_used(owners[0], text));
-            shard.agreed(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
-        };
+        let has_run = |shard| has_run(shard, wanted, owners[0]);
         if let Some(amount) = wanted.amount.filter(|_| !goes_home)
             && (self.covers(home, owners, (wanted.asset, amount))? || has_run(home)?)
         {
@@ -261,6 +277,13 @@ impl Spread<'_> {
         )
         .into()
     }
+}
+
+/// Whether a shard has committed a transaction with the idempotency key of a move.
+fn has_run(shard: &Client, wanted: &Move, payer: PublicKey) -> Result<bool> {
+    let Some(text) = &wanted.idempotency_key else { return Ok(false) };
+    let ask = |it: &Client| it.current_height().and_then(|_| it.has_used(payer, text));
+    shard.agreed(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
 }
 
 /// The shares of a first hop do not reach the receiver by themselves.

@@ -128,7 +128,10 @@ impl Shards {
         owner: &SigningKey,
         issuer: &SigningKey,
     ) -> Result<OnShard<Vec<Sent>>> {
-        let (retire, parts) = split.members(owner.public());
+        let (home, parent) = self.locate(&split.parent)?;
+        let class = home.class_of_asset(&parent)?;
+        let (retire, parts) =
+            split.inheriting(owner.public(), class.as_ref()).members(owner.public());
         let shard = parts.first().map_or(Ok(self.first()), |part| self.for_create(part, issuer))?;
         let mut local = split.clone();
         local.parent = self.id_on(shard, &split.parent)?;

@@ -17,9 +17,9 @@ use super::{
     wallet::Wallet,
 };
 use crate::{
-    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, PublicKey, Repeatable,
-    Result, Sent, Share, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier,
-    sealing::Salting, unspent::sum,
+    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
+    Repeatable, Result, Sent, Share, Signed, SigningKey, TransactionId, Unspent, Wait,
+    idempotency::Earlier, sealing::Salting, unspent::sum,
 };
 
 /// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
@@ -34,6 +34,7 @@ impl Client {
     /// The payment can be in the ledger only after [`Error::OutcomeUnknown`].
     pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Sent> {
         let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
+        let transfer = &distinct(transfer, keys);
         let mut payer = Payer::new(self, transfer, (keys, &public))?;
         for _ in 0..CHOICES_MAX {
             if let Some(earlier) = payer.earlier()? {
@@ -55,6 +56,7 @@ impl Client {
     /// [`PaymentError::TooManyOutputs`] where [`Client::transfer`] would merge outputs first.
     pub fn sign_transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Signed> {
         let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
+        let transfer = &distinct(transfer, keys);
         let payer = Payer::new(self, transfer, (keys, &public))?;
         if let Some(earlier) = payer.earlier()? {
             return Ok(earlier.signed());
@@ -179,10 +181,17 @@ impl<'a> Payer<'a> {
         self.wallet.client.notify(&Notice::Merging(outputs.len()));
         for listed in merges {
             let spent = self.wallet.confirm(listed)?;
-            let outcome = match self.send_merge("null", &spent) {
+            let outcome = match self.send_merge("null", &Protection::default(), &spent) {
                 // The class of the asset asks for metadata in every transaction.
                 Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => {
-                    self.send_merge(self.payment.given_metadata()?, &spent)
+                    let Wallet { client, asset, .. } = self.wallet;
+                    let (metadata, seals) =
+                        client.blank_metadata(&asset, &self.payment.transfer.seals)?;
+                    self.send_merge(
+                        &metadata,
+                        &client.protection_for(&asset, &metadata, &seals)?,
+                        &spent,
+                    )
                 }
                 outcome => outcome,
             };
@@ -195,9 +204,14 @@ impl<'a> Payer<'a> {
         Ok(())
     }
 
-    fn send_merge(&mut self, metadata: &str, spent: &[Unspent]) -> Result<Attempt> {
+    fn send_merge(
+        &mut self,
+        metadata: &str,
+        protection: &Protection,
+        spent: &[Unspent],
+    ) -> Result<Attempt> {
         let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
-        let merge = self.sign(metadata, &spends, &change(spent, 0))?;
+        let merge = self.sign(metadata, protection, &spends, &change(spent, 0))?;
         let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
         self.sent.push(merge);
         outcome
@@ -208,7 +222,7 @@ impl<'a> Payer<'a> {
             return parsed(self.repeatable(spent)?.signed);
         }
         let (spends, shares) = self.payment.paid_by(spent)?;
-        self.sign(&self.payment.metadata, &spends, &shares)
+        self.sign(&self.payment.metadata, &self.payment.protection, &spends, &shares)
     }
 
     /// Named outputs name the payment, so the same call gives the same transaction.
@@ -219,14 +233,29 @@ impl<'a> Payer<'a> {
     }
 
     /// Each signing gives another id, so that equal payments are two.
-    fn sign(&self, metadata: &str, spends: &[Spend], shares: &[Share]) -> Result<Parsed> {
+    fn sign(
+        &self,
+        metadata: &str,
+        protection: &Protection,
+        spends: &[Spend],
+        shares: &[Share],
+    ) -> Result<Parsed> {
         let fresh: Vec<_> = self.keys.iter().map(|key| key.with_entropy(clock::random())).collect();
         let fresh: Vec<&SigningKey> = fresh.iter().collect();
         let draft = build::prepare(self.payment.asset, metadata, spends, shares)
             .map_err(PaymentError::Build)?;
-        let mut prepared = self.payment.protection.apply(draft, self.payment.comparer)?;
-        prepared.sign(&fresh);
+        let mut prepared = protection.apply(draft, self.payment.comparer)?;
+        prepared.try_sign(&fresh)?;
         parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
+    }
+}
+
+/// An external key cannot tell equal payments apart by their signatures, so they get random idempotency keys.
+fn distinct(transfer: &Transfer, keys: &[&SigningKey]) -> Transfer {
+    let has_name = transfer.has_idempotency_key() || !transfer.named.is_empty();
+    match !has_name && keys.iter().any(|key| key.is_external()) {
+        true => transfer.clone().idempotency_key(crate::idempotency::random_name()),
+        false => transfer.clone(),
     }
 }
 

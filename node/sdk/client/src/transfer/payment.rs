@@ -21,7 +21,7 @@ use crate::{
 
 /// A transfer whose fields agree.
 pub(super) struct Payment<'a> {
-    transfer: &'a Transfer,
+    pub(super) transfer: &'a Transfer,
     pub(super) asset: TransactionId,
     /// The total; `None` for everything.
     pub(super) amount: Option<u64>,
@@ -62,11 +62,6 @@ impl<'a> Payment<'a> {
     /// The same with the payer's private key, by which a repetition compares sealed values.
     pub(super) fn signed_by(self, payer: &'a SigningKey) -> Self {
         Self { comparer: self.transfer.has_idempotency_key().then_some(payer), ..self }
-    }
-
-    /// The metadata as the caller gave it.
-    pub(super) fn given_metadata(&self) -> Result<&'a str> {
-        checked_metadata(&self.transfer.metadata)
     }
 
     /// The room for its inputs.

@@ -40,6 +40,11 @@ pub(super) struct Draft<'a> {
 
 impl<'a> Issuer<'a> {
     pub(super) fn new(key: SigningKey, arguments: &'a Arguments) -> Result<Self, Failure> {
+        if key.is_external() {
+            return Err(Failure::general(
+                "an import signs each row several times, so it needs a key file and no signer file",
+            ));
+        }
         let metadata = json_text("--metadata", &arguments.metadata)?;
         Ok(Self { key, metadata, protection: Protection::default(), arguments })
     }

@@ -21,6 +21,7 @@ pub(crate) fn failure(error: Error) -> Failure {
         Error::Settings(SettingsError::ApiKey | SettingsError::Authorities { .. }) => {
             ExitCode::Config
         }
+        Error::Signer(_) => ExitCode::Key,
         _ => ExitCode::Failed,
     };
     Failure::new(code, sentence(&error))
@@ -148,6 +149,7 @@ fn terms(error: &TermsError) -> String {
             format!("{error}. Its members can upgrade it: cairn federation upgrade")
         }
         TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
+        TermsError::NoMember(_) => format!("{error}: `cairn federation members` lists them"),
         TermsError::EmptyClass(name) => {
             format!(
                 "{error}: cairn asset create --class {name} --data JSON --amount N creates the first"
@@ -237,6 +239,10 @@ pub(crate) fn notice(notice: &Notice<'_>) {
         }
         Notice::SpendsSharedAmount(amount) => {
             note!("it spends outputs of {amount} that other keys can spend too");
+        }
+        Notice::VotedAlready => note!("this member has cast this vote already"),
+        Notice::Revoked(statement, by) => {
+            note!("statement {statement} is revoked, by transaction {by}")
         }
         Notice::Unsalted => note!(
             "warning: the data gets no salt, because no validator has told the protocol of the chain. \

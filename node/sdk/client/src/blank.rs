@@ -1,0 +1,62 @@
+//! The metadata of a merge or a move that the client makes on its own, where a class requires some.
+//!
+//! A copy of the payment's metadata would outlast the payment's erasure. So each required field is blank.
+
+use serde_json::{Value, json};
+
+use crate::{Client, PaymentError, Result, Seals, TransactionId, seal::free_form, terms::value_of};
+
+/// No transaction has room for a longer text.
+const LENGTH_MAX: u64 = 65_536;
+
+impl Client {
+    /// Blank metadata for an asset, and those of `seals` that apply to it.
+    pub(crate) fn blank_metadata(
+        &self,
+        asset: &TransactionId,
+        seals: &Seals,
+    ) -> Result<(String, Seals)> {
+        let class = self.class_from_state(asset)?.ok_or(PaymentError::NeedsMetadata)?;
+        let schema = self.registered_class(&class.name, Some(class.version))?.0.metadata_schema;
+        let mut schema: Value =
+            schema.and_then(|it| serde_json::from_str(it.get()).ok()).unwrap_or_default();
+        schema
+            .as_object_mut()
+            .ok_or(PaymentError::NeedsMetadata)?
+            .insert("type".into(), "object".into());
+        let metadata = blank(&schema).to_string();
+        if let Some(rules) = class.metadata_schema {
+            rules
+                .check(&value_of("metadata", &metadata)?, "metadata")
+                .map_err(|_| PaymentError::NeedsMetadata)?;
+        }
+        let seals = seals.within(&free_form("null", &metadata));
+        Ok((metadata, seals))
+    }
+}
+
+/// The value that says least. It never chooses among the values of an `enum`.
+fn blank(schema: &Value) -> Value {
+    if let Some(only) = schema.get("const") {
+        return only.clone();
+    }
+    let types =
+        schema["type"].as_array().map_or(std::slice::from_ref(&schema["type"]), Vec::as_slice);
+    let first = types.first().filter(|_| types.iter().all(|it| it != "null"));
+    match first.and_then(Value::as_str) {
+        Some("string") => {
+            "-".repeat(schema["minLength"].as_u64().unwrap_or(0).min(LENGTH_MAX) as usize).into()
+        }
+        Some("integer" | "number") => json!(0),
+        Some("boolean") => json!(false),
+        Some("array") => json!([]),
+        Some("object") => {
+            let required =
+                schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let inner =
+                |name| schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]);
+            required.map(|name| (name, blank(inner(name)))).collect()
+        }
+        _ => Value::Null,
+    }
+}

@@ -1,0 +1,162 @@
+//! Checks the sealed and unique fields of a class against its schemas. A path that matches nothing would leave values
+//! in clear, and a mistyped unique field would spoil the class for ever.
+
+use serde_json::{Value, value::RawValue};
+
+use super::{ClassDefinition, SealedDefinition};
+use crate::{
+    PublicKey, Result, TermsError,
+    ledger::{class::Class, limits::SEALED_FIELDS_MAX},
+};
+
+/// What the schemas say about a path.
+#[derive(Debug, PartialEq)]
+enum Lookup {
+    /// It has this schema.
+    Listed(Value),
+    /// No schema lists any property there.
+    Open,
+    /// The schema lists other properties, and allows further ones.
+    Unlisted,
+    Forbidden,
+    /// The field of this name is on the way, and is no object.
+    Within(String),
+}
+
+impl ClassDefinition {
+    /// Demands a seal for `data.price` or `metadata.price`; `price` is that member of both. Set the schemas first.
+    ///
+    /// # Errors
+    /// [`TermsError::ClassField`] if the schemas list other fields, and not this one.
+    pub fn seal(&mut self, name: &str, readers: &[PublicKey]) -> Result<()> {
+        let mut paths = paths_of(name);
+        self.check_sealed(name, &paths)?;
+        paths.retain(|path| self.look_up(path) != Lookup::Forbidden);
+        self.sealed.retain(|it| !paths.contains(&it.field));
+        self.sealed.extend(
+            paths.into_iter().map(|field| SealedDefinition { field, readers: readers.to_vec() }),
+        );
+        match self.sealed.len() {
+            ..=SEALED_FIELDS_MAX => Ok(()),
+            _ => invalid(
+                name,
+                format!(
+                    "a class seals at most {SEALED_FIELDS_MAX} paths, and a bare name counts for the data and for the metadata. Write paths such as `data.{name}`"
+                ),
+            ),
+        }
+    }
+
+    /// Takes that demand back.
+    pub fn unseal(&mut self, name: &str) {
+        self.sealed.retain(|it| !paths_of(name).contains(&it.field));
+    }
+
+    /// Checks the fields that the `current` version lacks, so that a class with a mistake can still change.
+    pub(super) fn check_fields(&self, current: Option<&Class>) -> Result<()> {
+        let member = |path: &str| path.split_once('.').map(|it| it.1.to_owned());
+        for SealedDefinition { field, .. } in &self.sealed {
+            if current.is_none_or(|class| class.sealed.iter().all(|it| it.field != *field)) {
+                let twins = self
+                    .sealed
+                    .iter()
+                    .map(|it| it.field.clone())
+                    .filter(|it| member(it) == member(field));
+                self.check_sealed(field, &twins.collect::<Vec<_>>())?;
+            }
+        }
+        self.unique
+            .iter()
+            .filter(|_| current.is_none())
+            .try_for_each(|field| self.check_unique(field))
+    }
+
+    fn check_sealed(&self, name: &str, paths: &[String]) -> Result<()> {
+        let found: Vec<_> = paths.iter().map(|path| self.look_up(path)).collect();
+        if found.iter().any(|it| matches!(it, Lookup::Listed(_))) {
+            return Ok(());
+        }
+        let is_pointer = |path: &String| path.contains("./");
+        if name.contains(['[', ']', '*', '$']) || paths.iter().any(is_pointer) {
+            return invalid(
+                name,
+                "a path is names with dots between them, such as `deal.price`. Seal an array as a whole",
+            );
+        }
+        match found.into_iter().find(|it| *it != Lookup::Open) {
+            None => Ok(()),
+            Some(Lookup::Within(outer)) => {
+                invalid(name, format!("`{outer}` is no object. Seal `{outer}` as a whole"))
+            }
+            Some(_) => invalid(
+                name,
+                "the schemas have no such property. Correct it, or add it to a schema. A field of a part without a schema is written as `metadata.NAME` or `data.NAME`",
+            ),
+        }
+    }
+
+    fn check_unique(&self, field: &str) -> Result<()> {
+        match self.look_up(&format!("data.{field}")) {
+            Lookup::Listed(schema) if !allows(&schema, &["string", "integer", "number"]) => {
+                invalid(
+                    field,
+                    "a unique value is a string or an integer, and the schema allows neither",
+                )
+            }
+            Lookup::Listed(_) | Lookup::Open => Ok(()),
+            _ => invalid(
+                field,
+                "the schema has no such property. Unique fields never change: correct it, or add it to the schema",
+            ),
+        }
+    }
+
+    fn look_up(&self, path: &str) -> Lookup {
+        let mut names = path.split('.');
+        let mut outer = names.next().unwrap_or_default();
+        let text = if outer == "data" { &self.data_schema } else { &self.metadata_schema };
+        let mut schema: Value =
+            serde_json::from_str(text.as_deref().map_or("null", RawValue::get)).unwrap_or_default();
+        for name in names {
+            let is_required =
+                schema["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
+            schema = match schema["properties"].get(name) {
+                _ if !allows(&schema, &["object"]) => return Lookup::Within(outer.to_owned()),
+                Some(inner) => inner.clone(),
+                // A schema that lists an object and says nothing of its members lists them all.
+                None if is_required
+                    || schema["properties"].is_null()
+                        && !path.starts_with(&format!("{outer}.")) =>
+                {
+                    Value::Null
+                }
+                None if schema["additionalProperties"] == false => return Lookup::Forbidden,
+                None if schema["properties"].is_null() => return Lookup::Open,
+                None => return Lookup::Unlisted,
+            };
+            outer = name;
+        }
+        Lookup::Listed(schema)
+    }
+}
+
+/// Whether a schema allows one of these types.
+fn allows(schema: &Value, wanted: &[&str]) -> bool {
+    let types =
+        schema["type"].as_array().map_or(std::slice::from_ref(&schema["type"]), Vec::as_slice);
+    types.iter().any(|it| it.as_str().is_none_or(|it| wanted.contains(&it)))
+}
+
+/// Filters write a field of the data as `asset.price` or `asset.data.price`.
+fn paths_of(name: &str) -> Vec<String> {
+    let whole = name.strip_prefix("asset.").unwrap_or(name);
+    match whole.split_once('.') {
+        Some(("data" | "metadata", _)) => vec![whole.to_owned()],
+        _ if whole != name => vec![format!("data.{whole}")],
+        _ => vec![format!("data.{name}"), format!("metadata.{name}")],
+    }
+}
+
+fn invalid(field: &str, why: impl Into<String>) -> Result<()> {
+    Err(TermsError::ClassField(field.to_owned(), why.into()).into())
+}

@@ -1,0 +1,78 @@
+//! Proves by receipts that committed transactions have attached a file.
+
+use crate::{
+    Client, Error, Fault, NotFound, Notice, Parsed, PublicKey, Query, Receipt, Result, Subject,
+    TransactionId, Trust, ledger::terms::File,
+};
+
+/// Which transactions count for [`Client::verify_file`]. By default all do, and anybody can attach any file.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct AttachedBy {
+    /// Only transactions of this asset. With a `signer`, its statements about the asset count too.
+    pub asset: Option<TransactionId>,
+    /// Only transactions that this key has signed.
+    pub signer: Option<PublicKey>,
+    /// Only this transaction. The validator then needs no search index.
+    pub transaction: Option<TransactionId>,
+}
+
+impl AttachedBy {
+    /// The most receipts of one call.
+    pub const RECEIPTS_MAX: usize = 20;
+
+    fn takes(&self, found: &Parsed) -> bool {
+        let about = found.terms().and_then(|it| it.about).filter(|_| self.signer.is_some());
+        let mut signers = (0..found.inputs().len()).flat_map(|at| found.signers(at));
+        self.asset.is_none_or(|it| it == found.asset() || about == Some(Subject::Asset(it)))
+            && self.signer.is_none_or(|key| signers.any(|it| *it == key))
+    }
+}
+
+impl Client {
+    /// The receipts of the oldest transactions that have attached a file under any name, without revoked statements.
+    /// It sees every block that was decided before the call. That a statement is in force is one validator's word.
+    ///
+    /// # Errors
+    /// [`NotFound::File`] if there is none.
+    pub fn verify_file(&self, file: &File, by: AttachedBy, trust: &Trust) -> Result<Vec<Receipt>> {
+        self.current_height()?;
+        by.asset.iter().try_for_each(|id| self.check_asset(id))?;
+        let listed = by
+            .transaction
+            .is_none()
+            .then(|| self.transactions(Query::new().file(&file.sha256)).items());
+        let listed = listed.into_iter().flatten().map(|step| step.map(|it| it.id));
+        let mut receipts = Vec::new();
+        for id in by.transaction.map(Ok).into_iter().chain(listed) {
+            let found = self.transaction(&id?)?;
+            // No id proves an erased transaction, and anybody can attach the hash with a false size.
+            let mut files = found
+                .terms()
+                .filter(|_| found.mark().is_none())
+                .into_iter()
+                .flat_map(|it| &it.files);
+            let has_file = files.any(|it| (it.size, it.sha256) == (file.size, file.sha256));
+            if has_file && by.takes(&found) && !self.has_revocation(&found, trust)? {
+                receipts.push(self.verify(&found.id(), trust)?);
+            }
+            if receipts.len() == AttachedBy::RECEIPTS_MAX {
+                break;
+            }
+        }
+        if receipts.is_empty() { Err(NotFound::File(file.sha256).into()) } else { Ok(receipts) }
+    }
+
+    fn has_revocation(&self, found: &Parsed, trust: &Trust) -> Result<bool> {
+        if found.terms().is_none_or(|it| it.about.is_none()) {
+            return Ok(false);
+        }
+        let Some(id) = self.revocation(&found.id())? else { return Ok(false) };
+        if id == found.id() || self.transaction(&id)?.asset() != found.id() {
+            return Err(Error::invalid(self.url(), Fault::OtherName(id)));
+        }
+        self.verify(&id, trust)?;
+        self.notify(&Notice::Revoked(found.id(), id));
+        Ok(true)
+    }
+}
