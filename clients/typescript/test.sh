@@ -6,31 +6,13 @@ cairn=$(realpath "$1")
 cd "$(dirname "$0")"
 root=$(realpath ../..)
 
-tools=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/typescript-$(sha256sum package-lock.json | cut -c 1-12)
-export npm_config_cache=$tools/cache npm_config_loglevel=error
-export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false
-if [ ! -e "$tools/installed" ]; then
-  mkdir -p "$tools"
-  cp package.json package-lock.json "$tools"
-  (cd "$tools" && npm ci --ignore-scripts && touch installed)
-fi
-mapfile -t pinned < <(node -p 'Object.entries(require("./package-lock.json").packages)
-  .filter(([path, it]) => path && !it.dev).map(([path, it]) => path.split("node_modules/").pop() + "@" + it.version).join("\n")')
-
 # shellcheck disable=SC1091
 source "$root/e2e/federation.sh"
 data= # set by start_federation
 port=${BASE_PORT:-7100}
 start_federation "$port"
 
-# A copy is built, so the checkout stays as it is.
-build=$data/checkout/clients/typescript
-mkdir -p "$build" "$data/project"
-cp -r src bundle.mjs generate.mjs package.json tsconfig.json ./*.md "$build"
-ln -s "$root/docs" "$root/node" "$data/checkout"
-ln -s "$tools/node_modules" "$build"
-(cd "$build" && npm pack >&2 && node bundle.mjs --check)
-
+tools=$(./project.sh "$data")
 cp test/* "$data/project"
 code_of() { awk '/^```/ { inside = /^```ts/; next } inside' "$@"; }
 code_of README.md reference.md >"$data/project/readme.ts"
@@ -38,9 +20,6 @@ code_of shards.md >"$data/project/sharded.ts"
 code_of "$root/docs/guides/both-or-neither.md" >"$data/project/both-or-neither.ts"
 cd "$data/project"
 ln -s ../federation cairn-dev
-echo '{ "type": "module" }' >package.json
-npm install --prefer-offline --ignore-scripts "$build"/*.tgz "${pinned[@]}"
-ln -s "$tools"/node_modules/{pg,@types} node_modules
 "$tools/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext \
   --typeRoots "$tools/node_modules/@types" --types node readme.ts sharded.ts both-or-neither.ts
 
@@ -50,7 +29,7 @@ CAIRN_URL=$(federation_urls "$port")
 PYTHON=$("$root/clients/python/tests/environment.sh")/bin/python
 export PYTHON PYTHONPATH=$root/clients/python/src PYTHONDONTWRITEBYTECODE=1 no_proxy=127.0.0.1
 export CHROMIUM CAIRN_URL CAIRN=$cairn ROOT=$root TOOLS=$tools
-node --test --test-reporter=spec --test-concurrency=2 {browser,certified,wallet,faults,outbox,privacy,shards,vectors}.test.mjs
+node --test --test-reporter=spec --test-concurrency=2 {browser,certified,wallet,faults,outbox,privacy,shards,values,vectors}.test.mjs
 # It changes the policy, so it runs alone.
 node --test --test-reporter=spec declarations.test.mjs
 # It kills a validator, so it runs last.

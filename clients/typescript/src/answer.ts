@@ -9,6 +9,8 @@ const RETRY_AFTER_MS_MAX = 10_000
 export class Answer {
   readonly status: number
   readonly height: number
+  /** Whether its list has ended at a limit. */
+  readonly isIncomplete: boolean
   readonly retryAfterMs?: number
   readonly problem: Partial<Api['Problem']> = {}
 
@@ -19,6 +21,7 @@ export class Answer {
     readonly bytes?: ArrayBuffer,
   ) {
     this.status = response.status
+    this.isIncomplete = response.headers.has('cairn-incomplete')
     this.height = Number(response.headers.get('cairn-height')?.match(/^\d{1,15}$/) ?? 0)
     try {
       if (!this.isSuccess) this.problem = JSON.parse(text) ?? {}

@@ -7,7 +7,11 @@ export type Api = components['schemas']
 type Route = { [P in keyof paths]: P extends `/api/v2/${infer R}` ? R : never }[keyof paths]
 
 /** The parameters of a route, such as `Query<'assets'>`. */
-export type Query<R extends Route> = NonNullable<NonNullable<paths[`/api/v2/${R}`]['get']>['parameters']['query']>
+export type Query<R extends Route> = WithDates<
+  NonNullable<NonNullable<paths[`/api/v2/${R}`]['get']>['parameters']['query']>
+>
+
+type WithDates<Q> = { [P in keyof Q]: P extends 'since' | 'until' ? Q[P] | Date : Q[P] }
 
 const AMOUNTS = new Set([
   'amount',

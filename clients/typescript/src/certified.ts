@@ -3,6 +3,7 @@ import { convertAmounts } from './api.js'
 import { Rejected } from './errors.js'
 import { type Http, target } from './http.js'
 import { parse } from './json.js'
+import { checkOptions } from './options.js'
 import type { Page } from './pages.js'
 import type { ProvenRead, Trust } from './receipts.js'
 
@@ -25,8 +26,10 @@ export async function fetchCertified<T>(
   http: Http,
   path: string,
   query: { min_height?: number },
-  { trust, maxAgeMs = 60_000 }: Certification,
+  how: Certification,
 ): Promise<CertifiedRead<T>> {
+  checkOptions(how, ['trust', 'maxAgeMs'])
+  const { trust, maxAgeMs = 60_000 } = how
   const minHeight = Math.max(http.state.seenHeight, query.min_height ?? 0)
   const request = { path, query: { ...query, certified: true, checkpoint: trust.checkpoint, min_height: minHeight } }
   const expected = { question: target(request), minHeight, maxAgeMs, allowsPast: true }

@@ -6,12 +6,15 @@ import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
 import type { SealedField } from './envelope.js'
 import { type Erase, erasureStatus, planErasure } from './erasure.js'
 import { Rejected } from './errors.js'
+import { type AttachedBy, verifyFile } from './files.js'
 import { checkGroup, Group } from './group.js'
 import { Http, parted, route, type Settings } from './http.js'
-import type { PublicKey } from './keys.js'
+import { bareKey, type PublicKey } from './keys.js'
 import { carryFrom, type LedgerLink, link, links, localAsset } from './links.js'
 import { awaitMove, type Moved } from './moves.js'
+import { resolve } from './names.js'
 import { open } from './opening.js'
+import { type Deadline, deadlineMs } from './options.js'
 import { prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
 import type { ReaderKeys } from './reader-keys.js'
@@ -19,6 +22,7 @@ import { readerKey } from './readers.js'
 import { Reads } from './reads.js'
 import { fetchReceipt, type Receipt, type Trust } from './receipts.js'
 import { type Party, review } from './review.js'
+import { type Search, search, type TextMatches } from './search.js'
 import { type Sent, Submission, type Wait } from './sending.js'
 import type { Signed } from './signed.js'
 import { type StreamEvent, type Subscription, stream } from './stream.js'
@@ -74,7 +78,7 @@ export class Client extends Reads {
 
   /** A new asset without signatures. */
   async prepareCreate(asset: Create, issuers: PublicKey[]): Promise<Prepared> {
-    const { clear, protection } = await creationOf(this, asset, issuers)
+    const { clear, protection } = await creationOf(this, asset, issuers.map(bareKey))
     return protection.apply(clear)
   }
 
@@ -83,14 +87,29 @@ export class Client extends Reads {
     return prepareTransfer(this, transfer, owners)
   }
 
-  /** Makes a group of transactions without signatures. `until` is in milliseconds since 1970. */
-  async bind(members: readonly Prepared[], until: number): Promise<Group> {
-    return Group.bind(members, await this.chainForTerms(), until)
+  /** Makes a group of transactions without signatures. */
+  async bind(members: readonly Prepared[], until: Deadline): Promise<Group> {
+    return Group.bind(members, await this.chainForTerms(), deadlineMs(until))
   }
 
   /** Who gives and gets what in a group. */
   review(group: Group): Promise<Party[]> {
     return review(this, group)
+  }
+
+  /** The id of the only asset with a name, such as `diamond/A-17`. Two of several validators must agree. */
+  resolve(name: string): Promise<string> {
+    return resolve(name, async () => [this])
+  }
+
+  /** The transactions with any of these words, in all blocks that this client has seen. */
+  search(words: string, options: Search = {}): Promise<TextMatches> {
+    return search(this.http, words, options)
+  }
+
+  /** The receipts of the oldest 20 transactions that have attached a file, without revoked statements. */
+  verifyFile(file: Api['AttachedFile'], trust: Trust, by: AttachedBy = {}): Promise<Receipt[]> {
+    return verifyFile(this, file, trust, by)
   }
 
   /** The links to other ledgers. */

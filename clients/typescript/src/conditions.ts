@@ -2,7 +2,7 @@
 // which sorts as its bytes do.
 import { sha256 } from '@noble/hashes/sha2.js'
 import { base58, base64urlnopad, hex } from '@scure/base'
-import { keyBytes, type PublicKey } from './keys.js'
+import { bareKey, keyBytes, type PublicKey } from './keys.js'
 
 /** One key, or `threshold` of several conditions. */
 export type Condition = PublicKey | { threshold: number; of: readonly Condition[] }
@@ -19,6 +19,13 @@ const SUBCONDITION_COST = 1024
 
 export function allOf(keys: readonly PublicKey[]): Condition {
   return keys.length === 1 && keys[0] ? keys[0] : { threshold: keys.length, of: keys }
+}
+
+/** A copy with bare keys in place of addresses. */
+export function bareCondition(condition: Condition): Condition {
+  if (typeof condition === 'string') return bareKey(condition)
+  if (!Array.isArray(condition?.of)) throw new TypeError('an owner must be a public key or { threshold, of }')
+  return { threshold: condition.threshold, of: condition.of.map(bareCondition) }
 }
 
 export function keysOf(condition: Condition): PublicKey[] {

@@ -3,10 +3,13 @@ import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
 import { hasCode, PaymentError, Transient, unlessAbsent, unlessTransient } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
-import type { PublicKey, Signer } from './keys.js'
+import { copiedObject } from './json.js'
+import { bareKey, type PublicKey, type Signer } from './keys.js'
+import { checkedWrite, checkOptions, type Deadline, deadlineMs } from './options.js'
 import { Prepared } from './prepared.js'
-import { Protection, type Seal } from './protection.js'
-import { currentIfAbsent, Reads } from './reads.js'
+import { Protection } from './protection.js'
+import { creation, currentIfAbsent, Reads } from './reads.js'
+import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
 import { type Share, sharesOf } from './transaction.js'
@@ -19,8 +22,7 @@ export interface WriteOptions {
   metadata?: object | null
   /** Names the call, so that it can be repeated after any error. Anyone can test a guess of the text. */
   idempotencyKey?: string
-  /** The deadline, in milliseconds since 1970. */
-  until?: number
+  until?: Deadline
   files?: Api['AttachedFile'][]
   /** The fields that only these readers open. The signer is no reader unless it is named. */
   seal?: Seal
@@ -71,11 +73,13 @@ export interface Template {
 
 export async function creationOf(
   client: Reads,
-  asset: Create,
+  given: Create,
   issuers: PublicKey[],
   signer?: Signer,
 ): Promise<Template> {
-  checkOptions(asset, ['data', 'class', 'issue', 'about', 'parents'])
+  const asset = checkedCreate(given)
+  // The ledger also takes the id of a transfer, and no asset would show that statement.
+  if (asset.about && 'asset' in asset.about) await creation(client, asset.about.asset)
   const { data = null, to = allOf(issuers), amount = 1n, shares = [{ to, amount }], issue, about, parents } = asset
   const terms = { issue, about, parents, class: await classOf(client, asset) }
   const metadata = await metadataOf(client, asset, terms)
@@ -96,19 +100,29 @@ export function earlierCreate(client: Reads, { clear, protection }: Template): P
 
 /** The metadata with its terms and the chain, but without an idempotency key. */
 export async function metadataOf(client: Reads, { metadata, until, files }: WriteOptions, terms: Terms) {
-  // Metadata from a customer or from another transaction could retire an output, or set a deadline.
-  if ('$cairn' in Object(metadata)) throw new TypeError('$cairn in the metadata is reserved for the terms')
-  if (until !== undefined && !Number.isSafeInteger(until)) throw new TypeError('until is in milliseconds since 1970')
-  return withTerms(metadata, { ...terms, until, files, chain: await client.chainForTerms() })
+  return withTerms(metadata, {
+    ...terms,
+    until: until === undefined ? until : deadlineMs(until),
+    files,
+    chain: await client.chainForTerms(),
+  })
 }
 
-/** A misspelled `idempotencyKey` would pay twice. */
-export function checkOptions(options: Pick<Create, 'to' | 'shares'> & { amount?: unknown }, further: string[]): void {
-  const known = [...further, 'to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
-  const unknown = Object.keys(options).find((it) => !known.includes(it))
-  if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ')}`)
-  if (options.shares && (options.to ?? options.amount) !== undefined)
-    throw new TypeError('give either shares, or to and amount')
+export function checkedCreate(given: Create): Create {
+  const asset = {
+    ...checkedWrite(given, ['data', 'class', 'issue', 'about', 'parents']),
+    data: copiedObject('data', given.data),
+  }
+  if (('to' in given || 'shares' in given) && !given.to && !given.shares?.length)
+    throw new TypeError('the recipient is undefined or empty: leave it out to give the asset to its issuer')
+  return asset.about === undefined ? asset : { ...asset, about: checkedSubject(asset.about) }
+}
+
+export function checkedSubject(about: Subject): Subject {
+  checkOptions(about, ['asset', 'key'])
+  const { asset, key } = Object(about)
+  if (!asset === !key) throw new TypeError('a statement is about { asset } or { key }')
+  return asset ? { asset } : { key: bareKey(key) }
 }
 
 async function classOf(client: Reads, { issue, class: given }: Create): Promise<Terms['class']> {

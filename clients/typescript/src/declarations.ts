@@ -3,9 +3,10 @@ import type { Api } from './api.js'
 import type { Client } from './client.js'
 import { allOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { InvalidAnswer, PaymentError, Rejected } from './errors.js'
+import { checkFields, normalised } from './definitions.js'
+import { InvalidAnswer, PaymentError, Rejected, unlessAbsent } from './errors.js'
 import { canonical } from './json.js'
-import type { PublicKey, Signer } from './keys.js'
+import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { Prepared } from './prepared.js'
 import { agreed } from './reads.js'
 import type { Terms } from './terms.js'
@@ -16,7 +17,15 @@ export type ClassChanges = { [F in Exclude<keyof ClassDefinition, 'name' | 'vers
 /** Who may create. With `class_makers: null` anybody makes classes. */
 export type Policy = Required<Omit<Api['PolicyFields'], 'number'>>
 
-export function prepareClass(client: Client, definition: ClassDefinition, keys: PublicKey[]): Promise<Prepared> {
+export async function prepareClass(client: Client, given: ClassDefinition, signers: PublicKey[]): Promise<Prepared> {
+  const [definition, keys] = [normalised(given), signers.map(bareKey)]
+  try {
+    checkFields(definition)
+  } catch (error) {
+    const current = await unlessAbsent(client.class(definition.name))
+    if (!current) throw error
+    checkFields(definition, Object(current.definition))
+  }
   const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
   // Defaults in a later version would silently remove the other administrators and issuers.
   return declaration(client, 'class', (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition, keys)
@@ -26,7 +35,9 @@ export async function nextVersion(client: Client, name: string, changes: ClassCh
   if ('name' in changes || 'version' in changes) throw new TypeError('changes of a class have no name and no version')
   const current = await confirmedClass(client, name)
   const given = Object.fromEntries(Object.entries(changes).filter(([, it]) => it !== undefined))
-  const wanted = Object.fromEntries(Object.entries({ ...current, ...given }).filter(([, it]) => it !== null))
+  const wanted = normalised(
+    Object.fromEntries(Object.entries({ ...current, ...given }).filter(([, it]) => it !== null)),
+  )
   if (canonical(wanted) === canonical(current)) return undefined
   return { ...wanted, name, version: Number(current.version) + 1 }
 }
@@ -36,7 +47,7 @@ export async function voteForPolicy(client: Client, policy: Policy, member: Sign
     throw new TypeError('a policy has classes_only, and class_makers as a list or null')
   const sorted = ({ classes_only, class_makers }: Partial<Policy>) => ({
     classes_only,
-    class_makers: class_makers ? [...new Set(class_makers)].sort() : undefined,
+    class_makers: class_makers ? [...new Set(class_makers.map(bareKey))].sort() : undefined,
   })
   const isWanted = (it: Partial<Policy>) => canonical(sorted(it)) === canonical(sorted(policy))
   await client.chainForTerms()

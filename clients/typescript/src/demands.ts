@@ -1,9 +1,8 @@
 // The fields that the class of a write wants sealed.
 import type { ClassDefinition } from './create.js'
-import { hasCode, unlessAbsent, unlessPruned } from './errors.js'
 import type { Content } from './fields.js'
 import type { PublicKey } from './keys.js'
-import { agreed, currentIfAbsent, type Reads } from './reads.js'
+import { agreed, classOfAsset, creation, currentIfAbsent, type Reads } from './reads.js'
 
 const REMEMBERED_MAX = 10_000
 
@@ -19,10 +18,12 @@ export async function demandsOf(client: Reads, { asset, metadata }: Content): Pr
   const [id, named] = [asset?.id ?? metadata?.$cairn?.issue, metadata?.$cairn?.class]
   const name = id ?? `${named?.name} ${named?.version}`
   if (known.has(name)) return known.get(name) as Demands
-  const origin = id ? await unlessAbsent(unlessPruned(client.transaction(id))) : undefined
+  const origin = id ? await creation(client, id) : undefined
   // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
   if (id && !origin) await client.voucher(id)
-  const demands = await (id && !origin ? fromState(client, id) : ofVersion(client, origin ? origin.terms.class : named))
+  const demands = await (id && !origin
+    ? classOfAsset(client, id).then(demandsIn)
+    : ofVersion(client, origin ? origin.terms.class : named))
   if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, demands)
   return demands
@@ -33,18 +34,10 @@ async function ofVersion(client: Reads, reference?: { name: string; version: num
   if (!reference) return {}
   const { name, version } = reference
   return agreed(client, `version ${version} of ${name}`, (at) =>
-    currentIfAbsent(at, () => at.class(name, { version })).then(demandsIn),
+    currentIfAbsent(at, () => at.class(name, { version })).then((it) => demandsIn(Object(it.definition))),
   )
 }
 
-/** A node knows the class of an asset also without its CREATE. */
-function fromState(client: Reads, asset: string): Promise<Demands> {
-  return agreed<Demands>(client, `the class of ${asset}`, (at) =>
-    at.class(asset).then(demandsIn, (error) => (hasCode(error, 'NOT_FOUND') ? {} : Promise.reject(error))),
-  )
-}
-
-function demandsIn({ definition }: { definition: unknown }): Demands {
-  const { sealed } = definition as Partial<ClassDefinition>
+function demandsIn({ sealed }: Partial<ClassDefinition>): Demands {
   return Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []]))
 }

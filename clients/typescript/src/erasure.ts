@@ -5,7 +5,8 @@ import type { Client } from './client.js'
 import { declaration } from './declarations.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { route } from './http.js'
-import { isSignature, type PublicKey, type Signer } from './keys.js'
+import { bareKey, isSignature, type PublicKey, type Signer } from './keys.js'
+import { checkOptions } from './options.js'
 import { agreed, type Reads } from './reads.js'
 import { randomSalt } from './terms.js'
 
@@ -26,13 +27,17 @@ export interface Erasures {
 
 /** Two validators must agree, so that none leaves a transaction out. */
 export async function planErasure(client: Reads, what: Erase, signers: PublicKey[]): Promise<Api['ErasurePlan']> {
+  checkOptions(what, ['transactions', 'assets', 'ground'])
   const lists = [what.transactions ?? [], what.assets ?? []]
   if (!lists.every(Array.isArray) || lists.flat().length === 0)
     throw new TypeError('name a list of transactions or of assets')
   await client.chainForTerms()
   const plan = async (at: Reads) => {
     await at.currentHeight()
-    const answer = await at.http.request({ path: 'erasure-plans', body: JSON.stringify({ ...what, signers }) })
+    const answer = await at.http.request({
+      path: 'erasure-plans',
+      body: JSON.stringify({ ...what, signers: signers.map(bareKey) }),
+    })
     return answer.json<Api['ErasurePlan']>()
   }
   return agreed(client, 'the plan of the erasure', plan, ({ items, declarations }) => [

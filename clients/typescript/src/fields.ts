@@ -11,8 +11,10 @@ export function fieldsOf({ asset, metadata }: Content): Map<string, unknown> {
   const walk = (path: string, value: unknown) => {
     if (typeof value !== 'object' || Array.isArray(value) || value instanceof JsonNumber) return
     for (const [name, it] of Object.entries(value ?? {}).filter(([name]) => name !== '$cairn')) {
-      fields.set(`${path}.${name}`, it)
-      if (!isEnvelope(it)) walk(`${path}.${name}`, it)
+      // A name with a dot must not pass for a nested field.
+      const inner = `${path}.${name.replaceAll('.', '\\.')}`
+      fields.set(inner, it)
+      if (!isEnvelope(it)) walk(inner, it)
     }
   }
   walk('data', asset?.data)

@@ -1,6 +1,8 @@
 // Requests that obey Retry-After and change the validator.
 import { Answer } from './answer.js'
 import { hasCode, InvalidAnswer, Transient } from './errors.js'
+import { bareKey } from './keys.js'
+import { checkOptions } from './options.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -49,6 +51,7 @@ export class Http {
   }
 
   static of(urls: string | readonly string[], settings: Settings): Http {
+    checkOptions(settings, ['apiKey', 'fetch', 'requestTimeoutMs', 'decisionTimeoutMs', 'retries'])
     const given = (typeof urls === 'string' ? urls.split(',') : urls).map((it) => it.trim()).filter(Boolean)
     if (given.length === 0 || !given.every((it) => /^https?:\/\/[^?#@ ]+$/.test(it))) {
       throw new TypeError('each URL must be the root of an API, such as https://alice.example:9984')
@@ -170,13 +173,13 @@ export class Http {
 
   /** The answer of exactly this validator, or the reason why there is none. */
   async ask(url: string, request: ApiRequest): Promise<Answer | Transient> {
-    const headers = await this.headers(request)
+    const [path, headers] = [target(request), await this.headers(request)]
     this.signal?.throwIfAborted()
     const timeout = new AbortController()
     const ms = request.body ? (this.#settings.decisionTimeoutMs ?? 150_000) : this.requestTimeoutMs
     const timer = setTimeout(() => timeout.abort(new Error(`timeout after ${ms} ms`)), ms)
     try {
-      const response = await this.open(url, request, headers, timeout.signal)
+      const response = await this.#fetch(url + path, request, headers, timeout.signal)
       const bytes = await response.arrayBuffer()
       const answer = new Answer(url, response, new TextDecoder().decode(bytes), bytes)
       request.isLost ||= answer.hidesOutcome
@@ -192,9 +195,12 @@ export class Http {
   }
 
   open(url: string, request: ApiRequest, headers: Record<string, string>, signal: AbortSignal): Promise<Response> {
-    const { body } = request
+    return this.#fetch(url + target(request), request, headers, signal)
+  }
+
+  #fetch(url: string, { body }: ApiRequest, headers: Record<string, string>, signal: AbortSignal): Promise<Response> {
     const init = { method: body ? 'POST' : 'GET', body, headers, signal: either(this.signal, signal) }
-    return (this.#settings.fetch ?? fetch)(url + target(request), { ...init, redirect: 'manual' })
+    return (this.#settings.fetch ?? fetch)(url, { ...init, redirect: 'manual' })
   }
 
   async headers({ body }: ApiRequest): Promise<Record<string, string>> {
@@ -208,10 +214,18 @@ export class Http {
 
 /** The path of a request with its query. */
 export function target({ path, query }: ApiRequest): string {
-  const pairs = Object.entries(query ?? {}).flatMap(([name, value]) =>
-    [value ?? []].flat().map((it) => [name, String(it)]),
-  )
-  return `/api/v2/${path}?${new URLSearchParams(pairs)}`
+  const pairs = Object.entries(query ?? {}).flatMap(([name, value]) => {
+    const values = value instanceof Set ? [...value] : [value].flat()
+    if (values.length === 0)
+      throw new RangeError(`${name} is empty, which would select everything: leave it out, or skip the call`)
+    return value === undefined || value === null ? [] : values.map((it) => [name, textOf(name, it)])
+  })
+  return `/api/${path.startsWith('v1/') ? '' : 'v2/'}${path}?${new URLSearchParams(pairs)}`
+}
+
+function textOf(name: string, value: unknown): string {
+  const text = value instanceof Date ? value.toISOString() : String(value)
+  return ['public_key', 'issuer', 'about'].includes(name) && /^cairn1/i.test(text) ? bareKey(text) : text
 }
 
 /** The route and the parameters of a path that may be written as for curl. */

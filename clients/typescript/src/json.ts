@@ -40,14 +40,28 @@ export function canonical(value: unknown, spelling: Spelling = 'python'): string
   }
   if (Array.isArray(value)) return `[${Array.from(value, (it) => canonical(it, spelling)).join(',')}]`
   const object = Object(value)
-  if (typeof object.toJSON === 'function') return canonical(object.toJSON(), spelling)
+  if (typeof object.toJSON === 'function') {
+    const written = object.toJSON()
+    if (written === null && Number.isNaN(object.valueOf?.())) throw new RangeError('JSON has no invalid date')
+    return canonical(written, spelling)
+  }
   const kind = Object.prototype.toString.call(value)
   if (kind !== '[object Object]') throw new TypeError(`JSON has no ${kind}`)
+  const isInstance = Object.getPrototypeOf(Object.getPrototypeOf(object) ?? Object.prototype) !== null
+  if (isInstance && Object.keys(object).length === 0)
+    throw new TypeError(`${object.constructor?.name} shows no fields: give it a toJSON`)
   const names = Object.keys(object).filter((name) => object[name] !== undefined)
   return `{${names
     .sort(byCodePoint)
     .map((name) => `${quoted(name)}:${canonical(object[name], spelling)}`)
     .join(',')}}`
+}
+
+/** Data or metadata as the ledger will have it, after every `toJSON`. Later changes do not reach the copy. */
+export function copiedObject(name: string, value: unknown): object | null {
+  const text = canonical(value ?? null, 'written')
+  if (text !== 'null' && text[0] !== '{') throw new TypeError(`${name} must be an object`)
+  return parseExact(text) as object | null
 }
 
 /** Node.js 20 does not show the source of a number to a reviver. So each number is replaced by its index. */

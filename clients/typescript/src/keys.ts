@@ -2,10 +2,12 @@ import { ed25519 } from '@noble/curves/ed25519.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
-import { base58 } from '@scure/base'
+import { base58, bech32m } from '@scure/base'
 
-/** An Ed25519 public key in Base58. */
+/** An Ed25519 public key in Base58. An argument can also be its address. */
 export type PublicKey = string
+
+const BARE_LENGTH_MAX = 44
 
 /** Signs with one key, which may be in a KMS, an HSM or WebCrypto. */
 export interface Signer {
@@ -22,6 +24,11 @@ export class SigningKey implements Signer {
   constructor(seed: Uint8Array) {
     this.publicKey = publicKeyOf(ed25519.getPublicKey(seed))
     this.#seed = Uint8Array.from(seed)
+  }
+
+  /** The public key with a checksum. */
+  get address(): string {
+    return addressOf(this.publicKey)
   }
 
   static generate(): SigningKey {
@@ -60,7 +67,18 @@ export function publicKeyOf(bytes: Uint8Array): PublicKey {
   return base58.encode(bytes)
 }
 
+/** A public key with a checksum: bech32m of its bytes, with the prefix `cairn`. */
+export function addressOf(key: PublicKey): string {
+  return bech32m.encode('cairn', bech32m.toWords(keyBytes(key)))
+}
+
+/** The bare key of an address or a key. It throws for a mistyped address. */
+export function bareKey(key: PublicKey): PublicKey {
+  return base58.encode(keyBytes(key))
+}
+
 export function keyBytes(key: PublicKey): Uint8Array {
+  if (typeof key === 'string' && key.length > BARE_LENGTH_MAX) return addressBytes(key)
   const bytes = decoded(key)
   if (!bytes) throw new TypeError('a public key must be a string with 32 bytes in Base58')
   return bytes
@@ -74,4 +92,11 @@ export function isSignature(signature: Uint8Array, message: Uint8Array, key: Pub
 function decoded(text: string): Uint8Array | undefined {
   const bytes = /^[1-9A-HJ-NP-Za-km-z]{32,44}$/.test(text) ? base58.decode(text) : undefined
   return bytes?.length === 32 ? bytes : undefined
+}
+
+function addressBytes(address: string): Uint8Array {
+  const read = bech32m.decodeUnsafe(address)
+  const bytes = read && read.prefix === 'cairn' && bech32m.fromWordsUnsafe(read.words)
+  if (bytes && bytes.length === 32 && /^\w+$/.test(address)) return bytes
+  throw new TypeError('this is no public key, and no address with a right checksum: copy it again')
 }

@@ -5,6 +5,7 @@ import type { WriteOptions } from './create.js'
 import { hasCode, InvalidAnswer, MoveError, PaymentError, unlessAbsent } from './errors.js'
 import { keyBytes, type PublicKey } from './keys.js'
 import { link } from './links.js'
+import { checkedWrite, checkOptions, deadlineMs } from './options.js'
 import { Payment, type Transfer } from './payment.js'
 import { agreed, type Reads } from './reads.js'
 import type { Sent } from './sending.js'
@@ -42,14 +43,12 @@ export interface Moved {
 
 /** Checks the options, and adds a random idempotency key, with which signing again is safe. */
 export function checkedMove(move: Move): Move & { idempotencyKey: string } {
-  const { asset, toLedger, to, amount, until, timeoutMs, idempotencyKey = randomSalt(), ...rest } = move
-  const unknown = Object.keys(rest).find((it) => it !== 'metadata' && it !== 'seal')
-  if (unknown) throw new TypeError(`a move has no option ${unknown}`)
+  checkOptions(move, ['asset', 'toLedger', 'to', 'amount', 'until', 'timeoutMs', 'idempotencyKey', 'metadata', 'seal'])
+  const { asset, toLedger, to, amount, timeoutMs, idempotencyKey = randomSalt() } = move
   if (!asset || !toLedger || !to) throw new TypeError('a move needs asset, toLedger, to and amount')
-  if (!Number.isSafeInteger(until ?? 0) || !((timeoutMs ?? 0) >= 0))
-    throw new TypeError('until and timeoutMs are in milliseconds')
+  if (!((timeoutMs ?? 0) >= 0)) throw new TypeError('timeoutMs is in milliseconds')
   outputOf({ to, amount: amount === 'everything' ? 1n : amount })
-  return { ...move, toLedger: toLedger.toLowerCase(), idempotencyKey }
+  return { ...checkedWrite(move, ['asset', 'toLedger', 'timeoutMs']), toLedger: toLedger.toLowerCase(), idempotencyKey }
 }
 
 export async function lock(
@@ -63,7 +62,13 @@ export async function lock(
   // One validator alone could send the shares to another linked ledger.
   const read = async (at: Reads) => (await link(at, toLedger)).link
   const { name, chain, cap } = await agreed(client, `the link ${toLedger}`, read, (it) => it.chain)
-  const term = { to: chain, output: 0, until, refund: together(keys), ...(await originOf(client, move.asset, chain)) }
+  const term = {
+    to: chain,
+    output: 0,
+    until: deadlineMs(until),
+    refund: together(keys),
+    ...(await originOf(client, move.asset, chain)),
+  }
   for (let attempt = 0; attempt < TALLIES_MAX; attempt++) {
     const tally = (cap || attempt > 0) && !term.home_asset ? await nextTally(client, move, keys) : undefined
     const sent = await pay(transfer, { ...term, tally }).catch((error) =>
@@ -73,7 +78,9 @@ export async function lock(
     await sleep(100 * Math.random(), client.http.signal)
   }
   const why = 'other moves were faster or the validators give a false one'
-  throw new PaymentError(`the tally of the link was refused ${TALLIES_MAX} times, because ${why}`, { code: 'CONTENDED' })
+  throw new PaymentError(`the tally of the link was refused ${TALLIES_MAX} times, because ${why}`, {
+    code: 'CONTENDED',
+  })
 }
 
 export async function awaitMove(client: Reads, moved: Moved, timeoutMs = 60_000): Promise<void> {

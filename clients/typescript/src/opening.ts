@@ -1,7 +1,8 @@
 // Opens the sealed fields of a committed transaction, and passes them on to further readers.
 import { type Grant, openFields, SealedField } from './envelope.js'
 import { CairnError, SealError } from './errors.js'
-import type { PublicKey } from './keys.js'
+import { bareKey, type PublicKey } from './keys.js'
+import { checkOptions } from './options.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { readerKey } from './readers.js'
 import type { Reads } from './reads.js'
@@ -32,15 +33,15 @@ export async function open(client: Reads, id: string, keys: ReaderKeys): Promise
 
 /** The grants that this signer has not made yet. */
 export async function newGrants(client: Reads, further: FurtherReader, keys: ReaderKeys, signer: PublicKey) {
-  const { transaction, to, fields, ...unknown } = further
   // A misspelled `fields` would grant all.
-  if (Object.keys(unknown).length > 0) throw new TypeError('a grant has only transaction, to and fields')
+  checkOptions(further, ['transaction', 'to', 'fields'])
+  const { transaction, to, fields } = further
   const all = Object.entries(await open(client, transaction, keys))
   const isNoneOpen = all.every(([, it]) => it.error)
   const chosen = all.filter(([path, it]) => fields?.includes(path) ?? (isNoneOpen || !it.error))
   if (chosen.length === 0 || chosen.length < new Set(fields).size)
     throw new RangeError(`the sealed fields of ${transaction} are: ${all.map(([path]) => path).join(', ') || 'none'}`)
-  const reader = { reader: to, key: await readerKey(client, to) }
+  const reader = { reader: bareKey(to), key: await readerKey(client, to) }
   const grants = await Promise.all(
     chosen.map(async ([field, it]) => ({ transaction, field, ...(await it.slotFor(reader)) })),
   )

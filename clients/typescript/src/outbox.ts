@@ -4,6 +4,7 @@ import { type Create, creationOf } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError, Rejected, Transient } from './errors.js'
 import { checkGroup } from './group.js'
 import type { Signer } from './keys.js'
+import { checkOptions } from './options.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
 import { Submission } from './sending.js'
@@ -59,8 +60,10 @@ export class Outbox {
   constructor(
     readonly client: Client,
     signer?: Signer,
-    { schema = 'cairn' } = {},
+    options: { schema?: string } = {},
   ) {
+    checkOptions(options, ['schema'])
+    const { schema = 'cairn' } = options
     this.#signer = signer
     this.#schema = `"${schema.replaceAll('"', '""')}"`
   }
@@ -77,6 +80,7 @@ export class Outbox {
   /** Two-phase commit. It calls `work` in a transaction of its own, unless the key is committed. */
   commitBoth(db: Connection, write: Write, work: (entry: Entry) => Promise<unknown>): Promise<Entry> {
     return exclusively(db, async () => {
+      await checkNoTransaction(db)
       await db.query('BEGIN')
       let isOpen = true
       try {
@@ -182,6 +186,14 @@ type Claimed = [Claim, readonly Signed[]]
 async function claimSigned({ transactions }: Presigned, ask: Ask): Promise<Claimed> {
   if (transactions.length !== 1 || transactions[0]?.terms.group) checkGroup(transactions.map((it) => it.fields))
   return [await ask({ signed: transactions[0]?.text }), transactions]
+}
+
+/** A local setting outlasts its statement only in a transaction, which ROLLBACK would take from the caller. */
+async function checkNoTransaction(db: Connection): Promise<void> {
+  await db.query("SELECT set_config('cairn.probe', 'open', true)")
+  const { rows } = await db.query("SELECT current_setting('cairn.probe') AS probe")
+  if (rows[0]?.probe === 'open')
+    throw new PaymentError('a two-phase commit begins its own transaction: end the open one first', { code: 'SETUP' })
 }
 
 const inUse = new WeakSet<Connection>()

@@ -1,5 +1,6 @@
 // Chooses outputs, signs and sends, until the payment is made once. A payment that chooses has an idempotency key, so
 // signing it again is safe whatever a validator says.
+import { withLeastMetadata } from './blank.js'
 import type { Template } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError } from './errors.js'
 import { findEarlier } from './idempotency.js'
@@ -7,9 +8,10 @@ import { canonical } from './json.js'
 import type { Signer } from './keys.js'
 import { type Payment, tooMany } from './payment.js'
 import { Prepared } from './prepared.js'
-import { derived, hasData } from './protection.js'
+import { derived, hasData, Protection } from './protection.js'
 import type { Reads } from './reads.js'
 import type { Reservations } from './reservations.js'
+import type { Seal } from './seal-paths.js'
 import { mergeable } from './selection.js'
 import { type Sent, Submission } from './sending.js'
 import type { Signed } from './signed.js'
@@ -52,10 +54,12 @@ export async function pay(payment: Payment, signers: [Signer, ...Signer[]], rese
   throw new PaymentError(`other payments took the outputs ${CHOICES_MAX} times`, { code: 'CONTENDED' })
 }
 
-/** Sends a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
+/** Sends a statement, or a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
 export async function sendNamed(client: Reads, { clear, protection }: Template, signers: [Signer, ...Signer[]]) {
-  const once = hasData(clear.fields) ? await derived(clear.fields, signers[0]) : undefined
-  const idempotency = once && protection.readers.size > 0 ? { key: once.key, payer: signers[0].publicKey } : undefined
+  const isStatement = Boolean(clear.terms.about)
+  const once = isStatement || hasData(clear.fields) ? await derived(clear.fields, signers[0]) : undefined
+  const idempotency =
+    once && (isStatement || protection.readers.size > 0) ? { key: once.key, payer: signers[0].publicKey } : undefined
   const metadata = withTerms(clear.fields.metadata, { idempotency })
   const earlier = () => findEarlier(client, metadata, (it) => protection.matches(it))
   const send = async () => {
@@ -103,16 +107,13 @@ async function merge(payment: Payment, outputs: Unspent[], signers: Signer[]): P
   const listed = mergeable(outputs, payment.room)
   if (!listed) throw tooMany(outputs)
   const spent = await payment.confirm(listed)
-  const send = async (metadata?: object | null) => {
+  const send = async (metadata?: object, seal?: Seal) => {
     const clear = Prepared.transfer(payment.transfer.asset, spent, { shares: payment.changeOf(spent, 0n), metadata })
-    const prepared = await payment.protection.apply(clear)
+    const prepared = await (await Protection.of(payment.client, clear.fields, seal)).apply(clear)
     await attempt(payment, (await prepared.sign(...signers)).signed())
   }
   try {
-    // The class of the asset may ask for metadata in every transaction.
-    await send().catch((error) =>
-      hasCode(error, 'CLASS_SCHEMA') ? send(payment.transfer.metadata) : Promise.reject(error),
-    )
+    await withLeastMetadata(payment.client, payment.transfer, send)
   } catch (cause) {
     throw new PaymentError(`nothing was paid, because a merge of outputs failed: ${cause}`, {
       code: 'MERGE_FAILED',

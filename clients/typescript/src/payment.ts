@@ -1,14 +1,15 @@
 // A transfer whose fields agree, the outputs that can pay it, and its transaction.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import { allOf, type Condition, canSpend, conditionOf, keysOf, uriOf } from './conditions.js'
-import { checkOptions, metadataOf, type Template, type WriteOptions } from './create.js'
+import { metadataOf, type Template, type WriteOptions } from './create.js'
 import { InvalidAnswer, PaymentError, unlessPruned } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
-import { canonical, parseExact } from './json.js'
-import type { PublicKey, Signer } from './keys.js'
+import { canonical } from './json.js'
+import { bareKey, type PublicKey, type Signer } from './keys.js'
+import { checkedWrite, checkOptions, type Deadline, deadlineMs } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
-import { type Made, madeOutputs, type Reads, unproven } from './reads.js'
+import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
@@ -34,7 +35,7 @@ export interface Transfer extends WriteOptions {
   /** An amount that leaves circulation for ever. */
   retire?: bigint
   /** An amount that the receiver can claim before `until`, and the payer can take back from then on. */
-  escrow?: { receiver: PublicKey; amount: bigint; until: number }
+  escrow?: { receiver: PublicKey; amount: bigint; until: Deadline }
   /** Spends exactly these outputs. The same call then makes the same transaction. */
   spend?: readonly OutputReference[]
 }
@@ -54,7 +55,6 @@ export class Payment {
     readonly transfer: Transfer,
     readonly keys: PublicKey[],
   ) {
-    checkOptions(transfer, ['asset', 'retire', 'escrow', 'spend'])
     const { asset, to, amount, retire, escrow } = transfer
     const [payer] = keys
     if (!asset || !payer) throw new TypeError('a transfer needs an asset and an owner')
@@ -63,7 +63,8 @@ export class Payment {
     if (to !== undefined && amount !== undefined) shares.push({ to, amount: amount === 'everything' ? 1n : amount })
     if (retire !== undefined) this.#terms.retire = shares.push({ to: payer, amount: retire }) - 1
     if (escrow) {
-      const { receiver, amount, until } = escrow
+      checkOptions(escrow, ['receiver', 'amount', 'until'])
+      const [receiver, amount, until] = [bareKey(escrow.receiver), escrow.amount, deadlineMs(escrow.until)]
       this.#terms.escrow = [{ output: shares.push({ to: allOf([receiver, payer]), amount }) - 1, receiver, until }]
     }
     shares.forEach(outputOf)
@@ -77,10 +78,11 @@ export class Payment {
   /** With `isDistinct`, a payment that neither a key nor its outputs name gets a random idempotency key. */
   static async of(
     client: Reads,
-    transfer: Transfer,
+    given: Transfer,
     keys: PublicKey[],
     how: { isDistinct?: boolean; signer?: Signer; move?: MoveTerm },
   ): Promise<Payment> {
+    const transfer = checkedTransfer(given)
     const payment = new Payment(client, transfer, keys)
     const { idempotencyKey: text, amount, spend } = transfer
     // A transaction does not show that its amount was everything.
@@ -90,8 +92,7 @@ export class Payment {
     const metadata = withTerms(await metadataOf(client, transfer, { ...payment.#terms, move: how.move }), {
       idempotency,
     })
-    // The copy keeps a field that the caller adds later from being sent in clear.
-    payment.#metadata = parseExact(canonical(metadata, 'written')) as Metadata
+    payment.#metadata = metadata
     payment.protection = await Protection.of(
       client,
       { asset: { id: transfer.asset }, metadata },
@@ -103,7 +104,7 @@ export class Payment {
 
   /** Checks a transfer, and returns its amount; `undefined` for everything. */
   static amountOf(client: Reads, transfer: Transfer, keys: PublicKey[]): bigint | undefined {
-    return new Payment(client, transfer, keys).#amount
+    return new Payment(client, checkedTransfer(transfer), keys).#amount
   }
 
   /** The amount that the keys can spend. It may stop counting at `enough`. */
@@ -143,6 +144,7 @@ export class Payment {
     // A validator that lags could show a part as everything, or too little.
     await this.client.currentHeight()
     const { own, shared } = await this.#holdings(reserved)
+    if (own.length + shared.length === 0) await creation(this.client, asset)
     const held = this.#enough(this.#amount && sum(own) >= this.#amount ? own : [...own, ...shared])
     return select(held, this.#amount ?? sum(held), this.room)
   }
@@ -245,9 +247,13 @@ export class Payment {
   }
 }
 
+export function checkedTransfer(transfer: Transfer): Transfer {
+  return checkedWrite(transfer, ['asset', 'retire', 'escrow', 'spend'])
+}
+
 export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
   // Equal payments with one deadline would have one body, which the ledger commits once.
-  const payment = await Payment.of(client, transfer, owners, { isDistinct: transfer.until !== undefined })
+  const payment = await Payment.of(client, transfer, owners.map(bareKey), { isDistinct: transfer.until !== undefined })
   const earlier = await payment.earlier()
   if (earlier) throw new PaymentError(`the payment is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
   const chosen = await payment.choose()
@@ -261,7 +267,8 @@ export function tooMany({ length }: Unspent[]): PaymentError {
   })
 }
 
-export function checkFuture(until: number): void {
+export function checkFuture(deadline: Deadline): void {
+  const until = deadlineMs(deadline)
   if (until > Date.now()) return
   throw new PaymentError(`the deadline ${until}, in milliseconds since 1970, has passed`, { code: 'DEADLINE_PASSED' })
 }

@@ -9,8 +9,8 @@ import {
   type Signatures,
 } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
-import { canonical, parseExact } from './json.js'
-import { isSignature, type PublicKey, type Signer, SigningKey } from './keys.js'
+import { canonical, copiedObject, parseExact } from './json.js'
+import { bareKey, isSignature, type PublicKey, type Signer, SigningKey } from './keys.js'
 import { Signed } from './signed.js'
 import { type Terms, withTerms } from './terms.js'
 import {
@@ -49,7 +49,8 @@ export class Prepared {
     })
   }
 
-  static create(data: object | null, issuers: PublicKey[], contents: Contents): Prepared {
+  static create(data: object | null, keys: PublicKey[], contents: Contents): Prepared {
+    const issuers = keys.map(bareKey)
     const inputs = [{ fulfillment: detailsOf(allOf(issuers)), fulfills: null, owners_before: issuers }]
     return build({ operation: 'CREATE', asset: { data }, inputs }, contents)
   }
@@ -119,7 +120,12 @@ export class Prepared {
 }
 
 function build(head: Partial<Transaction>, { shares, metadata, terms }: Contents): Prepared {
-  const rest = { id: null, version: '2.0', metadata: withTerms(metadata, terms), outputs: shares.map(outputOf) }
+  const rest = {
+    id: null,
+    version: '2.0',
+    metadata: withTerms(copiedObject('metadata', metadata), terms),
+    outputs: shares.map(outputOf),
+  }
   return new Prepared(canonical({ ...head, ...rest }, 'written'))
 }
 

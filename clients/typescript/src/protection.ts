@@ -4,17 +4,15 @@ import { demandsOf } from './demands.js'
 import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
 import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
 import { canonical, parseExact } from './json.js'
-import { type PublicKey, type Signer, SigningKey } from './keys.js'
+import { type Signer, SigningKey } from './keys.js'
 import { Prepared } from './prepared.js'
 import type { Reader } from './reader-keys.js'
 import { readerKey } from './readers.js'
 import type { Reads } from './reads.js'
+import { readersOf, type Seal } from './seal-paths.js'
 import type { Signed } from './signed.js'
 import { randomSalt, withTerms } from './terms.js'
 import { bodyOf, hashOf, type Transaction } from './transaction.js'
-
-/** The readers of each field, such as `price` or `metadata.terms.price`. */
-export type Seal = Readonly<Record<string, readonly PublicKey[]>>
 
 /** The greatest size of a slot, and of an envelope without its slots and its value. */
 const SLOT_BYTES = 310
@@ -33,16 +31,12 @@ export class Protection {
     const [moved] = envelopesOf(content).keys()
     if (moved) throw new TypeError(`${moved} is an envelope, which opens only in its own transaction: seal its value`)
     const values = fieldsOf(content)
-    const wanted = pathsOf(seal, values)
-    const demands = values.size > 0 ? await demandsOf(client, content) : {}
-    wanted.push(...Object.entries(demands).filter(([it]) => values.has(it)))
-    const clear = [...values.keys()].filter((path) => !wanted.some(([it]) => `${path}.`.startsWith(`${it}.`)))
-    checkSpelling(clear, Object.keys(demands))
-    const keys = [...new Set(wanted.flatMap(([, it]) => it))]
+    const wanted = [...readersOf(values, seal, values.size > 0 ? await demandsOf(client, content) : {})]
+    const keys = [...new Set(wanted.flatMap(([, it]) => [...it]))]
     const all = await Promise.all(keys.map(async (reader) => ({ reader, key: await readerKey(client, reader) })))
     const readers = new Map<string, Reader[]>()
-    for (const [path] of wanted) {
-      const named = all.filter(({ reader }) => wanted.some(([it, keys]) => it === path && keys.includes(reader)))
+    for (const [path, keys] of wanted) {
+      const named = all.filter(({ reader }) => keys.has(reader))
       if (named.length < 1 || named.length > READERS_MAX)
         throw new RangeError(`${path} needs 1 to ${READERS_MAX} readers`)
       if (wanted.some(([it]) => it.startsWith(`${path}.`)))
@@ -97,32 +91,13 @@ export function hasData(content: Content): boolean {
   return Boolean(content.asset?.data || content.metadata?.$cairn?.files || fieldsOf(content).size)
 }
 
-/** The salt and the idempotency key of a transfer that must be the same each time. */
-export async function derived(transfer: Transaction, signer: Signer): Promise<{ salt: string; key: string }> {
+/** The salt and the idempotency key of a write that must be the same each time. */
+export async function derived(write: Transaction, signer: Signer): Promise<{ salt: string; key: string }> {
   // A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
   const secret =
     signer instanceof SigningKey ? signer : new SigningKey((await signer.sign(utf8ToBytes('cairn/secret/1'))).slice(32))
-  const request = hashOf(bodyOf(withoutTerms(transfer, 'salt', 'chain', 'until', 'group')))
+  const reference = write.metadata?.$cairn?.class
+  const metadata = withTerms(write.metadata, { class: reference && Object({ ...reference, version: undefined }) })
+  const request = hashOf(bodyOf(withoutTerms({ ...write, metadata }, 'salt', 'chain', 'until', 'group')))
   return { salt: secret.mac('cairn/salt/1', request, '0'), key: secret.mac('cairn/once/1', request, '0') }
-}
-
-/** Validators accept a field in clear that differs from a demanded one only by case or white space. */
-function checkSpelling(clear: string[], demanded: string[]): void {
-  const folded = (path: string) => path.replace(/\s/g, '').toLowerCase()
-  for (const meant of demanded) {
-    const path = clear.find((it) => folded(it) === folded(meant))
-    if (path) throw new RangeError(`${path} would be sent in clear, and the class seals ${meant}: rename or seal it`)
-  }
-}
-
-function pathsOf(seal: Seal, values: Map<string, unknown>): (readonly [string, readonly PublicKey[]])[] {
-  if (Object.prototype.toString.call(seal) !== '[object Object]' || !Object.values(seal).every(Array.isArray))
-    throw new TypeError('seal has a list of readers for each field, such as { price: [publicKey] }')
-  return Object.entries(seal).flatMap(([name, readers]) => {
-    const paths = [name, `data.${name}`, `metadata.${name}`].filter((it) => values.has(it))
-    // A misspelled name would leave the field in clear.
-    if (paths.length === 0)
-      throw new RangeError(`there is no field ${name} to seal: there are ${[...values.keys()].join(', ') || 'none'}`)
-    return paths.map((path) => [path, readers] as const)
-  })
 }

@@ -3,7 +3,7 @@ import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import { InvalidAnswer, SealError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import { canonical } from './json.js'
-import { keyBytes, type PublicKey } from './keys.js'
+import { bareKey, keyBytes, type PublicKey } from './keys.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { agreed, currentIfAbsent, PROVEN, Reads } from './reads.js'
 import { randomSalt } from './terms.js'
@@ -12,7 +12,7 @@ import { randomSalt } from './terms.js'
 const ROTATIONS_MAX = 1000
 
 export async function readerKey(client: Reads, reader: PublicKey): Promise<string> {
-  const { key } = await lastPublished(new Reads(client.http.firstShard), reader)
+  const { key } = await lastPublished(new Reads(client.http.firstShard), bareKey(reader))
   if (key) return key
   throw new SealError(`${reader} has no reader key on this chain: it must publish one`, { code: 'NO_READER_KEY' })
 }

@@ -1,9 +1,20 @@
 import type { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
-import { CairnError, hasCode, InvalidAnswer, PaymentError, ShardError, Transient, unlessPruned } from './errors.js'
+import type { ClassDefinition } from './create.js'
+import {
+  CairnError,
+  hasCode,
+  InvalidAnswer,
+  PaymentError,
+  Rejected,
+  ShardError,
+  Transient,
+  unlessAbsent,
+  unlessPruned,
+} from './errors.js'
 import { type Http, parted, route } from './http.js'
 import { canonical } from './json.js'
-import type { PublicKey } from './keys.js'
+import { bareKey, type PublicKey } from './keys.js'
 import { Pages } from './pages.js'
 import type { Signed } from './signed.js'
 import { type Terms, voucherId } from './terms.js'
@@ -35,7 +46,7 @@ export class Reads {
   }
 
   async accountStatement(key: PublicKey, query?: Query<'accounts/{key}/statement'>): Promise<Api['AccountStatement']> {
-    return this.get(route`accounts/${key}/statement`, query)
+    return this.get(route`accounts/${bareKey(key)}/statement`, query)
   }
 
   async report(id: string, query?: Query<'transactions/{id}'>): Promise<Api['Report']> {
@@ -71,15 +82,15 @@ export class Reads {
   }
 
   balances(key: PublicKey, query?: Query<'accounts/{key}/balances'>): Pages<Api['Balance']> {
-    return new Pages(this.http, route`accounts/${key}/balances`, query)
+    return new Pages(this.http, route`accounts/${bareKey(key)}/balances`, query)
   }
 
   movements(key: PublicKey, query?: Query<'accounts/{key}/statement'>): Pages<Api['Movement']> {
-    return new Pages(this.http, route`accounts/${key}/statement`, query)
+    return new Pages(this.http, route`accounts/${bareKey(key)}/statement`, query)
   }
 
   escrows(key: PublicKey, query?: Query<'accounts/{key}/escrows'>): Pages<Api['OpenEscrow']> {
-    return new Pages(this.http, route`accounts/${key}/escrows`, query)
+    return new Pages(this.http, route`accounts/${bareKey(key)}/escrows`, query)
   }
 
   attestations(query?: Query<'statements'>): Pages<Api['Attestation']> {
@@ -112,8 +123,12 @@ export class Reads {
   }
 
   /** The amount of an asset that a key owns alone. */
-  async balance(key: PublicKey, asset: string): Promise<bigint> {
-    const [balance] = await this.balances(key, { asset_id: route`${asset}` }).toArray()
+  async balance(
+    key: PublicKey,
+    asset: string,
+    query?: Omit<Query<'accounts/{key}/balances'>, 'asset_id'>,
+  ): Promise<bigint> {
+    const [balance] = await this.balances(key, { ...query, asset_id: route`${asset}` }).toArray()
     if (!balance) await this.asset(asset)
     return balance?.own ?? 0n
   }
@@ -174,6 +189,20 @@ export async function transactionIn(client: Reads, path: string, answer: Answer)
     `the erased transaction ${found.id}`,
     async (at) => (await at.http.read(path)).transaction(),
     kept,
+  )
+}
+
+/** The CREATE of an asset. A voucher has none, and a node may have pruned it. It throws for the id of a transfer. */
+export async function creation(client: Reads, asset: string): Promise<Signed | undefined> {
+  const found = await unlessAbsent(unlessPruned(client.transaction(asset)))
+  if (!found || found.asset === asset) return found
+  throw new Rejected(`${asset} is a transfer of asset ${found.asset}: use the id of the asset`, { code: 'NOT_FOUND' })
+}
+
+/** The definition that an asset has, as two validators know it also without its CREATE. It is empty without a class. */
+export function classOfAsset(client: Reads, asset: string): Promise<Partial<ClassDefinition>> {
+  return agreed(client, `the class of ${asset}`, async (at) =>
+    Object((await unlessAbsent(currentIfAbsent(at, () => at.class(asset))))?.definition),
   )
 }
 

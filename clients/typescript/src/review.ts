@@ -3,7 +3,8 @@ import { type Condition, conditionOf, uriOf } from './conditions.js'
 import { PaymentError } from './errors.js'
 import type { Group } from './group.js'
 import { canonical } from './json.js'
-import type { PublicKey } from './keys.js'
+import { bareKey, type PublicKey } from './keys.js'
+import { checkOptions, ownMetadata } from './options.js'
 import { madeOutputs, type Reads, unproven } from './reads.js'
 import { sharesOf, sum } from './transaction.js'
 
@@ -11,6 +12,14 @@ import { sharesOf, sum } from './transaction.js'
 export interface Side {
   gives: Record<string, bigint>
   gets: Record<string, bigint>
+}
+
+/** The swap that a party accepts. */
+export interface Expected extends Side {
+  /** The exact metadata of a transfer, by the id of its asset. That of any other asset is the other party's choice. */
+  metadata?: Record<string, object>
+  /** The other party. */
+  with?: PublicKey
 }
 
 export interface Party extends Side {
@@ -51,17 +60,30 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
   })
 }
 
+/** Checks the options of an offer. `accept` also takes a `Party`, or the options of the offer with the sides exchanged. */
+export function checkSide(side: Expected): void {
+  checkOptions(side, ['gives', 'gets', 'metadata', 'with', 'until', 'seal', 'owners'])
+  if (Object.keys(side.metadata ?? {}).some((it) => !(it in { ...side.gives, ...side.gets })))
+    throw new TypeError('metadata of a swap is by the id of one of its assets')
+}
+
 /** Checks that two keys exchange exactly these amounts, and that the group does nothing else. */
-export async function checkSwap(client: Reads, group: Group, key: PublicKey, { gives, gets }: Side): Promise<void> {
+export async function checkSwap(client: Reads, group: Group, key: PublicKey, expected: Expected): Promise<void> {
+  const { gives, gets, metadata = {} } = expected
   const noSwap = (why: string) => new PaymentError(`not the expected swap: ${why}`, { code: 'NO_SWAP' })
   for (const { fields, terms } of group.members) {
     // An idempotency key would be used up in the name of the party that accepts.
     const isPlain = Object.keys(terms).every((it) => ['chain', 'until', 'group', 'salt'].includes(it))
     if (fields.operation !== 'TRANSFER' || !isPlain) throw noSwap('a member is no plain transfer')
+    const [asset, found] = [String(fields.asset?.id), canonical({ ...fields.metadata, $cairn: undefined })]
+    if (asset in metadata && found !== canonical(ownMetadata(metadata[asset]) ?? {}))
+      throw noSwap(`it has other metadata for asset ${asset}: ${found}`)
   }
   const parties = await review(client, group)
   if (parties.length !== 2 || parties.some((it) => typeof it.owners !== 'string'))
     throw noSwap('it is not between two keys')
+  const other = expected.with && bareKey(expected.with)
+  if (other && !parties.some((it) => it.owners === other)) throw noSwap(`${other} is no party of it`)
   for (const party of parties) {
     if (Object.keys(party.gets).length === 0) throw noSwap('one party gets nothing')
     if (canonical([party.gives, party.gets]) !== canonical(party.owners === key ? [gives, gets] : [gets, gives])) {

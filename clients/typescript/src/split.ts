@@ -1,10 +1,13 @@
 // One asset becomes several: a group retires shares of it, and creates assets that name it as their parent.
 import type { Client } from './client.js'
-import { type Create, creationOf, earlierCreate } from './create.js'
+import { allOf, type Condition } from './conditions.js'
+import { type Create, checkedCreate, creationOf, earlierCreate } from './create.js'
 import { PaymentError } from './errors.js'
 import type { Signer } from './keys.js'
 import { earlierDespite } from './payer.js'
-import { Payment, type Transfer } from './payment.js'
+import { checkedTransfer, Payment, type Transfer } from './payment.js'
+import { classOfAsset, type Reads } from './reads.js'
+import { folded } from './seal-paths.js'
 import type { Sent } from './sending.js'
 
 /** A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind. */
@@ -13,15 +16,18 @@ const DEADLINE_MS = 3_600_000
 /** A transfer that retires shares, and the assets that they become. */
 export interface Split extends Transfer {
   retire: bigint
+  /** By default a part has the parent's class, and belongs to the wallet's keys. */
   parts: readonly Omit<Create, 'idempotencyKey' | 'parents'>[]
   /** The default is the wallet's first signer. */
   issuer?: Signer
 }
 
 export async function split(client: Client, described: Split, signers: [Signer, ...Signer[]]): Promise<Sent[]> {
-  const { parts, issuer = signers[0], ...parent } = described
+  const { parts: given, issuer = signers[0], ...rest } = described
   checkSplit(described)
+  const parent = checkedTransfer(rest)
   const [owners, key] = [signers.map((it) => it.publicKey), parent.idempotencyKey]
+  const parts = await inheriting(client, parent.asset, given, allOf([...new Set(owners)]))
   const payment = await Payment.of(client, parent, owners, { signer: signers[0] })
   const creations = await Promise.all(
     parts.map((part, at) => {
@@ -45,6 +51,23 @@ export async function split(client: Client, described: Split, signers: [Signer, 
     return client.sendGroup((await group.sign(...new Set([...signers, issuer]))).signed())
   }
   return (await earlier()) ?? send().catch((error) => earlierDespite(error, earlier()))
+}
+
+/** The parts with the parent's owners and class, unless they name their own. */
+export async function inheriting(
+  client: Reads,
+  parent: string,
+  parts: Split['parts'],
+  to: Condition,
+): Promise<Create[]> {
+  const copies = parts.map(checkedCreate)
+  const { name, unique = [] } = await classOfAsset(client, parent)
+  return copies.map((part) => {
+    const [hasOwners, fields] = [Boolean(part.to ?? part.shares), Object.keys(part.data ?? {}).map(folded)]
+    // A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+    const isOtherKind = hasOwners && unique.length > 0 && !unique.some((it) => fields.includes(folded(it)))
+    return { ...part, ...(!hasOwners && { to }), class: part.class ?? (isOtherKind ? undefined : name) }
+  })
 }
 
 export function checkSplit({ retire, parts }: Split): void {

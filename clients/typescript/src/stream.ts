@@ -3,7 +3,7 @@ import { createParser, type EventSourceMessage } from 'eventsource-parser'
 import { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
 import { hasCode, Rejected, Transient } from './errors.js'
-import type { Http } from './http.js'
+import { type Http, target } from './http.js'
 import { parse } from './json.js'
 import { sleep, within } from './waiting.js'
 
@@ -25,6 +25,8 @@ const SILENCE_MS_MAX = 45_000
 
 export async function* stream(http: Http, subscription: Subscription): AsyncGenerator<StreamEvent> {
   let { after, reconnectTimeoutMs = Infinity, ...query } = subscription
+  // Within the loop, an invalid filter would count as a failed connection.
+  target({ path: 'stream', query })
   const pruned = new Set<string>()
   for (let failures = 0, lastMessage = performance.now(); ; failures++) {
     const { url } = http

@@ -78,9 +78,6 @@ export function randomSalt(): string {
 
 /** Adds terms to metadata. The format has no empty metadata, and no empty terms. */
 export function withTerms(metadata: object | null | undefined, terms: Terms = {}): Metadata {
-  if (Object.prototype.toString.call(metadata ?? {}) !== '[object Object]') {
-    throw new TypeError('metadata must be an object')
-  }
   const added = Object.entries(terms).filter(([, it]) => it !== undefined && it.length !== 0)
   const all: Metadata = { ...metadata }
   if (added.length > 0) all.$cairn = { ...all.$cairn, ...Object.fromEntries(added) }

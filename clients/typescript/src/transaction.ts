@@ -2,7 +2,7 @@
 import { sha3_256 } from '@noble/hashes/sha3.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
-import { type Condition, conditionOf, detailsOf, keysOf, uriOf } from './conditions.js'
+import { bareCondition, type Condition, conditionOf, detailsOf, keysOf, uriOf } from './conditions.js'
 import { canonical, type Spelling } from './json.js'
 import type { PublicKey } from './keys.js'
 import type { Metadata } from './terms.js'
@@ -33,7 +33,8 @@ export interface Transaction<Fulfillment = unknown>
   inputs: (Omit<Api['TransactionInput'], 'fulfillment'> & { fulfillment: Fulfillment })[]
 }
 
-export function outputOf({ to, amount }: Share): Transaction['outputs'][number] {
+export function outputOf({ to: owners, amount }: Share): Transaction['outputs'][number] {
+  const to = bareCondition(owners)
   if (typeof amount !== 'bigint') throw new TypeError('an amount must be a bigint, such as 25n')
   if (amount < 1n || amount > AMOUNT_MAX)
     throw new RangeError(`an amount must be from 1 to ${AMOUNT_MAX}, not ${amount}`)

@@ -5,26 +5,29 @@ import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js
 import { type Erase, type Erasures, erase } from './erasure.js'
 import { PaymentError } from './errors.js'
 import { Group } from './group.js'
+import { canonical } from './json.js'
 import type { PublicKey, Signer } from './keys.js'
 import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
+import { checkOptions, type Deadline, ownMetadata } from './options.js'
 import { earlierDespite, pay, sendNamed } from './payer.js'
 import { checkFuture, Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
-import { Protection, type Seal } from './protection.js'
+import { Protection } from './protection.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { nextPublication } from './readers.js'
 import { Reservations } from './reservations.js'
-import { checkSwap, type Side } from './review.js'
+import { checkSide, checkSwap, type Expected, type Side } from './review.js'
+import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
 import { type Split, split } from './split.js'
-import type { MoveTerm, Subject } from './terms.js'
+import { attest, type Statement } from './statements.js'
+import { type MoveTerm, randomSalt, type Subject, withTerms } from './terms.js'
 import type { OutputReference } from './transaction.js'
 
 export interface Swap extends Side {
   with: PublicKey
-  /** The deadline, in milliseconds since 1970. */
-  until: number
+  until: Deadline
   /** The metadata of each transfer, by the id of its asset. */
   metadata?: Record<string, object>
   /** The sealed fields of that metadata, by the id of its asset. */
@@ -103,8 +106,8 @@ export class Wallet {
   }
 
   /** States the data of `content` about an asset or a key. */
-  attest(about: Subject, content: Create): Promise<Sent> {
-    return this.create({ ...content, about })
+  attest(about: Subject, content: Statement): Promise<Sent> {
+    return attest(this, about, content, this.#signers)
   }
 
   /** Revokes a statement. Repeating the call adds nothing. */
@@ -115,10 +118,11 @@ export class Wallet {
   }
 
   /** Publishes the newest key. Returns `undefined` if it is the current one. `replace` gives up a lost secret. */
-  async publishReaderKey(keys: ReaderKeys, { replace = false } = {}): Promise<Sent | undefined> {
+  async publishReaderKey(keys: ReaderKeys, options: { replace?: boolean } = {}): Promise<Sent | undefined> {
+    checkOptions(options, ['replace'])
     const to = this.publicKey
     const first = new Wallet(new Client(this.client.http.firstShard), ...this.#signers)
-    const next = await nextPublication(first.client, to, keys, replace)
+    const next = await nextPublication(first.client, to, keys, options.replace)
     return next && first.#send(Prepared.create(next.data, [to], { shares: [{ to, amount: 1n }], terms: next.terms }))
   }
 
@@ -145,6 +149,7 @@ export class Wallet {
 
   /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */
   async offer(swap: Swap): Promise<Group> {
+    checkSide(swap)
     checkFuture(swap.until)
     if (Object.keys(swap.seal ?? {}).some((it) => !swap.metadata?.[it]))
       throw new TypeError('seal of a swap is by asset, as its metadata is')
@@ -156,13 +161,17 @@ export class Wallet {
       )
     await this.client.currentHeight()
     const members = [...legs(swap.gives, this.publicKey, swap.with), ...legs(swap.gets, swap.with, this.publicKey)]
-    const group = await this.client.bind(await Promise.all(members), swap.until)
-    await checkSwap(this.client, group, this.publicKey, swap)
+    const group = await this.client.bind(
+      (await Promise.all(members)).map((it, at) => (at ? it : salted(it))),
+      swap.until,
+    )
+    await checkSwap(this.client, group, this.publicKey, { gives: swap.gives, gets: swap.gets })
     return group.sign(this.#signers[0])
   }
 
   /** Signs and sends an offer, if this key gives and gets exactly `expected`. Accepting it again adds nothing. */
-  async accept(offer: Group | string, expected: Side): Promise<Sent[]> {
+  async accept(offer: Group | string, expected: Expected): Promise<Sent[]> {
+    checkSide(expected)
     const group = new Group(typeof offer === 'string' ? offer : offer.toText())
     await checkSwap(this.client, group, this.publicKey, expected)
     if (group.until <= Date.now()) {
@@ -178,7 +187,7 @@ export class Wallet {
 
   async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {
     const { asset } = transfer
-    const payment = await Payment.of(this.client, { ...transfer }, this.#keys, {
+    const payment = await Payment.of(this.client, transfer, this.#keys, {
       isDistinct: true,
       move,
       signer: this.#signers[0],
@@ -204,7 +213,7 @@ export class Wallet {
       .map(({ output, amount }) => ({ output, amount, to }))
     if (spent.length === 0)
       throw new PaymentError(`${to} is the ${role} of no such escrow in ${maker.id}`, { code: 'NO_ESCROW' })
-    const clear = Prepared.transfer(maker.asset, spent, { shares: spent, metadata })
+    const clear = Prepared.transfer(maker.asset, spent, { shares: spent, metadata: ownMetadata(metadata) })
     const protection = await Protection.of(this.client, clear.fields, {}, this.#signers[0])
     return sendNamed(this.client, { clear, protection }, this.#signers)
   }
@@ -212,4 +221,10 @@ export class Wallet {
   async #send(prepared: Prepared): Promise<Sent> {
     return this.client.send((await prepared.sign(...this.#signers)).signed())
   }
+}
+
+/** Without salt, two equal offers would be one deal. */
+function salted({ fields, terms }: Prepared): Prepared {
+  const metadata = withTerms(fields.metadata, { salt: terms.salt ?? randomSalt() })
+  return new Prepared(canonical({ ...fields, metadata }, 'written'))
 }

@@ -53,6 +53,10 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
   const payment = { asset, to, amount: 45n, idempotencyKey: 'rest' }
   await assert.rejects(outbox.add(new pg.Pool(), payment), /pool.connect/)
   await assert.rejects(outbox.add(db, payment), { code: 'SETUP' })
+  // The caller's open transaction stays as it is.
+  await db.query('BEGIN; CREATE TABLE kept ()')
+  await assert.rejects(outbox.commitBoth(db, payment, work), { code: 'SETUP' })
+  await db.query('COMMIT; SELECT FROM kept')
   await assert.rejects(outbox.commitBoth(db, { ...payment, amount: 46n }, work), { code: 'INSUFFICIENT' })
   await assert.rejects(
     outbox.commitBoth(db, payment, () => db.query('SELECT 1 / 0').catch(() => {})),

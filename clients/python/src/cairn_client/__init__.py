@@ -1,5 +1,6 @@
 """A client of the Cairn ledger."""
 
+from .addresses import address_of, public_key
 from .certified_reads import CertifiedRead
 from .client import AsyncClient, Client
 from .conditions import Condition, Threshold
@@ -29,6 +30,7 @@ from .payments import Escrow, Transfer
 from .postgres import AsyncOutbox, Entry, Outbox, Presigned
 from .reader_keys import ReaderKeys
 from .receipts import Receipt
+from .search import TextMatches
 from .sending import Sent
 from .shards import AsyncShards, Merged, OnShard, Shards
 from .terms import File, attachment
@@ -81,13 +83,16 @@ __all__ = [
     "Signer",
     "SigningKey",
     "Swap",
+    "TextMatches",
     "Threshold",
     "Transfer",
     "Transient",
     "Trust",
     "Unspent",
     "VerifyError",
+    "address_of",
     "attachment",
     "open_fields",
+    "public_key",
     "voucher_id",
 ]

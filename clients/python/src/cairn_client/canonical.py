@@ -40,7 +40,22 @@ def parse(text: str | bytes) -> Any:
 
 def canonical(value: object, *, as_written: bool = False) -> bytes:
     """Write sorted JSON without white space; `as_written` keeps parsed numbers."""
-    return _write(value, as_written).encode()
+    try:
+        return _write(value, as_written).encode()
+    except RecursionError:
+        raise ValueError("the value contains itself, or is nested too deeply") from None
+
+
+def copied_object(name: str, value: object) -> Json | None:
+    """Data or metadata as the ledger will have it. Later changes of the caller's value do not reach the copy."""
+    if not isinstance(value, Mapping | None):
+        raise TypeError(f"{name} is a dict, not {type(value).__name__}")
+    copy: Json | None = parse(canonical(value, as_written=True))
+    return copy
+
+
+def is_id(text: str) -> bool:
+    return bool(re.fullmatch("[0-9a-f]{64}", text))
 
 
 def digest(value: object, *, as_written: bool = False) -> str:
@@ -50,7 +65,7 @@ def digest(value: object, *, as_written: bool = False) -> str:
 
 def checked_id(text: str) -> str:
     """The text, if it has the form of an id."""
-    if not re.fullmatch("[0-9a-f]{64}", text):
+    if not is_id(text):
         raise ValueError(f"{text!r} is no id: 64 hexadecimal digits in lower case")
     return text
 
@@ -58,7 +73,7 @@ def checked_id(text: str) -> str:
 def _write(value: object, as_written: bool) -> str:
     match value:
         case str():
-            return f'"{value.translate(_ESCAPES)}"'
+            return f'"{str.translate(value, _ESCAPES)}"'
         case WrittenFloat() | _NegativeZero() if as_written:
             return value.text
         case float() if not math.isfinite(value):

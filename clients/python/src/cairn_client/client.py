@@ -8,8 +8,10 @@ from . import (
     erasure,
     events,
     exchange,
+    files,
     links,
     moves,
+    names,
     payments,
     readers,
     reads,
@@ -18,7 +20,9 @@ from . import (
     sending,
     splits,
 )
+from .search import search
 from .session import Session
+from .statements import attest
 from .transport import AsyncTransport, Transport, async_items, awaitable, blocking, blocking_items
 
 
@@ -42,6 +46,7 @@ class Client(Transport):
     prepare_transfer = blocking(payments.prepare_transfer)
     claim = blocking(payments.claim)
     refund = blocking(payments.refund)
+    attest = blocking(attest)
     revoke = blocking(payments.revoke)
     bind = blocking(exchange.bind)
     offer = blocking(exchange.offer)
@@ -70,6 +75,7 @@ class Client(Transport):
     receipt = blocking(receipts.receipt)
     certify = blocking(receipts.certify)
     verify = blocking(receipts.verify)
+    verify_file = blocking(files.verify_file)
     certified = blocking(certified_reads.certified)
     certified_items = blocking_items(certified_reads.certified_items)
     get = blocking(reads.get)
@@ -77,6 +83,8 @@ class Client(Transport):
     current_class = blocking(reads.current_class)
     balance = blocking(reads.balance)
     asset = blocking(reads.asset)
+    resolve = blocking(names.resolve)
+    search = blocking(search)
     supply = blocking(reads.supply)
     account_statement = blocking(reads.account_statement)
     items = blocking_items(reads.items)
@@ -114,6 +122,7 @@ class AsyncClient(AsyncTransport):
     prepare_transfer = awaitable(payments.prepare_transfer)
     claim = awaitable(payments.claim)
     refund = awaitable(payments.refund)
+    attest = awaitable(attest)
     revoke = awaitable(payments.revoke)
     bind = awaitable(exchange.bind)
     offer = awaitable(exchange.offer)
@@ -142,6 +151,7 @@ class AsyncClient(AsyncTransport):
     receipt = awaitable(receipts.receipt)
     certify = awaitable(receipts.certify)
     verify = awaitable(receipts.verify)
+    verify_file = awaitable(files.verify_file)
     certified = awaitable(certified_reads.certified)
     certified_items = async_items(certified_reads.certified_items)
     get = awaitable(reads.get)
@@ -149,6 +159,8 @@ class AsyncClient(AsyncTransport):
     current_class = awaitable(reads.current_class)
     balance = awaitable(reads.balance)
     asset = awaitable(reads.asset)
+    resolve = awaitable(names.resolve)
+    search = awaitable(search)
     supply = awaitable(reads.supply)
     account_statement = awaitable(reads.account_statement)
     items = async_items(reads.items)

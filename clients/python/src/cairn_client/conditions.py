@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from . import base58
+from .addresses import public_key
 from .canonical import Json
 
 _ED25519, _THRESHOLD = 0xA4, 0xA2
@@ -19,7 +20,7 @@ class Threshold:
     subconditions: Sequence["Condition"]
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "subconditions", tuple(self.subconditions))
+        object.__setattr__(self, "subconditions", tuple(map(checked_condition, self.subconditions)))
         if not 1 <= self.threshold <= len(self.subconditions):
             raise ValueError("a threshold is between 1 and the number of owners")
 
@@ -31,11 +32,11 @@ Condition = str | Threshold
 def checked_condition(owners: Condition) -> Condition:
     if not isinstance(owners, str | Threshold):
         raise TypeError(f"an owner is a public key as a str, or a Threshold, not {type(owners).__name__}")
-    return owners
+    return public_key(owners) if isinstance(owners, str) else owners
 
 
 def all_of(keys: Sequence[str]) -> Condition:
-    return keys[0] if len(keys) == 1 else Threshold(len(keys), keys)
+    return public_key(keys[0]) if len(keys) == 1 else Threshold(len(keys), keys)
 
 
 def keys_of(condition: Condition) -> list[str]:

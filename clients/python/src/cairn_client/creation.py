@@ -7,8 +7,10 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from . import reads
-from .canonical import Json
+from .addresses import public_key
+from .canonical import Json, copied_object, is_id
 from .conditions import all_of
+from .definitions import check_fields, normalised
 from .effects import Flow, Sleep, call
 from .errors import NotFound, PaymentError, Transient
 from .idempotency import Once, with_key
@@ -46,7 +48,7 @@ def create(session: Session, asset: Create, issuer: Signer) -> Flow[Sent]:
 
 def prepare_create(session: Session, asset: Create, issuer: str) -> Flow[Prepared]:
     """A creation without its signature, for `bind` or `Prepared.sign`."""
-    prepared, once = yield from creation_of(session, with_key(asset), issuer)
+    prepared, once = yield from creation_of(session, with_key(asset), public_key(issuer))
     yield from once.check_unused()
     return prepared
 
@@ -55,13 +57,16 @@ def template(
     session: Session, asset: Create, issuer: str, signer: Signer | None
 ) -> Flow[tuple[Prepared, Protection]]:
     """A creation in clear and without salt."""
+    data = copied_object("data", asset.data)
+    if asset.to in ({}, []):
+        raise ValueError("`to` is empty: leave it out to give the asset to its issuer")
     shares = recipients(asset) or [Share(issuer, 1)]
     terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
     terms["class"] = yield from _class_of(session, asset)
     if asset.about is not None:
-        terms["about"] = {"asset" if len(asset.about) == 64 else "key": asset.about}
+        terms["about"] = yield from _subject(session, asset.about)
     metadata = yield from metadata_of(session, asset, issuer, terms)
-    prepared = Prepared.create(asset.data, metadata, shares, [issuer])
+    prepared = Prepared.create(data, metadata, shares, [issuer])
     return prepared, (yield from protection_of(session, prepared.body, asset.seal, signer))
 
 
@@ -74,8 +79,15 @@ def declare_class(session: Session, definition: Json, key: Signer, *more: Signer
 
 def prepare_class(session: Session, definition: Json, signer: str, *more: str) -> Flow[Prepared]:
     """A declaration. In version 1 the signers are the default administrators and issuers."""
-    signers = sorted({signer, *more})
-    data: Json = {"version": 1, "reissuable": False} | definition
+    signers = sorted({public_key(it) for it in (signer, *more)})
+    data: Json = {"version": 1, "reissuable": False} | normalised(definition)
+    try:
+        check_fields(data, {})
+    except ValueError as error:
+        try:
+            check_fields(data, (yield from reads.listed_class(session, data["name"])))
+        except NotFound:
+            raise error from None
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
     return (yield from declaration(session, "class", data, signers))
@@ -102,6 +114,14 @@ def creation_of(
     return protection.apply(clear), Once(
         session, asset.idempotency_key, clear.body["metadata"], protection, is_same
     )
+
+
+def _subject(session: Session, about: str) -> Flow[Json]:
+    if not is_id(about):
+        return {"key": public_key(about)}
+    # The ledger also takes the id of a transfer, and no asset would show that statement.
+    yield from reads.creation(session, about)
+    return {"asset": about}
 
 
 def _class_of(session: Session, asset: Create) -> Flow[Json | None]:

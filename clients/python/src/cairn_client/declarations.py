@@ -4,8 +4,10 @@ from collections.abc import Sequence
 from typing import cast
 
 from . import models, reads
+from .addresses import public_key
 from .canonical import Json, canonical
 from .creation import declaration, declare_class, sign_and_send
+from .definitions import normalised
 from .effects import Flow
 from .errors import PaymentError, Rejected
 from .keys import Signer
@@ -29,7 +31,7 @@ def change_class(session: Session, name: str, changes: Json, key: Signer, *more:
     if changes.keys() & {"name", "version"}:
         raise ValueError("the changes of a class have no name and no version")
     current = yield from class_to_change(session, name)
-    wanted = {field: it for field, it in (current | changes).items() if it is not None}
+    wanted = normalised({field: it for field, it in (current | changes).items() if it is not None})
     if canonical(wanted) == canonical(current):
         return None
     return (yield from declare_class(session, wanted | {"version": current["version"] + 1}, key, *more))
@@ -50,7 +52,7 @@ def vote_for_policy(
     With `class_makers=None` anybody makes classes. Repeating the call adds nothing.
     """
     yield from session.chain_for_terms()
-    makers = None if class_makers is None else sorted(set(class_makers))
+    makers = None if class_makers is None else sorted(set(map(public_key, class_makers)))
 
     def is_wanted(it: models.Policy) -> bool:
         keys = it["class_makers"]

@@ -3,7 +3,6 @@
 from . import reads
 from .canonical import Json
 from .effects import Flow
-from .errors import NotFound
 from .session import Session, with_query
 from .transaction import TERMS
 
@@ -19,7 +18,7 @@ def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
         origin = (yield from reads.creation(session, asset)) if asset else None
         terms = origin.terms if origin else terms
         if asset and not origin:
-            known = yield from _from_state(session, asset)
+            known = _demands_in((yield from reads.class_of_asset(session, asset)))
         else:
             known = (yield from _of_version(session, terms["class"])) if "class" in terms else {}
         if len(session.demands) >= _REMEMBERED_MAX:
@@ -34,22 +33,10 @@ def _of_version(session: Session, reference: Json) -> Flow[dict[str, list[str]]]
     path = with_query(f"classes/{name}", {"version": version})
 
     def demands(at: Session) -> Flow[dict[str, list[str]]]:
-        return _demands_in((yield from reads.current_if_absent(at, path)))
+        return _demands_in((yield from reads.current_if_absent(at, path))["definition"])
 
     return (yield from session.agreed(demands, f"version {version} of {name}"))
 
 
-def _from_state(session: Session, asset: str) -> Flow[dict[str, list[str]]]:
-    """A node knows the class of an asset also without its CREATE."""
-
-    def demands(at: Session) -> Flow[dict[str, list[str]]]:
-        try:
-            return _demands_in((yield from at.read(f"classes/{asset}")))
-        except NotFound:
-            return {}
-
-    return (yield from session.agreed(demands, f"the class of {asset}"))
-
-
-def _demands_in(version: Json) -> dict[str, list[str]]:
-    return {it["field"]: it.get("readers", []) for it in version["definition"].get("sealed") or []}
+def _demands_in(definition: Json) -> dict[str, list[str]]:
+    return {it["field"]: it.get("readers", []) for it in definition.get("sealed") or []}

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Literal, cast
 
 from . import models, reads
+from .addresses import public_key
 from .canonical import Json, canonical, checked_id
 from .creation import declaration, sign_and_send
 from .effects import Flow, Items
@@ -38,7 +39,7 @@ def plan_erasure(session: Session, what: Erase, signer: str, *more: str) -> Flow
     request = {
         "transactions": [checked_id(it) for it in what.transactions],
         "assets": [checked_id(it) for it in what.assets],
-        "signers": sorted({signer, *more}),
+        "signers": sorted({public_key(it) for it in (signer, *more)}),
         "ground": what.ground,
     }
 

@@ -1,18 +1,19 @@
 """Groups and swaps. An offer has no summary, which could lie: `review` derives its effects."""
 
+import secrets
 import time
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from .canonical import Json
+from .canonical import Json, canonical
 from .conditions import Condition
 from .effects import Flow, call
 from .errors import PaymentError
 from .group import Group
 from .keys import Signer
 from .payments import Transfer, prepare_transfer
-from .protection import Seal
+from .seal_paths import Seal
 from .sending import Sent, send_group
 from .session import Session
 from .terms import Deadline, unix_ms
@@ -34,6 +35,8 @@ class Swap:
             raise ValueError("a swap gives some assets and gets others")
         if self.seal.keys() - self.metadata.keys():
             raise ValueError("`seal` of a swap is by asset, as its metadata is")
+        if self.metadata.keys() - {*self.give, *self.get}:
+            raise ValueError("`metadata` of a swap is by the id of one of its assets")
         for amount in (*self.give.values(), *self.get.values()):
             checked_amount(amount)
 
@@ -59,13 +62,22 @@ def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline
     for amounts, sender, receiver in ((swap.give, key.public, to), (swap.get, to, key.public)):
         for asset, amount in amounts.items():
             members.append((yield from prepare_transfer(session, swap.leg(asset, receiver, amount), sender)))
+    # Without salt, two equal offers would be one deal.
+    members[0] = members[0].with_terms(salt=members[0].terms.get("salt") or secrets.token_hex(32))
     group = yield from bind(session, members, until)
     return (yield from _sign_swap(session, group, swap, key))
 
 
 def accept(session: Session, offer: Group, swap: Swap, key: Signer) -> Flow[list[Sent]]:
     """Sign and send an offer, if it is exactly this swap. Repeating the call adds nothing."""
-    group = yield from _sign_swap(session, Group.read(offer.to_json()), swap, key)
+    group = Group.read(offer.to_json())
+    for member in group.members:
+        asset = (member.body["asset"] or {}).get("id", "")
+        if asset in swap.metadata and canonical(member.metadata) != canonical(swap.metadata[asset] or {}):
+            raise PaymentError(
+                f"the offer has other metadata for asset {asset}: {member.metadata}", "NO_SWAP"
+            )
+    yield from _sign_swap(session, group, swap, key)
     return (yield from send_group(session, group.signed()))
 
 

@@ -9,6 +9,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from . import base58, ed25519
+from .addresses import address_of
 
 
 class Signer(Protocol):
@@ -28,6 +29,11 @@ class SigningKey:
     def __init__(self, seed: bytes) -> None:
         self._key = Ed25519PrivateKey.from_private_bytes(seed)
         self.public = base58.encode(self._key.public_key().public_bytes_raw())
+
+    @property
+    def address(self) -> str:
+        """The public key with a checksum."""
+        return address_of(self.public)
 
     @classmethod
     def generate(cls) -> Self:

@@ -9,14 +9,14 @@ from typing import Any
 
 from . import base58, links, reads
 from .canonical import Json, checked_id
-from .conditions import Condition, all_of
+from .conditions import Condition, all_of, checked_condition
 from .effects import Flow, Sleep
 from .errors import CairnError, MoveError, NotFound, PaymentError, Rejected, Transient
 from .idempotency import random_key
 from .keys import Signer
 from .payments import Transfer, payment_of
-from .protection import Seal
 from .response import answer_of
+from .seal_paths import Seal
 from .sending import Sent
 from .session import Session
 from .terms import Deadline, unix_ms
@@ -49,6 +49,7 @@ class Move:
     timeout: float = 60
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "to", checked_condition(self.to))
         if self.amount is not None:
             checked_amount(self.amount)
 

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 
 from . import reads
+from .addresses import public_key
+from .blank import with_least_metadata
 from .canonical import Json, canonical, checked_id
 from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
@@ -15,9 +17,10 @@ from .errors import OutcomeUnknown, PaymentError, Rejected, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, derived, has_data, protection_of
+from .seal_paths import Seal
 from .sending import Sent
 from .session import Session
-from .terms import Deadline, Draft, key_of, metadata_of, recipients, unix_ms
+from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
 from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
 from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
 
@@ -64,17 +67,14 @@ def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer)
 
 def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: str) -> Flow[Prepared]:
     """Choose outputs for owners who sign apart. It reserves nothing."""
-    payment = yield from payment_of(session, transfer, [owner, *more], is_keyed=transfer.until is not None)
+    owners = [public_key(it) for it in (owner, *more)]
+    payment = yield from payment_of(session, transfer, owners, is_keyed=transfer.until is not None)
     yield from payment.once().check_unused()
     spent = yield from payment.choose()
     if not transfer.spend:
         if payment.wallet.fitting(spent) != spent:
             raise PaymentError(f"{len(spent)} outputs are too many: first transfer the amount to its owners")
-        if (
-            more
-            and payment.shares
-            and any(can_spend(it.condition, [key]) for it in spent for key in (owner, *more))
-        ):
+        if more and payment.shares and any(can_spend(it.condition, [key]) for it in spent for key in owners):
             raise PaymentError("an owner also holds shares alone: name the outputs in `spend`")
     return payment.protection.apply(payment.paid_by(spent))
 
@@ -151,7 +151,9 @@ class _Payment:
         return Prepared.transfer(self.wallet.asset, self.metadata, spent, shares + rest)
 
     def _shares_of(self, everything: int) -> list[Share]:
-        return [Share(to, everything)] if (to := self.transfer.everything_to) else self.shares
+        return (
+            [Share(checked_condition(to), everything)] if (to := self.transfer.everything_to) else self.shares
+        )
 
     def _merge(self, outputs: list[Unspent], keys: Sequence[Signer]) -> Flow[None]:
         """Turn many outputs into one of the same owners, so that the payment is one transaction."""
@@ -160,17 +162,17 @@ class _Payment:
         if len(spent) < 2:
             raise PaymentError(f"{len(outputs)} outputs do not fit into one transaction: pay in parts")
         self.wallet.check_change(spent, change(spent, 0))
-        # The class of the asset may ask for metadata in every transaction.
-        for metadata in (None, {name: it for name, it in self.metadata.items() if name != TERMS}):
-            merge = Prepared.transfer(self.wallet.asset, metadata, spent, change(spent, 0))
-            try:
-                yield from sign_and_send(self.wallet.session, self.protection.apply(merge), keys)
-                return
-            except OutcomeUnknown as error:
-                raise Transient(f"a merge of outputs before the payment failed: {error}") from error
-            except Rejected as error:
-                if error.code != "CLASS_SCHEMA" or metadata is not None:
-                    raise
+        session, asset = self.wallet.session, self.wallet.asset
+
+        def send(metadata: Json | None, seal: Seal) -> Flow[Sent]:
+            merge = Prepared.transfer(asset, metadata, spent, change(spent, 0))
+            protection = yield from protection_of(session, merge.body, seal, None)
+            return (yield from sign_and_send(session, protection.apply(merge), keys))
+
+        try:
+            yield from with_least_metadata(session, asset, self.transfer.seal, send)
+        except OutcomeUnknown as error:
+            raise Transient(f"a merge of outputs before the payment failed: {error}") from error
 
     def _is_same(self, earlier: Parsed) -> bool:
         made, wanted = Counter(earlier.outputs), Counter(self._shares_of(total(earlier.outputs)))
@@ -219,11 +221,13 @@ def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:
         shares.append(Share(payer, checked_amount(transfer.retire)))
     if escrow := transfer.escrow:
         terms["escrow"] = [
-            {"output": len(shares), "receiver": escrow.receiver, "until": unix_ms(escrow.until)}
+            {"output": len(shares), "receiver": public_key(escrow.receiver), "until": unix_ms(escrow.until)}
         ]
         shares.append(Share(all_of([escrow.receiver, payer]), checked_amount(escrow.amount)))
     if bool(shares) == bool(transfer.everything_to):
         raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
+    if transfer.everything_to and transfer.spend == []:
+        raise ValueError("`spend` is empty, which would send all outputs: leave it out, or skip the call")
     checked_amount(total(shares) or 1)
     return shares, terms
 
@@ -249,6 +253,6 @@ def _release(session: Session, id: str, party: tuple[Signer, str], metadata: Jso
             spent.append(Unspent(OutputReference(maker.id, escrow["output"]), key, amount))
     if not spent:
         raise PaymentError(f"{key} is not the {role} of an escrow of {maker.id}")
-    clear = Prepared.transfer(maker.asset, metadata, spent, change(spent, 0))
+    clear = Prepared.transfer(maker.asset, own_metadata(metadata), spent, change(spent, 0))
     protection = yield from protection_of(session, clear.body, {}, signer)
     return (yield from _send_named(session, clear, protection, [signer]))

@@ -1,7 +1,7 @@
 """Salts a write, and seals the fields that the caller or the class names."""
 
 import secrets
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from .canonical import Json, canonical, digest, parse
@@ -11,11 +11,9 @@ from .envelope import READERS_MAX, Readers, check_of, padded, readers_of, seal_f
 from .fields import envelopes_of, fields_of, with_fields, without_terms
 from .keys import Signer, SigningKey
 from .readers import reader_key
+from .seal_paths import Seal, check_spelling, check_ways, covering, named_readers, paths_of
 from .session import Session
-from .transaction import Parsed, Prepared
-
-# The public keys of the readers of each field, such as `price` or `metadata.terms.price`.
-Seal = Mapping[str, Sequence[str]]
+from .transaction import TERMS, Parsed, Prepared, check_names
 
 # The greatest size of a slot, and of an envelope without its slots and its value.
 _SLOT_BYTES = 310
@@ -70,12 +68,16 @@ def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | 
     for path in envelopes_of(content):
         raise ValueError(f"{path} is an envelope, which opens only in its own transaction: seal its value")
     values = fields_of(content)
-    wanted = _paths(seal, values)
+    wanted = named_readers(seal, values)
     demands = (yield from demands_of(session, content)) if values else {}
     for path, demanded in demands.items():
-        if path in values:
-            wanted.setdefault(path, set()).update(demanded)
-    _check_spelling(values, demands, wanted)
+        if (around := covering(path, wanted)) or path in values:
+            wanted.setdefault(around or path, set()).update(demanded)
+    if wanted or demands:
+        own = {name: it for name, it in (content["metadata"] or {}).items() if name != TERMS}
+        check_names([content["asset"], own])
+        check_ways(demands, values, wanted)
+        check_spelling([*demands, *(it for name in seal for it in paths_of(name))], values, wanted)
     for path, readers in wanted.items():
         if not 1 <= len(readers) <= READERS_MAX:
             raise ValueError(f"{path} needs 1 to {READERS_MAX} readers in `seal`")
@@ -93,35 +95,13 @@ def has_data(prepared: Prepared) -> bool:
     return prepared.data is not None or bool(prepared.metadata or prepared.terms.get("files"))
 
 
-def derived(transfer: Prepared, signer: Signer) -> tuple[str, str]:
-    """The salt and the idempotency key of a transfer that must be the same each time."""
+def derived(write: Prepared, signer: Signer) -> tuple[str, str]:
+    """The salt and the idempotency key of a write that must be the same each time."""
     # A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
     key = signer if isinstance(signer, SigningKey) else SigningKey(signer.sign(b"cairn/secret/1")[32:])
-    request = digest(without_terms(transfer.body, "salt", "chain", "until", "group"))
+    if reference := write.terms.get("class"):
+        write = write.with_terms(
+            **{"class": {name: it for name, it in reference.items() if name != "version"}}
+        )
+    request = digest(without_terms(write.body, "salt", "chain", "until", "group"))
     return key.mac("cairn/salt/1", request, "0"), key.mac("cairn/once/1", request, "0")
-
-
-def _check_spelling(paths: Collection[str], demanded: Collection[str], sealed: Collection[str]) -> None:
-    """Validators accept a field in clear that differs from a demanded one only by case or white space."""
-
-    def folded(path: str) -> str:
-        return "".join(path.split()).lower()
-
-    demands = {folded(it): it for it in demanded}
-    for path in paths:
-        if (meant := demands.get(folded(path))) and not any(f"{path}.".startswith(f"{it}.") for it in sealed):
-            raise ValueError(f"{path} would be sent in clear, and the class seals {meant}: rename or seal it")
-
-
-def _paths(seal: Seal, values: Json) -> dict[str, set[str]]:
-    if not isinstance(seal, Mapping) or any(isinstance(it, str) for it in seal.values()):
-        raise TypeError("`seal` has a list of readers for each field, such as {'price': [public_key]}")
-    wanted: dict[str, set[str]] = {}
-    for name, readers in seal.items():
-        paths = [it for it in (name, f"data.{name}", f"metadata.{name}") if it in values]
-        # A misspelled name would leave the field in clear.
-        if not paths:
-            raise ValueError(f"there is no field {name!r} to seal: there are {list(values)}")
-        for path in paths:
-            wanted.setdefault(path, set()).update(readers)
-    return wanted

@@ -1,6 +1,7 @@
 """Finds the key that a reader has published. No validator can substitute it, or hide a rotation alone."""
 
 from . import base58, reads
+from .addresses import public_key
 from .canonical import Json, checked_id
 from .effects import Flow
 from .errors import NotFound, Pruned, SealError
@@ -13,7 +14,7 @@ _ROTATIONS_MAX = 1000
 
 def reader_key(session: Session, reader: str) -> Flow[str]:
     """The current reader key of a signing key."""
-    _, key = yield from last_published(session.first_shard or session, reader)
+    _, key = yield from last_published(session.first_shard or session, public_key(reader))
     if key is None:
         raise SealError(f"{reader} has no reader key on this chain: it must publish one", "NO_READER_KEY")
     return key

@@ -4,6 +4,7 @@ from typing import Any, cast
 from urllib.parse import quote
 
 from . import models
+from .addresses import public_key
 from .canonical import Json, checked_id
 from .effects import Emit, Flow, Items
 from .errors import NotFound, Pruned
@@ -113,12 +114,27 @@ def voucher(session: Session, id: str) -> Flow[models.AssetHome | None]:
 def creation(session: Session, asset: str) -> Flow[Parsed | None]:
     """The CREATE of an asset. A voucher has none, and a node may have pruned it."""
     try:
-        return (yield from transaction(session, asset))
+        found = yield from transaction(session, asset)
     except NotFound:
         yield from voucher(session, asset)
+        return None
     except Pruned:
-        pass
-    return None
+        return None
+    if found.asset != asset:
+        raise NotFound(f"{asset} is a transfer of asset {found.asset}: use the id of the asset", "NOT_FOUND")
+    return found
+
+
+def class_of_asset(session: Session, asset: str) -> Flow[Json]:
+    """The definition that an asset has, as two validators know it also without its CREATE. It is empty without a class."""
+
+    def definition(at: Session) -> Flow[Json]:
+        try:
+            return {**(yield from current_if_absent(at, f"classes/{checked_id(asset)}"))["definition"]}
+        except NotFound:
+            return {}
+
+    return (yield from session.agreed(definition, f"the class of {asset}"))
 
 
 def balance(session: Session, /, owner: str, asset: str, **query: object) -> Flow[int]:
@@ -197,7 +213,7 @@ def escrows(session: Session, /, owner: str, **query: object) -> Items[models.Op
 
 
 def _account(owner: str, route: str) -> str:
-    return f"accounts/{quote(owner, '')}/{route}"
+    return f"accounts/{public_key(owner)}/{route}"
 
 
 def current_if_absent(session: Session, path: str) -> Flow[Json]:

@@ -21,6 +21,7 @@ class Response:
     body: bytes
     height: int = 0
     retry_after: int | None = None
+    is_incomplete: bool = False
 
     @property
     def is_success(self) -> bool:

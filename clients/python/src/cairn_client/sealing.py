@@ -4,6 +4,7 @@ import secrets
 from collections.abc import Sequence
 
 from . import readers, reads
+from .addresses import public_key
 from .canonical import Json
 from .creation import Create, create, sign_and_send
 from .effects import Flow
@@ -60,7 +61,7 @@ def grant(
     fields: Sequence[str] | None = None,
 ) -> Flow[list[Sent]]:
     """Add a reader to these paths, or to all that the keys open. Repeating the call adds nothing."""
-    opened = yield from open_sealed(session, id, keys)
+    to, opened = public_key(to), (yield from open_sealed(session, id, keys))
     if fields is None:
         fields = [path for path, it in opened.items() if not it.error] or list(opened)
     if not fields or set(fields) - opened.keys():

@@ -1,10 +1,11 @@
 """The state of a client: the current validator, and the highest block that it has seen."""
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from threading import Lock
 from urllib.parse import parse_qs, urlencode
 
+from .addresses import public_key
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
 from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, ShardError, Transient
@@ -187,9 +188,18 @@ def last_answer(answers: list[Response]) -> Response:
 def with_query(path: str, query: Mapping[str, object]) -> str:
     """`class_` stands for `class`, and a list repeats its parameter. The path may be written as for curl."""
     path, _, written = path.lstrip("/").removeprefix("api/v2/").partition("?")
-    pairs = parse_qs(written, keep_blank_values=True) | {
-        name.rstrip("_"): str(value).lower() if isinstance(value, bool) else value
-        for name, value in query.items()
-        if value is not None
-    }
+    given = {name.rstrip("_"): value for name, value in query.items() if value is not None}
+    pairs = parse_qs(written, keep_blank_values=True) | {name: _texts(name, it) for name, it in given.items()}
     return f"{path}?{urlencode(pairs, doseq=True)}" if pairs else path
+
+
+def _texts(name: str, value: object) -> list[object]:
+    values = list(value) if isinstance(value, Collection) and not isinstance(value, str | bytes) else [value]
+    if not values:
+        raise ValueError(f"`{name}` is empty, which would select everything: leave it out, or skip the call")
+    texts = [str(it).lower() if isinstance(it, bool) else it for it in values]
+    return [_bare(it) for it in texts] if name in ("public_key", "issuer", "about") else texts
+
+
+def _bare(value: object) -> object:
+    return public_key(value) if isinstance(value, str) and value.lower().startswith("cairn1") else value

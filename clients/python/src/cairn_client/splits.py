@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from . import reads
 from .creation import Create, creation_of
 from .effects import Flow, call
 from .errors import CairnError, OutcomeUnknown, PaymentError
@@ -12,6 +13,7 @@ from .exchange import bind
 from .idempotency import Once, with_key
 from .keys import Signer
 from .payments import Transfer, payment_of, prepare_transfer
+from .seal_paths import folded
 from .sending import Sent, send_group
 from .session import Session
 
@@ -24,6 +26,7 @@ def split(
 ) -> Flow[list[Sent]]:
     """Retire shares and create the parts, all or none. The idempotency key of `parent` names the whole call."""
     check(parent, parts)
+    parts = yield from inheriting(session, parent.asset, parts, owner.public)
     parent, issuer = with_key(parent), issuer or owner
     creations, uses = [], [(yield from payment_of(session, parent, [owner.public], owner)).once()]
     for at, part in enumerate(parts):
@@ -47,6 +50,20 @@ def split(
         if isinstance(error, OutcomeUnknown):
             error.idempotency_key = parent.idempotency_key
         raise
+
+
+def inheriting(session: Session, parent: str, parts: Sequence[Create], owner: str) -> Flow[list[Create]]:
+    """The parts with the parent's owner and class, unless they name their own."""
+    definition = yield from reads.class_of_asset(session, parent)
+    unique = set(map(folded, definition.get("unique", ())))
+
+    def completed(part: Create) -> Create:
+        # A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+        is_other_kind = part.to and unique and unique.isdisjoint(map(folded, part.data or ()))
+        class_ = part.class_ or (None if is_other_kind else definition.get("name"))
+        return replace(part, class_=class_, to={owner: 1} if part.to == () else part.to)
+
+    return [completed(it) for it in parts]
 
 
 def check(parent: Transfer, parts: Sequence[Create]) -> None:

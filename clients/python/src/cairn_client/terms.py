@@ -7,15 +7,16 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, TypedDict
 
-from .canonical import Json
+from .canonical import Json, copied_object
 from .conditions import Condition, checked_condition
 from .effects import Flow
-from .protection import Seal
+from .seal_paths import Seal
 from .session import Session
+from .times import instant_ms
 from .transaction import TERMS, Share, checked_amount
 
-# An `int` is in milliseconds since 1970.
-Deadline = datetime | int
+# An `int` is in milliseconds since 1970, and a `str` is a time with its zone.
+Deadline = datetime | int | str
 
 
 class File(TypedDict):
@@ -44,17 +45,15 @@ class Draft:
 
 
 def recipients(draft: Draft) -> list[Share]:
-    if isinstance(draft.to, str):
-        raise TypeError("`to` has the amounts too, such as {public_key: 1}")
+    if isinstance(draft.to, str | None):
+        raise TypeError("`to` has keys and their amounts, such as {public_key: 1}")
     pairs = draft.to.items() if isinstance(draft.to, Mapping) else draft.to
     return [Share(checked_condition(owners), checked_amount(amount)) for owners, amount in pairs]
 
 
 def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow[Json]:
     """The metadata as the command writes it. Empty terms are left out."""
-    metadata = {**(draft.metadata or {})}
-    if TERMS in metadata:
-        raise ValueError(f"{TERMS} in the metadata is reserved for the terms")
+    metadata = own_metadata(draft.metadata)
     until = None if draft.until is None else unix_ms(draft.until)
     terms = terms | {"until": until, "files": list(draft.files)}
     terms = {name: it for name, it in terms.items() if it not in (None, [])}
@@ -64,6 +63,14 @@ def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow
     if draft.idempotency_key is not None:
         terms["idempotency"] = {"key": key_of(draft.idempotency_key), "payer": payer}
     return metadata | {TERMS: terms} if terms else metadata
+
+
+def own_metadata(given: Mapping[str, Any] | None) -> Json:
+    """Metadata from a customer or from another transaction could retire an output, or set a deadline."""
+    metadata = copied_object("metadata", given) or {}
+    if TERMS in metadata:
+        raise ValueError(f"{TERMS} in the metadata is reserved for the terms")
+    return metadata
 
 
 def key_of(text: str) -> str:
@@ -77,6 +84,10 @@ def key_of(text: str) -> str:
 def unix_ms(deadline: Deadline) -> int:
     if type(deadline) is int:
         return deadline
+    if isinstance(deadline, str):
+        # A day counts until its end, and a deadline is the first millisecond that is too late.
+        first, last = instant_ms(deadline), instant_ms(deadline, end=True)
+        return first if first == last else last + 1
     if not isinstance(deadline, datetime) or deadline.utcoffset() is None:
         raise ValueError("a deadline is a datetime with a time zone, or an int of milliseconds")
     return int(deadline.timestamp() * 1000)

@@ -223,7 +223,7 @@ def check_limits(signed: bytes) -> None:
     if len(signed) > _BYTES_MAX:
         raise PaymentError(f"a transaction has at most {_BYTES_MAX} bytes, not {len(signed)}", "TX_TOO_LARGE")
     body = Body(parse(signed))
-    _check_names([body.data, body.metadata])
+    check_names([body.data, body.metadata])
 
 
 @contextmanager
@@ -243,14 +243,14 @@ def _paid_asset(terms: Json) -> str | None:
     return asset if home == terms["chain"] else voucher_id(home, asset)
 
 
-def _check_names(value: object) -> None:
+def check_names(value: object) -> None:
     if isinstance(value, dict):
         for name in value:
             if name.startswith("$") or "." in name or "\0" in name:
                 raise PaymentError(f"the key {name!r} has a dot, a null character or a leading $", "KEY_NAME")
         value = list(value.values())
     for it in value if isinstance(value, list) else ():
-        _check_names(it)
+        check_names(it)
 
 
 def _check(key: str, message: bytes, signature: bytes) -> None:
@@ -269,6 +269,6 @@ def _fields(inputs: list[Json], shares: Sequence[Share], metadata: Json | None) 
             "condition": {"details": details(owners, {}), "uri": conditions.uri(owners)},
             "public_keys": keys_of(owners),
         }
-        for owners, amount in shares
+        for owners, amount in ((conditions.checked_condition(it), amount) for it, amount in shares)
     ]
     return {"id": None, "inputs": inputs, "metadata": metadata or None, "outputs": outputs, "version": "2.0"}

@@ -49,7 +49,7 @@ class Settings:
             headers["Authorization"] = f"Bearer {token}"
         return {
             "method": "POST" if request.body else "GET",
-            "url": f"{request.url}/api/v2/{request.path}",
+            "url": f"{request.url}/api/{'' if request.path.startswith('v1/') else 'v2/'}{request.path}",
             "content": request.body,
             "headers": headers,
             "timeout": httpx.Timeout(request.timeout, connect=_CONNECT_TIMEOUT_S),
@@ -205,7 +205,14 @@ def _response(request: Request, answer: httpx.Response, body: bytes) -> Response
         text = answer.headers.get(name, "")
         return int(text) if text.isdecimal() and len(text) < 20 else None
 
-    return Response(request.url, answer.status_code, body, number("Cairn-Height") or 0, number("Retry-After"))
+    return Response(
+        request.url,
+        answer.status_code,
+        body,
+        number("Cairn-Height") or 0,
+        number("Retry-After"),
+        "Cairn-Incomplete" in answer.headers,
+    )
 
 
 def _failure(request: Request, error: Exception) -> Response:

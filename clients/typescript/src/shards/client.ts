@@ -2,11 +2,14 @@ import type { Api, Query } from '../api.js'
 import { hasCode } from '../errors.js'
 import { route, type Settings } from '../http.js'
 import type { PublicKey } from '../keys.js'
+import { resolve } from '../names.js'
+import { checkOptions } from '../options.js'
 import type { Page, Pages } from '../pages.js'
 import type { Sent, Wait } from '../sending.js'
 import type { Signed } from '../signed.js'
 import { forSigned, having, idOn, locate } from './finding.js'
 import { answered, type OnShard, type Shard, type ShardList, ShardSet } from './list.js'
+import { homeOfClass } from './placement.js'
 
 /** The shards share no moment, so shares that move during the call can be missing or counted twice. */
 export interface Merged<T> {
@@ -53,6 +56,15 @@ export class Shards {
     return (await locate(this.set, asset))[0]
   }
 
+  /** The id of the only asset of all shards with a name, such as `diamond/A-17`. */
+  resolve(name: string): Promise<string> {
+    return resolve(name, async (className) => {
+      const home = await homeOfClass(this.set, className)
+      if (!home) await this.set.checkComplete()
+      return home ? [home] : this.all
+    })
+  }
+
   /** The shard that has committed a transaction. */
   having(transaction: string): Promise<Shard> {
     return having(this.set, transaction)
@@ -81,15 +93,17 @@ export class Shards {
     return answers
   }
 
-  /** The amount of an asset that a key owns alone. */
-  async balance(key: PublicKey, asset: string): Promise<Merged<bigint>> {
+  /** The amount of an asset that a key owns alone now. A past balance needs the client of one shard. */
+  async balance(key: PublicKey, asset: string, query: Record<string, never> = {}): Promise<Merged<bigint>> {
+    checkOptions(query, [])
     const [, id] = await locate(this.set, asset)
     const { total, shards } = await this.#balances(key, id)
     return { total: total[id] ?? 0n, shards: shards.map((it) => ({ ...it, value: it.value[id] ?? 0n })) }
   }
 
   /** The same for all assets of a key, by their ids at home. */
-  balances(key: PublicKey): Promise<Merged<Amounts>> {
+  async balances(key: PublicKey, query: Record<string, never> = {}): Promise<Merged<Amounts>> {
+    checkOptions(query, [])
     return this.#balances(key)
   }
 

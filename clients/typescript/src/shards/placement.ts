@@ -3,9 +3,9 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import { uriOf } from '../conditions.js'
 import { type ClassDefinition, type Create, currentClass } from '../create.js'
-import { ShardError, Transient, unlessTransient } from '../errors.js'
+import { PaymentError, ShardError, Transient, unlessTransient } from '../errors.js'
 import { hasUsed } from '../idempotency.js'
-import type { PublicKey } from '../keys.js'
+import { bareKey, type PublicKey } from '../keys.js'
 import { type Move, together } from '../moves.js'
 import { Payment, type Transfer } from '../payment.js'
 import { agreed } from '../reads.js'
@@ -27,8 +27,8 @@ export async function forCreate(set: ShardSet, asset: Create, issuer: PublicKey)
   const subject = Object(asset.about).asset ?? asset.issue
   if (subject) return (await locate(set, subject))[0]
   if (asset.about) return set.first
-  const { unique, home }: Partial<ClassDefinition> = asset.class ? await definitionOf(set, asset.class) : {}
-  if (unique?.length) return home ? set.ofChain(home) : set.first
+  const home = asset.class && (await homeOfClass(set, asset.class))
+  if (home) return home
   if (asset.parents?.[0]) return (await locate(set, asset.parents[0]))[0]
   if (asset.idempotencyKey === undefined) return anyThatAnswers(set)
   const possible = candidates(issuer, asset.idempotencyKey, set.all.length)
@@ -57,7 +57,7 @@ export async function forSwap(set: ShardSet, swap: Swap, own: PublicKey): Promis
       const legs = Object.entries(amounts).map(([asset, it]) => new Holdings(set, asset, [key]).cover(shard, it))
       return (await Promise.all(legs)).every(Boolean)
     }
-    return { hasOther: await has(swap.with, swap.gets), hasOwn: await has(own, swap.gives) }
+    return { hasOther: await has(bareKey(swap.with), swap.gets), hasOwn: await has(own, swap.gives) }
   })
   const possible = sides.filter((it) => it.value.hasOther)
   const chosen = possible.find((it) => it.value.hasOwn) ?? possible[0]
@@ -84,6 +84,27 @@ export async function forMove(set: ShardSet, move: Move, keys: PublicKey[]): Pro
   const isPartial = !amount && away.length < spread.length && uriOf(move.to) !== uriOf(together(keys))
   if (isPartial || !first || (goesHome && second)) throw scattered(spread)
   return first.shard
+}
+
+/**
+ * The shard that an earlier call with this key has left, whatever its destination was. The lock there then compares
+ * both calls. A shard that is down is passed over, so that it stops no moves of others.
+ */
+export async function earlierSource(set: ShardSet, move: Move, payer: PublicKey): Promise<Shard | undefined> {
+  const answers = await Promise.all(set.all.map((it) => unlessTransient(hasRun(it, payer, move.idempotencyKey, true))))
+  const [[home], used] = [await locate(set, move.asset), set.all.filter((_, at) => answers[at])]
+  if (used.some((it) => it.name === move.toLedger))
+    throw new PaymentError(`another transaction has used this idempotency key, on ${move.toLedger}`, {
+      code: 'IDEMPOTENCY_KEY_USED',
+    })
+  return used.find((it) => it !== home) ?? used[0]
+}
+
+/** The shard that creates all assets of a class with unique fields. */
+export async function homeOfClass(set: ShardSet, name: string): Promise<Shard | undefined> {
+  const { unique, home } = await definitionOf(set, name)
+  if (!unique?.length) return undefined
+  return home ? set.ofChain(home) : set.first
 }
 
 /** Asks two validators. One could hide the transaction, or show that of another shard. */

@@ -1,20 +1,23 @@
-import type { Create } from '../create.js'
+import { withLeastMetadata } from '../blank.js'
+import { type Create, checkedCreate, checkedSubject } from '../create.js'
 import { hasCode, MoveError, OutcomeUnknown, PaymentError, ShardError, Transient } from '../errors.js'
 import { Group } from '../group.js'
 import { hasUsed } from '../idempotency.js'
 import type { PublicKey, Signer } from '../keys.js'
 import { checkedMove, type Move, type Moved, together } from '../moves.js'
-import { checkFuture, Payment, type Transfer } from '../payment.js'
-import type { Side } from '../review.js'
+import { checkedTransfer, checkFuture, Payment, type Transfer } from '../payment.js'
+import { checkSide, type Expected } from '../review.js'
 import type { Sent } from '../sending.js'
-import { checkSplit, type Split } from '../split.js'
+import { checkSplit, inheriting, type Split } from '../split.js'
+import type { Statement } from '../statements.js'
+import type { Subject } from '../terms.js'
 import { sum } from '../transaction.js'
 import { type Swap, Wallet } from '../wallet.js'
 import type { Shards } from './client.js'
 import { idOn, locate } from './finding.js'
 import { Holdings, scattered } from './holdings.js'
 import { answered, type OnShard, type Shard, type ShardSet } from './list.js'
-import { forCreate, forMove, forSwap, forTransfer } from './placement.js'
+import { earlierSource, forCreate, forMove, forSwap, forTransfer } from './placement.js'
 
 /** How often a payment chooses its shard. Each time another payment of the same keys has taken the shares. */
 const CHOICES_MAX = 20
@@ -62,15 +65,23 @@ export class ShardedWallet {
   }
 
   /** Creates on the shard of the asset or class that it depends on, or of its idempotency key, or on any. */
-  async create(asset: Create): Promise<OnShard<Sent>> {
+  async create(given: Create): Promise<OnShard<Sent>> {
+    const asset = checkedCreate(given)
     const shard = await forCreate(this.#set, asset, this.publicKey)
     const sent = await this.on(shard).create(asset)
     this.#set.remember(sent.asset, shard)
     return answered(shard, sent)
   }
 
+  /** States something about an asset at its home, or about a key on the first shard. */
+  async attest(about: Subject, content: Statement): Promise<OnShard<Sent>> {
+    const shard = await forCreate(this.#set, { about: checkedSubject(about) }, this.publicKey)
+    return answered(shard, await this.on(shard).attest(about, content))
+  }
+
   /** Pays where the keys have enough, or else at the home. A keyed payment or a retirement is always made there. */
-  async transfer(transfer: Transfer): Promise<Gathered<Sent>> {
+  async transfer(given: Transfer): Promise<Gathered<Sent>> {
+    const transfer = checkedTransfer(given)
     const [[, asset], moves] = [await locate(this.#set, transfer.asset), [] as Moved[]]
     for (let choices = 0; choices < CHOICES_MAX; choices++) {
       const shard = await forTransfer(this.#set, transfer, this.#keys)
@@ -91,7 +102,10 @@ export class ShardedWallet {
     const home = await this.shards.home(move.asset)
     // A wrong name must not leave the shares half way.
     if (move.toLedger !== home.name) await home.link(this.#linkTo(move.toLedger))
-    const source = from === undefined ? await forMove(this.#set, move, this.#keys) : this.#set.named(from)
+    const named = from === undefined ? undefined : this.#set.named(from)
+    const earlier =
+      wanted.idempotencyKey === undefined ? undefined : await earlierSource(this.#set, move, this.publicKey)
+    const source = earlier ?? named ?? (await forMove(this.#set, move, this.#keys))
     if (source.name === move.toLedger)
       throw new ShardError(`the shares are on ${source.name} already: transfer them`, { code: 'ALREADY_THERE' })
     if (source === home || move.toLedger === home.name) return [await this.#hop(source, move)]
@@ -119,19 +133,22 @@ export class ShardedWallet {
 
   /** Offers a swap on a shard where the other party has its side. The own side moves there first. */
   async offer(swap: Swap): Promise<Gathered<Group>> {
+    checkSide(swap)
     checkFuture(swap.until)
     const [shard, moves] = [await forSwap(this.#set, swap, this.publicKey), [] as Moved[]]
     for (const [asset, amount] of Object.entries(swap.gives)) {
       const leg = { asset, amount, to: swap.with, metadata: swap.metadata?.[asset], seal: swap.seal?.[asset] }
       moves.push(...(await new ShardedWallet(this.shards, this.#signers[0]).gather(leg, shard.name)).moves)
     }
-    const [metadata, seal] = [await this.#local(shard, swap.metadata), await this.#local(shard, swap.seal)]
-    const group = await this.on(shard).offer({ ...swap, ...(await this.#localSide(shard, swap)), metadata, seal })
+    const group = await this.on(shard).offer({
+      ...(await this.#localSide(shard, swap)),
+      seal: await this.#local(shard, swap.seal),
+    })
     return { ...answered(shard, group), moves }
   }
 
   /** Signs and sends an offer on its shard, if this key gives and gets exactly `expected`. */
-  async accept(offer: Group | string, expected: Side): Promise<OnShard<Sent[]>> {
+  async accept(offer: Group | string, expected: Expected): Promise<OnShard<Sent[]>> {
     const group = typeof offer === 'string' ? new Group(offer) : offer
     const shard = await this.#set.ofChain(group.members[0]?.terms.chain)
     return answered(shard, await this.on(shard).accept(group, await this.#localSide(shard, expected)))
@@ -141,7 +158,8 @@ export class ShardedWallet {
   async split(described: Split): Promise<Gathered<Sent[]>> {
     checkSplit(described)
     const { parts, issuer: _, ...parent } = described
-    const shard = await forCreate(this.#set, { ...parts[0], parents: [parent.asset] }, this.publicKey)
+    const [first] = await inheriting(...(await locate(this.#set, parent.asset)), parts, this.publicKey)
+    const shard = await forCreate(this.#set, { ...first, parents: [parent.asset] }, this.publicKey)
     const { value, moves } = await this.gather(parent, shard.name)
     return { ...answered(shard, await this.on(shard).split({ ...described, asset: value.asset })), moves }
   }
@@ -168,12 +186,10 @@ export class ShardedWallet {
     return parts
   }
 
-  async #moveFirst(part: ShardMove, { metadata, seal }: Transfer): Promise<Moved[]> {
+  async #moveFirst(part: ShardMove, { seal }: Transfer): Promise<Moved[]> {
+    const [home, asset] = await locate(this.#set, part.asset)
     try {
-      // The class of the asset may ask for metadata in every transaction.
-      return await this.move(part).catch((error) =>
-        hasCode(error, 'CLASS_SCHEMA') ? this.move({ ...part, metadata, seal }) : Promise.reject(error),
-      )
+      return await withLeastMetadata(home, { asset, seal }, (metadata, seal) => this.move({ ...part, metadata, seal }))
     } catch (cause) {
       // Another payment was faster, and this one finds out what is left.
       if (hasCode(cause, 'INSUFFICIENT')) return []
@@ -196,8 +212,10 @@ export class ShardedWallet {
     return this.#set.all.find((it) => it.name === name)?.http.state.shard?.chain ?? name
   }
 
-  async #localSide(shard: Shard, { gives, gets }: Side): Promise<Side> {
-    return { gives: await this.#local(shard, gives), gets: await this.#local(shard, gets) }
+  async #localSide<T extends Expected>(shard: Shard, side: T): Promise<T> {
+    checkSide(side)
+    const [gives, gets] = [await this.#local(shard, side.gives), await this.#local(shard, side.gets)]
+    return { ...side, gives, gets, metadata: await this.#local(shard, side.metadata) }
   }
 
   async #local<T>(shard: Shard, values: Record<string, T> = {}): Promise<Record<string, T>> {

@@ -66,6 +66,8 @@ class Shards(_Listed[Client], Transport):
 
     _client = Client
     create = blocking(_of_set(placement.create))
+    attest = blocking(_of_set(placement.attest))
+    resolve = blocking(_of_set(placement.resolve))
     transfer = blocking(_of_set(placement.transfer))
     offer = blocking(_of_set(placement.offer))
     accept = blocking(_of_set(placement.accept))
@@ -90,6 +92,8 @@ class AsyncShards(_Listed[AsyncClient], AsyncTransport):
 
     _client = AsyncClient
     create = awaitable(_of_set(placement.create))
+    attest = awaitable(_of_set(placement.attest))
+    resolve = awaitable(_of_set(placement.resolve))
     transfer = awaitable(_of_set(placement.transfer))
     offer = awaitable(_of_set(placement.offer))
     accept = awaitable(_of_set(placement.accept))

@@ -5,15 +5,24 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .. import links, moves
+from ..blank import with_least_metadata
 from ..canonical import Json
-from ..conditions import checked_condition, uri
 from ..effects import Flow
-from ..errors import CairnError, Insufficient, MoveError, OutcomeUnknown, Rejected, ShardError, Transient
+from ..errors import (
+    CairnError,
+    Insufficient,
+    MoveError,
+    OutcomeUnknown,
+    PaymentError,
+    ShardError,
+    Transient,
+)
 from ..idempotency import has_run, has_used
 from ..keys import Signer
 from ..moves import Move, Moved, together
 from ..payments import Transfer, shares_of
 from ..response import answer_of
+from ..seal_paths import Seal
 from ..wallet import Wallet, total
 from .finding import id_on, locate
 from .listing import OnShard, Shard, ShardSet
@@ -26,13 +35,15 @@ def move(
     shards: ShardSet, move: Move, owner: Signer, *more: Signer, from_: str | None = None
 ) -> Flow[list[Moved]]:
     """Move shares, and return when they have arrived. Vouchers go through their home, in two hops."""
+    is_named = move.idempotency_key is not None
     keys, move = [owner, *more], replace(moves.keyed(move), to_ledger=move.to_ledger.lower())
     home, _ = yield from locate(shards, move.asset)
-    # A wrong receiver or name must not leave the shares half way.
-    uri(checked_condition(move.to))
+    # A wrong name must not leave the shares half way.
     if move.to_ledger != home.shard:
         yield from links.link(home, _link_to(shards, move.to_ledger))
-    source = shards.named(from_) if from_ is not None else (yield from _source(home, move, keys))
+    named = None if from_ is None else shards.named(from_)
+    earlier = (yield from _earlier_source(home, move, owner.public)) if is_named else None
+    source = earlier or named or (yield from _source(home, move, keys))
     if source.shard == move.to_ledger:
         raise _already_there(move)
     if home.shard in (source.shard, move.to_ledger):
@@ -107,15 +118,12 @@ def _spendable(shard: Shard, keys: Sequence[str], asset: str, enough: int | None
 
 
 def _move_first(source: Shard, key: Signer, part: Move, payment: Transfer) -> Flow[list[Moved]]:
+    def send(metadata: Json | None, seal: Seal) -> Flow[list[Moved]]:
+        return move(source.shards, replace(part, metadata=metadata, seal=seal), key, from_=source.shard)
+
+    home, asset = yield from locate(source.shards, part.asset)
     try:
-        try:
-            return (yield from move(source.shards, part, key, from_=source.shard))
-        except Rejected as error:
-            if error.code != "CLASS_SCHEMA":
-                raise
-        # The class of the asset asks for metadata in every transaction.
-        part = replace(part, metadata=payment.metadata, seal=payment.seal)
-        return (yield from move(source.shards, part, key, from_=source.shard))
+        return (yield from with_least_metadata(home, asset, payment.seal, send))
     except Insufficient:
         # Another payment was faster, and this one finds out what is left.
         return []
@@ -139,6 +147,23 @@ def _hop(source: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Moved]:
 def _link_to(shards: ShardSet, name: str) -> str:
     """The list may name a shard otherwise than the links do."""
     return next((it.listed_chain for it in shards.all if it.shard == name), None) or name
+
+
+def _earlier_source(home: Shard, move: Move, payer: str) -> Flow[Shard | None]:
+    """The shard that an earlier call with this key has left, whatever its destination was.
+
+    The lock there then compares both calls. A shard that is down is passed over, so that it stops no moves of others.
+    """
+    used = []
+    for shard in home.shards.all:
+        with suppress(Transient):
+            if (yield from has_run(shard, payer, move.idempotency_key, is_current=True)):
+                used.append(shard)
+    if any(it.shard == move.to_ledger for it in used):
+        raise PaymentError(
+            f"another transaction has used this idempotency key, on {move.to_ledger}", "IDEMPOTENCY_KEY_USED"
+        )
+    return min(used, key=lambda it: it is home, default=None)
 
 
 def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:

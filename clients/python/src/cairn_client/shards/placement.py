@@ -7,8 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
 
-from .. import creation, exchange, payments, reads, sending, splits
-from ..canonical import Json
+from .. import creation, exchange, names, payments, reads, sending, splits, statements
+from ..addresses import public_key
+from ..canonical import Json, is_id
 from ..creation import Create
 from ..effects import Flow, T
 from ..errors import Insufficient, NotFound, ShardError, Transient
@@ -38,6 +39,22 @@ def create(shards: ShardSet, asset: Create, issuer: Signer) -> Flow[OnShard[Sent
     return shard.answered(sent)
 
 
+def attest(shards: ShardSet, about: str, content: Create, issuer: Signer) -> Flow[OnShard[Sent]]:
+    """State something about an asset at its home, or about a key on the first shard."""
+    shard = yield from _for_create(shards, replace(content, about=about), issuer.public)
+    return shard.answered((yield from statements.attest(shard, about, content, issuer)))
+
+
+def resolve(shards: ShardSet, name: str) -> Flow[str]:
+    """The id of the only asset of all shards with a name, such as `diamond/A-17`."""
+    if is_id(name):
+        return name
+    if home := (yield from _home_of_class(shards, names.class_in(name))):
+        return (yield from names.resolve(home, name))
+    yield from shards.check_complete()
+    return (yield from names.resolve_in(shards.all, name))
+
+
 def transfer(shards: ShardSet, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[OnShard[Sent]]:
     """Pay where the keys have enough, or else at the home. A keyed payment or a retirement is always made there."""
     home, asset = yield from locate(shards, transfer.asset)
@@ -59,7 +76,7 @@ def transfer(shards: ShardSet, transfer: Transfer, payer: Signer, *more: Signer)
 def offer(shards: ShardSet, swap: Swap, key: Signer, *, to: str, until: Deadline) -> Flow[OnShard[Group]]:
     """Offer a swap on a shard where the other party has its side. The own side moves there first."""
     yield from shards.catch_up()
-    has_own = {}
+    to, has_own = public_key(to), {}
     for shard in shards.all:
         if (yield from _has_side(shard, to, swap.get)):
             has_own[shard] = yield from _has_side(shard, key.public, swap.give)
@@ -84,7 +101,9 @@ def split(
 ) -> Flow[OnShard[list[Sent]]]:
     """Split on the shard that creates the parts. The shares move there first."""
     splits.check(parent, parts)
-    shard = yield from _for_create(shards, replace(parts[0], parents=[parent.asset]), owner.public)
+    home, asset = yield from locate(shards, parent.asset)
+    [first] = yield from splits.inheriting(home, asset, parts[:1], owner.public)
+    shard = yield from _for_create(shards, replace(first, parents=[parent.asset]), owner.public)
     local = yield from gather(shards, parent, shard.shard, owner)
     return shard.answered((yield from splits.split(shard, local.value, parts, owner, issuer)), local.moves)
 
@@ -120,12 +139,12 @@ def _pinned(shards: ShardSet, draft: Draft) -> Shard | None:
 
 
 def _for_create(shards: ShardSet, asset: Create, issuer: str) -> Flow[Shard]:
-    if asset.about and len(asset.about) != 64:
+    if asset.about and not is_id(asset.about):
         return shards.all[0]
     if subject := asset.about or asset.issue:
         return (yield from locate(shards, subject))[0]
-    if asset.class_ and (definition := (yield from _class(shards, asset.class_))).get("unique"):
-        return (yield from shards.of_chain(chain)) if (chain := definition.get("home")) else shards.all[0]
+    if asset.class_ and (home := (yield from _home_of_class(shards, asset.class_))):
+        return home
     if asset.parents:
         return (yield from locate(shards, asset.parents[0]))[0]
     if asset.idempotency_key is None:
@@ -139,6 +158,13 @@ def _for_create(shards: ShardSet, asset: Create, issuer: str) -> Flow[Shard]:
             if (yield from has_run(shard, issuer, asset.idempotency_key, is_current=False)):
                 return shard
     return shards.all[chosen]
+
+
+def _home_of_class(shards: ShardSet, name: str) -> Flow[Shard | None]:
+    """The shard that creates all assets of a class with unique fields."""
+    if not (definition := (yield from _class(shards, name))).get("unique"):
+        return None
+    return (yield from shards.of_chain(chain)) if (chain := definition.get("home")) else shards.all[0]
 
 
 def _any_that_answers(shards: ShardSet) -> Flow[Shard]:

@@ -1,0 +1,130 @@
+"""Prepares the definition of a class, and checks its sealed and unique fields against its schemas."""
+
+from collections.abc import Sequence
+from enum import Enum
+from typing import Any
+
+from .addresses import public_key
+from .canonical import Json, copied_object
+from .times import period_seconds
+
+_SEALED_MAX = 16
+
+
+class _Absent(Enum):
+    """Why the schemas do not list a path."""
+
+    OPEN, UNLISTED, FORBIDDEN = range(3)
+
+
+def normalised(given: Json) -> Json:
+    """The definition as the ledger takes it: with bare keys, whole paths and seconds, and without remarks."""
+    if (period := (given.get("erasure") or {}).get("retention_seconds")) is not None:
+        given = given | {"erasure": given["erasure"] | {"retention_seconds": period_seconds(period)}}
+    definition = copied_object("a definition", given) or {}
+    _drop_remarks(definition.get("data_schema"))
+    _drop_remarks(definition.get("metadata_schema"))
+    for part in (definition, *(definition.get("sealed") or ())):
+        for name in ("administrators", "issuers", "readers"):
+            if part.get(name):
+                part[name] = [public_key(it) for it in part[name]]
+    if sealed := definition.get("sealed"):
+        definition["sealed"] = [
+            it | {"field": path} for it in sealed for path in _paths(definition, it["field"])
+        ]
+        if len(definition["sealed"]) > _SEALED_MAX:
+            raise ValueError(
+                f"a class seals at most {_SEALED_MAX} paths, and a bare name counts for the data "
+                "and for the metadata: write paths such as data.price"
+            )
+    return definition
+
+
+def check_fields(definition: Json, current: Json) -> None:
+    """Check the fields that the `current` version lacks, so that a class with a mistake can still change."""
+    paths, known = ([it["field"] for it in version.get("sealed") or ()] for version in (definition, current))
+    for path in (it for it in paths if it not in known):
+        _check_sealed(
+            definition, path, [it for it in paths if it.partition(".")[2] == path.partition(".")[2]]
+        )
+    for field in () if current else definition.get("unique") or ():
+        found = _look_up(definition, f"data.{field}")
+        if not isinstance(found, dict):
+            if found is not _Absent.OPEN:
+                raise ValueError(
+                    f"the schema has no such property as the unique field {field}, which never changes"
+                )
+        elif not _allows(found, "string", "integer", "number"):
+            raise ValueError(
+                f"the unique field {field} is a string or an integer, and the schema allows neither"
+            )
+
+
+def keywords(schema: object) -> Json:
+    """A schema can also be `true` or `false`."""
+    return schema if isinstance(schema, dict) else {}
+
+
+def types_of(schema: Json) -> list[str]:
+    types = schema.get("type", [])
+    return types if isinstance(types, list) else [types]
+
+
+def _paths(definition: Json, name: str) -> list[str]:
+    whole = name.removeprefix("asset.")
+    if whole.startswith(("data.", "metadata.")):
+        return [whole]
+    paths = [f"data.{whole}", f"metadata.{whole}"][: 2 if whole == name else 1]
+    _check_sealed(definition, name, paths)
+    return [it for it in paths if _look_up(definition, it) is not _Absent.FORBIDDEN]
+
+
+def _check_sealed(definition: Json, name: str, paths: Sequence[str]) -> None:
+    found = [_look_up(definition, it) for it in paths]
+    if any(isinstance(it, dict) for it in found):
+        return
+    if any(mark in path for path in paths for mark in (*"[]*$", "./")):
+        raise ValueError(
+            f"{name} is no path of names with dots, such as deal.price: seal an array as a whole"
+        )
+    for it in found:
+        if isinstance(it, str):
+            raise ValueError(f"{name} cannot be sealed, because {it} is no object: seal {it} as a whole")  # noqa: TRY004
+        if it is not _Absent.OPEN:
+            raise ValueError(
+                f"the schemas have no such property as the sealed field {name}: correct it, or add it"
+            )
+
+
+def _look_up(definition: Json, path: str) -> Json | _Absent | str:
+    """The schema of a path, or why it has none, or the name of a field on the way that is no object."""
+    names = path.split(".")
+    schema = keywords(definition.get(f"{names[0]}_schema"))
+    for depth, name in enumerate(names[1:]):
+        properties = schema.get("properties")
+        if not _allows(schema, "object"):
+            return names[depth]
+        if name in (properties or ()) or name in schema.get("required", ()) or (depth and properties is None):
+            schema = keywords(keywords(properties).get(name))
+        elif schema.get("additionalProperties") is False:
+            return _Absent.FORBIDDEN
+        else:
+            return _Absent.OPEN if properties is None else _Absent.UNLISTED
+    return schema
+
+
+def _allows(schema: Json, *wanted: str) -> bool:
+    return any(it in wanted for it in types_of(schema) or wanted)
+
+
+def _drop_remarks(schema: Any) -> None:
+    """These keywords check nothing, and the ledger refuses their names."""
+    if isinstance(schema, dict):
+        for name in ("$schema", "$id", "$comment"):
+            schema.pop(name, None)
+        for inner in (
+            *keywords(schema.get("properties")).values(),
+            schema.get("items"),
+            schema.get("additionalProperties"),
+        ):
+            _drop_remarks(inner)

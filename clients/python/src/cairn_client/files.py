@@ -1,0 +1,62 @@
+"""Proves by receipts that committed transactions have attached a file."""
+
+from . import reads
+from .addresses import public_key
+from .canonical import Json
+from .effects import Flow
+from .errors import InvalidAnswer, NotFound
+from .receipts import Receipt, verify
+from .response import answer_of
+from .session import Session
+from .statements import revocation
+from .terms import File
+from .transaction import Parsed
+from .verifier import Trust
+
+_RECEIPTS_MAX = 20
+
+
+def verify_file(
+    session: Session, file: File, trust: Trust, *, asset: str | None = None, signer: str | None = None
+) -> Flow[list[Receipt]]:
+    """The receipts of the oldest transactions that have attached a file, without revoked statements.
+
+    Anybody can attach any file, so name the `asset` or the `signer`. With both, statements about the asset count too.
+    """
+    signer = None if signer is None else public_key(signer)
+
+    def counts(it: Parsed) -> bool:
+        files = [(attached["size"], attached["sha256"]) for attached in it.terms.get("files", ())]
+        is_about = signer is not None and it.terms.get("about") == {"asset": asset}
+        has_file = not it.erased and (file["size"], file["sha256"]) in files
+        return has_file and (asset in (None, it.asset) or is_about) and signer in (None, *it.signers())
+
+    yield from session.current_height()
+    if asset is not None:
+        yield from reads.creation(session, asset)
+    receipts: list[Receipt] = []
+    page: Json = {}
+    while not page or page.get("next_cursor"):
+        page = yield from session.read("transactions", file=file["sha256"], cursor=page.get("next_cursor"))
+        with answer_of(session.url):
+            ids = [row["id"] for row in page["items"]]
+        for id in ids:
+            found = yield from reads.transaction(session, id)
+            if counts(found) and not (yield from _is_revoked(session, found, trust)):
+                receipts.append((yield from verify(session, id, trust)))
+            if len(receipts) == _RECEIPTS_MAX:
+                return receipts
+    if not receipts:
+        raise NotFound(
+            "no such transaction has this file: it was changed, revoked, or never attached", "NOT_FOUND"
+        )
+    return receipts
+
+
+def _is_revoked(session: Session, found: Parsed, trust: Trust) -> Flow[bool]:
+    if "about" not in found.terms or not (id := (yield from revocation(session, found.id))):
+        return False
+    if id == found.id or (yield from reads.transaction(session, id)).asset != found.id:
+        raise InvalidAnswer(f"{session.url}: {id} does not revoke {found.id}")
+    yield from verify(session, id, trust)
+    return True

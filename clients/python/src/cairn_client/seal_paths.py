@@ -1,0 +1,65 @@
+"""Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from .addresses import public_key
+from .canonical import Json
+
+# The public keys of the readers of each field, such as `price` or `metadata.terms.price`.
+Seal = Mapping[str, Sequence[str]]
+
+
+def paths_of(name: str) -> list[str]:
+    """The paths that a name can mean. Filters write a field of the data as `asset.price`."""
+    whole = name.removeprefix("asset.")
+    return [whole, f"data.{whole}", f"data.{name}", f"metadata.{name}"]
+
+
+def named_readers(seal: Seal, values: Json) -> dict[str, set[str]]:
+    """The readers of each path that the caller has named."""
+    if not isinstance(seal, Mapping) or any(isinstance(it, str) for it in seal.values()):
+        raise TypeError("`seal` has a list of readers for each field, such as {'price': [public_key]}")
+    wanted: dict[str, set[str]] = {}
+    for name, readers in seal.items():
+        if not (paths := {it for it in paths_of(name) if it in values}):
+            check_ways(paths_of(name), values, ())
+            raise ValueError(f"there is no field {name!r} to seal: there are {list(values)}")
+        for path in paths:
+            wanted.setdefault(path, set()).update(map(public_key, readers))
+    return wanted
+
+
+def covering(path: str, sealed: Collection[str]) -> str | None:
+    """The sealed field that is this one, or has it within."""
+    return next((it for it in sealed if f"{path}.".startswith((f"{it}.", f"{it}[]"))), None)
+
+
+def check_ways(paths: Collection[str], values: Json, sealed: Collection[str]) -> None:
+    """A path must not lead through a value in clear that is no object. Validators would see it before they refuse it."""
+    for outer, value in values.items():
+        for path in paths:
+            if path.startswith(f"{outer}.") and not isinstance(value, dict) and not covering(outer, sealed):
+                raise ValueError(
+                    f"{path} cannot be sealed, because {outer} is no object: seal {outer} as a whole"
+                )
+
+
+def check_spelling(paths: Collection[str], values: Json, sealed: Collection[str]) -> None:
+    """Validators accept a field in clear whose path is nearly one of these."""
+    wanted = {folded(it): it for it in paths}
+    for path in (it for outer, value in values.items() for it in _with_inner(outer, value)):
+        if (meant := wanted.get(folded(path))) and not covering(path, sealed):
+            raise ValueError(f"{path} would be sent in clear, and {meant} is to be sealed: rename or seal it")
+
+
+def folded(path: str) -> str:
+    # Earlier commands declared `asset.price` as `data.asset.price`.
+    return "".join(filter(str.isalnum, path.replace(".asset.", ".").lower()))
+
+
+def _with_inner(path: str, value: object) -> Iterator[str]:
+    yield path
+    for element in value if isinstance(value, list) else ():
+        yield from _with_inner(f"{path}[]", element)
+    for name, member in value.items() if isinstance(value, dict) else ():
+        yield from _with_inner(f"{path}.{name}", member)

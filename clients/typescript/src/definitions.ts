@@ -1,0 +1,103 @@
+// Prepares the definition of a class, and checks its sealed and unique fields against its schemas.
+import type { ClassDefinition } from './create.js'
+import { copiedObject } from './json.js'
+import { bareKey } from './keys.js'
+
+const SEALED_MAX = 16
+
+/** The keywords that the library reads. */
+export interface Schema {
+  type?: string | string[]
+  properties?: Record<string, unknown>
+  required?: string[]
+  [keyword: string]: unknown
+}
+
+/** What the schemas say about a path. `outer` is a field on the way that is no object. */
+type Lookup =
+  { is: 'listed'; schema: Schema } | { is: 'open' | 'unlisted' | 'forbidden' } | { is: 'within'; outer: string }
+
+/** The definition as the ledger takes it: with bare keys and whole paths, and without remarks. */
+export function normalised(given: object): ClassDefinition {
+  const definition = copiedObject('a definition', given) as ClassDefinition
+  dropRemarks(definition.data_schema)
+  dropRemarks(definition.metadata_schema)
+  definition.administrators &&= definition.administrators.map(bareKey)
+  definition.issuers &&= definition.issuers.map(bareKey)
+  definition.sealed &&= definition.sealed.flatMap((it) =>
+    pathsOf(definition, it.field).map((field) => ({ ...it, field, readers: it.readers?.map(bareKey) })),
+  )
+  if ((definition.sealed?.length ?? 0) > SEALED_MAX)
+    throw new RangeError(
+      `a class seals at most ${SEALED_MAX} paths, and a bare name counts for the data and for the metadata: write paths such as data.price`,
+    )
+  return definition
+}
+
+/** Checks the fields that the `current` version lacks, so that a class with a mistake can still change. */
+export function checkFields(definition: ClassDefinition, current?: ClassDefinition): void {
+  const paths = (definition.sealed ?? []).map((it) => it.field)
+  const member = (path: string) => path.slice(path.indexOf('.'))
+  for (const path of paths.filter((path) => !current?.sealed?.some((it) => it.field === path)))
+    checkSealed(
+      definition,
+      path,
+      paths.filter((it) => member(it) === member(path)),
+    )
+  for (const field of current ? [] : (definition.unique ?? [])) {
+    const found = lookUp(definition, `data.${field}`)
+    if (found.is === 'listed' && !allows(found.schema, 'string', 'integer', 'number'))
+      throw new RangeError(`the unique field ${field} is a string or an integer, and the schema allows neither`)
+    if (found.is !== 'listed' && found.is !== 'open')
+      throw new RangeError(`the schema has no such property as the unique field ${field}, which never changes`)
+  }
+}
+
+function pathsOf(definition: ClassDefinition, name: string): string[] {
+  const whole = name.replace(/^asset\./, '')
+  if (/^(meta)?data\./.test(whole)) return [whole]
+  const paths = whole === name ? [`data.${name}`, `metadata.${name}`] : [`data.${whole}`]
+  checkSealed(definition, name, paths)
+  return paths.filter((it) => lookUp(definition, it).is !== 'forbidden')
+}
+
+function checkSealed(definition: ClassDefinition, name: string, paths: string[]): void {
+  const found = paths.map((it) => lookUp(definition, it))
+  if (found.some((it) => it.is === 'listed')) return
+  if (paths.some((it) => /[[\]*$]|\.\//.test(it)))
+    throw new RangeError(`${name} is no path of names with dots, such as deal.price: seal an array as a whole`)
+  const fault = found.find((it) => it.is !== 'open')
+  if (fault?.is === 'within')
+    throw new RangeError(
+      `${name} cannot be sealed, because ${fault.outer} is no object: seal ${fault.outer} as a whole`,
+    )
+  if (fault)
+    throw new RangeError(`the schemas have no such property as the sealed field ${name}: correct it, or add it`)
+}
+
+function lookUp(definition: ClassDefinition, path: string): Lookup {
+  const names = path.split('.')
+  let schema: Schema = Object(names[0] === 'data' ? definition.data_schema : definition.metadata_schema)
+  for (const [depth, name] of names.slice(1).entries()) {
+    const { properties, required, additionalProperties } = schema
+    if (!allows(schema, 'object')) return { is: 'within', outer: String(names[depth]) }
+    const isListed = required?.includes(name) || (properties ? Object.hasOwn(properties, name) : depth > 0)
+    if (!isListed && additionalProperties === false) return { is: 'forbidden' }
+    if (!isListed) return { is: properties ? 'unlisted' : 'open' }
+    schema = Object(properties?.[name])
+  }
+  return { is: 'listed', schema }
+}
+
+function allows({ type }: Schema, ...wanted: string[]): boolean {
+  return [type ?? wanted].flat().some((it) => wanted.includes(it))
+}
+
+/** These keywords check nothing, and the ledger refuses their names. */
+function dropRemarks(given: unknown): void {
+  if (!given) return
+  const schema: Schema = Object(given)
+  for (const name of ['$schema', '$id', '$comment']) delete schema[name]
+  for (const inner of [...Object.values(schema.properties ?? {}), schema.items, schema.additionalProperties])
+    dropRemarks(inner)
+}

@@ -1,0 +1,56 @@
+// Proves by receipts that committed transactions have attached a file.
+import type { Api } from './api.js'
+import type { Client } from './client.js'
+import { InvalidAnswer, Rejected } from './errors.js'
+import { bareKey, type PublicKey } from './keys.js'
+import { checkOptions } from './options.js'
+import { creation } from './reads.js'
+import type { Receipt, Trust } from './receipts.js'
+import type { Signed } from './signed.js'
+import { revocation } from './statements.js'
+
+const RECEIPTS_MAX = 20
+
+/** Which transactions count. By default all do, and anybody can attach any file. */
+export interface AttachedBy {
+  /** With a `signer`, its statements about the asset count too. */
+  asset?: string
+  signer?: PublicKey
+}
+
+export async function verifyFile(
+  client: Client,
+  file: Api['AttachedFile'],
+  trust: Trust,
+  by: AttachedBy,
+): Promise<Receipt[]> {
+  checkOptions(by, ['asset', 'signer'])
+  if (!file.sha256) throw new TypeError('the file is a result of attachment(name, content)')
+  if (!Object.values(by).every(Boolean)) throw new TypeError('asset or signer is undefined, so any would count')
+  const [asset, signer] = [by.asset, by.signer && bareKey(by.signer)]
+  const counts = (found: Signed) =>
+    !found.erased &&
+    found.terms.files?.some((it) => it.size === file.size && it.sha256 === file.sha256) &&
+    (!asset || found.asset === asset || (signer && Object(found.terms.about).asset === asset)) &&
+    (!signer || found.isSignedBy(signer))
+  await client.currentHeight()
+  if (asset) await creation(client, asset)
+  const receipts: Receipt[] = []
+  for await (const { id } of client.transactions({ file: file.sha256 })) {
+    const found = await client.transaction(id)
+    if (counts(found) && !(await isRevoked(client, found, trust))) receipts.push(await client.verify(id, trust))
+    if (receipts.length === RECEIPTS_MAX) break
+  }
+  if (receipts.length > 0) return receipts
+  throw new Rejected('no such transaction has this file: it was changed, revoked, or never attached', {
+    code: 'NOT_FOUND',
+  })
+}
+
+async function isRevoked(client: Client, found: Signed, trust: Trust): Promise<boolean> {
+  const id = found.terms.about && (await revocation(client, found.id))
+  if (!id) return false
+  if ((await client.transaction(id)).asset !== found.id) throw new InvalidAnswer(`${id} does not revoke ${found.id}`)
+  await client.verify(id, trust)
+  return true
+}

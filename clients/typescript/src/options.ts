@@ -1,0 +1,47 @@
+// Checks the options of a call, and copies them in the form that is signed. A misspelled `idempotencyKey` would pay twice.
+import { bareCondition } from './conditions.js'
+import type { Create } from './create.js'
+import { copiedObject } from './json.js'
+import { instantMs } from './times.js'
+
+/** Milliseconds since 1970, a `Date`, or a time with its zone as text. */
+export type Deadline = number | Date | string
+
+const OF_WRITES = ['to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
+
+export function checkOptions(options: object, known: readonly string[]): void {
+  if (typeof options !== 'object' || !options) throw new TypeError(`expected an object with ${known.join(', ')}`)
+  const unknown = Object.keys(options).find((it) => !known.includes(it))
+  if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ') || 'none'}`)
+}
+
+/** A copy with bare keys and plain JSON. `further` has the options that only this kind of write takes. */
+export function checkedWrite<T extends Omit<Create, 'amount'> & { amount?: unknown }>(write: T, further: string[]): T {
+  checkOptions(write, [...further, ...OF_WRITES])
+  const { to, shares, amount } = write
+  if (shares && (to ?? amount) !== undefined) throw new TypeError('give either shares, or to and amount')
+  return {
+    ...write,
+    ...(to !== undefined && { to: bareCondition(to) }),
+    ...(shares && { shares: shares.map((it) => ({ to: bareCondition(it.to), amount: it.amount })) }),
+    metadata: ownMetadata(write.metadata),
+    until: write.until === undefined ? undefined : deadlineMs(write.until),
+  }
+}
+
+export function ownMetadata(given: unknown): object | null {
+  const metadata = copiedObject('metadata', given)
+  // Metadata from a customer or from another transaction could retire an output, or set a deadline.
+  if (metadata && '$cairn' in metadata) throw new TypeError('$cairn in the metadata is reserved for the terms')
+  return metadata
+}
+
+export function deadlineMs(until: Deadline): number {
+  if (typeof until === 'string' || until instanceof Date) {
+    // A day counts until its end, and a deadline is the first millisecond that is too late.
+    const [first, last] = [instantMs(until), instantMs(until, true)]
+    return first === last ? first : last + 1
+  }
+  if (!Number.isSafeInteger(until)) throw new TypeError('until is in milliseconds since 1970, or a Date')
+  return until
+}

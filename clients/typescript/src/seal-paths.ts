@@ -1,0 +1,79 @@
+// Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write.
+import { JsonNumber } from './json.js'
+import { bareKey, type PublicKey } from './keys.js'
+
+/** The readers of each field, such as `price` or `metadata.terms.price`. */
+export type Seal = Readonly<Record<string, readonly PublicKey[]>>
+
+/** The fields of a write by their paths. */
+type Values = Map<string, unknown>
+
+/** The paths that a name can mean. Filters write a field of the data as `asset.price`. */
+export function pathsOf(name: string): string[] {
+  const whole = name.replace(/^asset\./, '')
+  return [whole, `data.${whole}`, `data.${name}`, `metadata.${name}`]
+}
+
+/** The readers of each path that the caller or the class names. */
+export function readersOf(values: Values, seal: Seal, demands: Seal): Map<string, Set<PublicKey>> {
+  if (Object.prototype.toString.call(seal) !== '[object Object]' || !Object.values(seal).every(Array.isArray))
+    throw new TypeError('seal has a list of readers for each field, such as { price: [publicKey] }')
+  const wanted = new Map<string, Set<PublicKey>>()
+  const add = (path: string, keys: readonly PublicKey[]) =>
+    wanted.set(path, new Set([...(wanted.get(path) ?? []), ...keys.map(bareKey)]))
+  const covering = (path: string) =>
+    [...wanted.keys()].find((it) => `${path}.`.startsWith(`${it}.`) || path.startsWith(`${it}[]`))
+  for (const [name, readers] of Object.entries(seal)) {
+    for (const path of presentPaths(name, values)) add(path, readers)
+  }
+  for (const [path, readers] of Object.entries(demands)) {
+    if (covering(path) || values.has(path)) add(covering(path) ?? path, readers)
+  }
+  const clear = new Map([...values].filter(([path]) => !covering(path)))
+  checkWays(Object.keys(demands), clear)
+  // Validators accept a field in clear whose path is nearly that of a sealed one.
+  const meant = new Map([...Object.keys(demands), ...Object.keys(seal).flatMap(pathsOf)].map((it) => [folded(it), it]))
+  const near =
+    meant.size > 0 && [...clear].flatMap((it) => withInner(...it)).find((it) => meant.has(folded(it)) && !covering(it))
+  if (near)
+    throw new RangeError(
+      `${near} would be sent in clear, and ${meant.get(folded(near))} is to be sealed: rename or seal it`,
+    )
+  return wanted
+}
+
+export function folded(path: string): string {
+  // Earlier commands declared `asset.price` as `data.asset.price`.
+  return path
+    .replaceAll('.asset.', '.')
+    .toLowerCase()
+    .replace(/[^\p{Alphabetic}\p{N}]/gu, '')
+}
+
+function presentPaths(name: string, values: Values): string[] {
+  const paths = pathsOf(name).filter((it) => values.has(it))
+  if (paths.length > 0) return paths
+  checkWays(pathsOf(name), values)
+  throw new RangeError(`there is no field ${name} to seal: there are ${[...values.keys()].join(', ') || 'none'}`)
+}
+
+/** A path must not lead through a value that is no object. Validators would see it before they refuse it. */
+function checkWays(paths: string[], clear: Values): void {
+  for (const [outer, value] of clear) {
+    const path = paths.find((it) => it.startsWith(`${outer}.`))
+    if (path && !isObject(value))
+      throw new RangeError(`${path} cannot be sealed, because ${outer} is no object: seal ${outer} as a whole`)
+  }
+}
+
+function withInner(path: string, value: unknown): string[] {
+  if (Array.isArray(value)) return [path, ...value.flatMap((it) => withInner(`${path}[]`, it))]
+  return [
+    path,
+    ...Object.entries(isObject(value) ? value : {}).flatMap(([name, it]) => withInner(`${path}.${name}`, it)),
+  ]
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof JsonNumber)
+}
