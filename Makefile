@@ -187,7 +187,7 @@ needs:
 	@.ci/needs
 
 # Each has ports of its own: three run at a time, since some wait and others compile. The longest first.
-SUITES := test-sinks test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
+SUITES := test-sinks test-spec test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
 
 .PHONY: test-rest
 test-rest: licences test-images test-rust # all tests that `make test` leaves out
@@ -281,6 +281,14 @@ test-examples: debug # the applications in examples/; ends with 75 where their p
 test-clients: debug # the libraries for Python and TypeScript, built and installed into empty projects
 	clients/python/test.sh target/debug/cairn
 	clients/typescript/test.sh target/debug/cairn
+
+.PHONY: test-spec
+test-spec: debug # the same scenarios through all four clients, on three kinds of ledgers
+	clients/spec/test.sh target/debug/cairn
+
+.PHONY: test-installs
+test-installs: debug # the libraries from a git URL, with the programs of the last release
+	clients/installs.sh target/debug/cairn
 
 .PHONY: test-sinks
 test-sinks: debug # the sinks and the outbox with real PostgreSQL, PgBouncer and NATS

@@ -1,0 +1,99 @@
+"""Starts the ledgers of the scenarios, and reads their state past the client that is tested."""
+
+import json
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+from urllib.error import HTTPError
+from urllib.request import urlopen
+
+from cairn_client import voucher_id
+
+# The flags of `cairn dev` for each kind of ledger.
+KINDS = {"federation": "--validators=4", "pruning": "--validators=1", "shards": "--validators=1 --shards=3"}
+KEPT_BLOCKS = 16
+PATIENCE_S = 300
+
+
+def wait_for(what: str, is_done: Callable[[], object]) -> None:
+    end = time.monotonic() + PATIENCE_S
+    while time.monotonic() < end:
+        with suppress(OSError):
+            if is_done():
+                return
+        time.sleep(0.2)
+    raise TimeoutError(what)
+
+
+def get(port: int, path: str) -> Any:
+    """The JSON of an answer with any status."""
+    try:
+        with urlopen(f"http://127.0.0.1:{port}/api/v2/{path}") as response:
+            return json.load(response)
+    except HTTPError as error:
+        return json.load(error)
+
+
+class Ledger:
+    def __init__(self, kind: str, cairn: str, folder: Path, port: int) -> None:
+        self.kind, self.cairn, self.folder = kind, cairn, folder
+        self.ports = [port + 10 * at for at in range(4 if kind == "federation" else 1)]
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        with self._process(
+            "dev", f"--data={self.folder}", f"--base-port={self.ports[0]}", *KINDS[self.kind].split()
+        ) as log:
+            wait_for("the ledger is not ready", lambda: "ready" in log.read_text().splitlines())
+            if self.kind == "shards":
+                listed = json.loads((self.folder / "shards.json").read_text())["shards"]
+                self.ports = [int(it["urls"][0].rsplit(":", 1)[1]) for it in listed]
+            if self.kind != "pruning":
+                yield
+                return
+        config = self.folder / "validator-0/cairn.toml"
+        config.write_text("retention = { size = '1 KB', backup = '../backup' }\n" + config.read_text())
+        with self._process("node", f"--config={config}"):
+            wait_for("the validator is not ready", lambda: "height" in get(self.ports[0], "status?current=true"))
+            yield
+
+    def read(self, path: str) -> list[Any]:
+        """The answer of each chain, with all blocks that it has decided."""
+        ports = self.ports if self.kind == "shards" else self.ports[:1]
+        return [
+            get(it, f"{path}{'&' if '?' in path else '?'}min_height={get(it, 'status?current=true')['height']}")
+            for it in ports
+        ]
+
+    def balance(self, owner: str, asset: str) -> int:
+        ids = [asset, *(voucher_id(get(it, "status")["chain_id"], asset) for it in self.ports if self.kind == "shards")]
+        rows = (
+            row for page in self.read(f"outputs?public_key={owner}&spent=false&limit=1000") for row in page["items"]
+        )
+        return sum(int(it["amount"]) for it in rows if it["asset_id"] in ids and it["public_keys"] == [owner])
+
+    def prune(self, key: Path) -> None:
+        """Drop all blocks so far. Nothing else makes the backup that allows it."""
+        [port], backup = self.ports, self.folder / "backup"
+        height, url = get(port, "status")["height"], f"--url=http://127.0.0.1:{port}"
+        lines = [f"asset create --data={{}} --key={key} {url}"] * (KEPT_BLOCKS + 1)
+        genesis = f"--genesis={self.folder}/genesis.json"
+        for line in (*lines, f"backup create --to={backup} {url}", f"backup verify {backup} {genesis}"):
+            ran = subprocess.run([self.cairn, *line.split()], capture_output=True, check=False)
+            assert ran.returncode == 0, ran.stderr
+        wait_for("nothing is pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")
+
+    @contextmanager
+    def _process(self, *arguments: str) -> Iterator[Path]:
+        log = self.folder.with_suffix(".log")
+        with log.open("w") as file, subprocess.Popen([self.cairn, *arguments], stdout=file, stderr=file) as process:
+            try:
+                yield log
+            except TimeoutError:
+                print(log.read_text())
+                raise
+            finally:
+                process.terminate()

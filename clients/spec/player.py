@@ -1,0 +1,124 @@
+"""Plays one scenario through the runner of one client, and checks each step."""
+
+import json
+import re
+import secrets
+import time
+import tomllib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from cairn_client import SigningKey
+
+from ledgers import Ledger, wait_for
+from proxies import Network
+
+Step = dict[str, Any]
+
+ERRORS = tomllib.loads(Path(__file__).with_name("errors.toml").read_text())
+EXPECTATIONS = ("as", "gives", "fails", "may_fail", "unsent", "fault")
+
+
+class Player:
+    def __init__(self, ledger: Ledger, network: Network, perform: Callable[[Step], Step]) -> None:
+        self.ledger, self.network, self.perform = ledger, network, perform
+        # Scenarios share a ledger, so each has keys, files and a name for its class of its own.
+        self.name = f"c{secrets.token_hex(6)}"
+        self.folder = ledger.folder.with_name(self.name)
+        self.folder.mkdir()
+        self.values: Step = {"name": self.name, "in_an_hour": int(time.time() + 3600) * 1000}
+        network.sent.clear()
+
+    def play(self, steps: list[Step]) -> None:
+        for number, step in enumerate(steps, 1):
+            try:
+                (self.check if "check" in step else self.operate)(self.filled(step))
+            except Exception as error:
+                raise AssertionError(f"step {number}, {step}: {error}") from error
+
+    def filled(self, value: Any) -> Any:
+        """The value with results and keys in place of their names."""
+        if isinstance(value, dict):
+            return {name: self.filled(it) for name, it in value.items()}
+        if isinstance(value, list):
+            return [self.filled(it) for it in value]
+        if not isinstance(value, str) or not (found := re.fullmatch(r"\$(\w+)(\.address|\.mistyped)?", value)):
+            return value.replace("$name", self.name) if isinstance(value, str) else value
+        if found[1] in self.values:
+            return self.values[found[1]]
+        key = SigningKey.read(self.key_file(found[1]))
+        mistyped = key.address[:20] + ("q" if key.address[20] != "q" else "p") + key.address[21:]
+        return {".address": key.address, ".mistyped": mistyped}.get(found[2], key.public)
+
+    def key_file(self, name: str) -> Path:
+        path = self.ledger.folder / "validator-0/member.key" if name == "member" else self.folder / f"{name}.key"
+        if not path.exists():
+            SigningKey.generate().write(path)
+        return path
+
+    def operation(self, step: Step) -> Step:
+        """The step as a runner takes it."""
+        operation = {name: it for name, it in step.items() if name not in EXPECTATIONS}
+        operation |= {name: str(self.key_file(step[name])) for name in ("by", "issuer") if name in step}
+        if "to" in step:
+            operation["to"] = step["to"] * operation.pop("outputs", 1)
+        if "file" in step:
+            (self.folder / "file").write_text(self.name + step["file"])
+            operation["file"] = str(self.folder / "file")
+        if step["do"] == "verify_file":
+            operation["trust"] = str(self.ledger.folder / "genesis.json")
+        return operation
+
+    def operate(self, step: Step) -> None:
+        if step["do"] == "prune":
+            return self.ledger.prune(self.key_file("filler"))
+        before = len(self.network.sent)
+        self.network.arm(step.get("fault"))
+        result = self.perform(self.operation(step))
+        assert not step.get("unsent") or len(self.network.sent) == before, "a transaction was sent"
+        if "error" in result:
+            kind = step.get("fails") or step.get("may_fail")
+            assert kind and re.search(ERRORS[kind], result["error"]), result["error"]
+            return
+        assert "fails" not in step, f"it succeeded: {result}"
+        results = result.get("ids") or list(result.values())
+        assert "gives" not in step or results[0] == step["gives"], f"it gave {results[0]}"
+        if "as" in step:
+            self.values |= dict(zip(step["as"].split(), results, strict=True))
+
+    def check(self, step: Step) -> None:
+        match step.pop("check"):
+            case "balances":
+                asset = step.pop("of")
+                found: Step = {name: self.ledger.balance(self.filled(f"${name}"), asset) for name in step}
+                assert found == step, found
+            case "transaction":
+                found = self.transaction(step.pop("of"))
+                assert found | step == found, found
+            case "sent":
+                bodies = {it for it in self.network.sent if step["text"].encode() in it}
+                assert len(bodies) == step["times"], f"{len(bodies)} transactions have it"
+            case "erased":
+                wait_for("it is not erased", lambda: self.transaction(step["of"])["erased"])
+                history = json.dumps(self.ledger.read(f"assets/{step['asset']}/history?limit=1000"))
+                assert step["of"] in history and step["text"] not in history, "the history has a copy"
+            case "distinct":
+                assert len(set(step["ids"])) == len(step["ids"])
+            case "remember_height":
+                self.values[step["as"]] = self.network.height
+            case other:
+                raise NotImplementedError(other)
+
+    def transaction(self, id: str) -> Step:
+        [found] = [it["transaction"] for it in self.ledger.read(f"transactions/{id}") if "transaction" in it]
+        metadata = found["metadata"] or {}
+        terms = metadata.pop("$cairn", {})
+        return {
+            "data": (found["asset"] or {}).get("data"),
+            "metadata": metadata,
+            "class": terms.get("class", {}).get("name", ""),
+            "about": terms.get("about"),
+            "signer": found["inputs"][0]["owners_before"][0],
+            "erased": "erased" in found,
+        }

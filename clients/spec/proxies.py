@@ -1,0 +1,101 @@
+"""Proxies between one client and its validators. They record what it sends, and cause the faults of a step."""
+
+import http.client
+import json
+import re
+import threading
+from contextlib import closing, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+FAULTS = ("lost_request", "lost_answer", "outage", "busy", "duplicate", "first_down", "lagging_index")
+
+
+class Network:
+    def __init__(self, targets: list[int], first_port: int) -> None:
+        self.targets, self.ports = targets, range(first_port, first_port + len(targets))
+        self.fault: str | None = None
+        self.has_struck = False
+        # The bodies of all writes, and the height of the last commit.
+        self.sent: list[bytes] = []
+        self.height = 0
+        for port, target in zip(self.ports, targets):
+            handler = type("Handler", (Proxy,), {"network": self, "target": target})
+            threading.Thread(target=Server(("127.0.0.1", port), handler).serve_forever, daemon=True).start()
+
+    def arm(self, fault: str | None) -> None:
+        assert fault in (None, *FAULTS), f"there is no fault {fault}"
+        self.fault, self.has_struck = fault, False
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+
+class Proxy(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    network: Network
+    target: int
+
+    def handle(self) -> None:
+        with suppress(ConnectionError):
+            super().handle()
+
+    def do_GET(self) -> None:
+        network, body = self.network, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        is_write = b'"fulfillment"' in body
+        network.sent += [body] * is_write
+        is_down = {"outage": network.has_struck, "first_down": self.target == network.targets[0]}
+        # The other faults strike the first write of a step.
+        fault = network.fault if is_write and not network.has_struck else None
+        network.has_struck |= is_write
+        if is_down.get(network.fault or "") or fault == "lost_request":
+            self.close_connection = True
+        elif fault == "busy":
+            self.answer(429, {"Retry-After": "0", "Cairn-Height": "0"}, b'{"code": "RATE_LIMITED"}')
+        elif network.fault == "lagging_index" and (empty := self.lagging_answer()):
+            self.answer(200, {"Cairn-Height": "0"}, empty)
+        else:
+            *_, (status, headers, text) = [self.forward(body) for _ in range(2 if fault == "duplicate" else 1)]
+            if is_write and (height := re.search(rb'"height":(\d+)', text)):
+                network.height = int(height[1])
+            if fault in ("lost_answer", "outage"):
+                self.close_connection = True
+            else:
+                self.answer(status, headers, text)
+
+    do_POST = do_GET
+
+    def lagging_answer(self) -> bytes | None:
+        """A stand-in for an index that catches up only for a request that demands the last commit."""
+        demanded = re.search(r"min_height=(\d+)", self.path)
+        is_list = re.match(r"/api/v2/(assets|transactions|statements)\?", self.path)
+        if is_list and not (demanded and int(demanded[1]) >= self.network.height):
+            return json.dumps({"items": [], "as_of": 0, "next_cursor": None}).encode()
+        # A search for words cannot demand a height, so it has to ask again.
+        if "search=" in self.path and not self.network.has_struck:
+            self.network.has_struck = True
+            return b"[]"
+        return None
+
+    def forward(self, body: bytes) -> tuple[int, dict[str, str], bytes]:
+        with closing(http.client.HTTPConnection("127.0.0.1", self.target)) as connection:
+            headers = {name: it for name, it in self.headers.items() if name.lower() != "accept-encoding"}
+            connection.request(self.command, self.path, body or None, headers)
+            response = connection.getresponse()
+            text = b""
+            # A stream ends after its first event.
+            for line in response if "/stream" in self.path else [response.read()]:
+                text += line
+                if line == b"\n" and b"data:" in text:
+                    break
+            return response.status, dict(response.getheaders()), text
+
+    def answer(self, status: int, headers: dict[str, str], text: bytes) -> None:
+        self.send_response_only(status)
+        for name, value in headers.items():
+            if name.lower() not in ("content-length", "transfer-encoding", "connection"):
+                self.send_header(name, value)
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text)

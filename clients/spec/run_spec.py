@@ -1,0 +1,108 @@
+"""Runs every scenario through each client, on each kind of ledger. README.md has the format."""
+
+import argparse
+import json
+import re
+import subprocess
+import sys
+import tempfile
+import tomllib
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from ledgers import KINDS, Ledger
+from model import Model
+from player import Player, Step
+from proxies import Network
+
+HERE = Path(__file__).resolve().parent
+CLIENTS = ("command", "rust", "python", "typescript")
+
+
+def exceptions() -> dict[str, str]:
+    """The clients that need not pass a scenario, from the table in the docs that gives the reason."""
+    table = (HERE / "../../docs/reference/clients.md").read_text().partition("| scenario | not in | why |")[2]
+    return dict(re.findall(r"^\| `(.+)` \| (.+) \| \S.* \|$", table.partition("\n\n")[0], re.MULTILINE))
+
+
+def scenarios(options: argparse.Namespace) -> dict[str, Step]:
+    found = tomllib.loads("\n".join(it.read_text() for it in sorted(HERE.glob("scenarios/*.toml"))))
+    assert exceptions().keys() <= found.keys(), "the table of exceptions names an unknown scenario"
+    assert all(set(it.get("on", KINDS)) <= KINDS.keys() for it in found.values()), "an unknown ledger"
+    found |= {f"random-{seed}": {"steps": Model(seed).scenario()} for seed in options.seeds}
+    return {name: it for name, it in found.items() if re.search(options.only, name)}
+
+
+class Runner:
+    """The runner of one client, behind proxies of its own."""
+
+    def __init__(self, client: str, ledger: Ledger, options: argparse.Namespace, port: int) -> None:
+        command = {
+            "command": [sys.executable, HERE / "runners/command.py", options.cairn],
+            "rust": [Path(options.cairn).with_name("cairn-spec-runner")],
+            "python": [options.python, HERE / "runners/python.py"],
+            "typescript": ["node", options.typescript],
+        }[client]
+        self.client, self.ledger, self.network = client, ledger, Network(ledger.ports, port)
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        urls = [f"http://127.0.0.1:{it}" for it in self.network.ports]
+        self.connection = {"do": "connect", "urls": ",".join(urls)}
+        if ledger.kind == "shards":
+            listed = ledger.folder.with_name(f"{client}.json")
+            listed.write_text(
+                json.dumps({"shards": [{"name": f"shard-{at}", "urls": [it]} for at, it in enumerate(urls)]})
+            )
+            self.connection["shards"] = str(listed)
+
+    def perform(self, operation: Step) -> Step:
+        assert self.process.stdout
+        print(json.dumps(operation), file=self.process.stdin, flush=True)
+        return dict(json.loads(self.process.stdout.readline() or '{"error": "the runner has ended"}'))
+
+    def run(self, chosen: dict[str, Step], alone: bool) -> Counter[str]:
+        outcomes = Counter[str]()
+        for name, scenario in chosen.items():
+            is_excused = self.client in exceptions().get(name, "").lower()
+            if is_excused or self.ledger.kind not in scenario.get("on", KINDS) or scenario.get("alone", False) != alone:
+                continue
+            try:
+                Player(self.ledger, self.network, self.perform).play([self.connection, *scenario["steps"]])
+                outcomes["passed"] += 1
+            except AssertionError as error:
+                print(f"FAILED {name}, {self.client} on {self.ledger.kind}: {error}", flush=True)
+                outcomes["failed"] += 1
+        return outcomes
+
+
+def run_on(kind: str, options: argparse.Namespace) -> Counter[str]:
+    port, chosen = options.port + 300 * list(KINDS).index(kind), scenarios(options)
+    with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(len(CLIENTS)) as pool:
+        ledger = Ledger(kind, options.cairn, Path(folder, kind), port + 20)
+        with ledger.running():
+            runners = [Runner(it, ledger, options, port + 4 * at) for at, it in enumerate(options.clients)]
+            counts = list(pool.map(lambda it: it.run(chosen, alone=False), runners))
+            counts += [it.run(chosen, alone=True) for it in runners]
+            for it in runners:
+                it.process.communicate()
+    return sum(counts, Counter())
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("cairn")
+    parser.add_argument("typescript", help="the runner, in a project that has installed the package")
+    parser.add_argument("--python", default=sys.executable, help="an interpreter that has the library")
+    parser.add_argument("--only", default="", help="a pattern for the names of scenarios")
+    parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=CLIENTS)
+    parser.add_argument("--on", nargs="+", choices=KINDS, default=KINDS)
+    parser.add_argument("--seeds", nargs="*", type=int, default=[1, 2])
+    parser.add_argument("--port", type=int, default=11200)
+    options = parser.parse_args()
+    with ThreadPoolExecutor(2) as pool:
+        total = sum(pool.map(lambda kind: run_on(kind, options), options.on), Counter[str]())
+    print(f"{len(scenarios(options))} scenarios: {total['passed']} runs passed, {total['failed']} failed")
+    sys.exit(bool(total["failed"] or not total["passed"]))
+
+
+main()

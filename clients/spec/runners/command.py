@@ -1,0 +1,131 @@
+"""Performs the operations of the clients' specification with the `cairn` command: one JSON line in, one out."""
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+Step = dict[str, Any]
+
+# The words of each operation. `{field}` stands for a field of the step, and the other fields are flags.
+COMMANDS = {
+    "create": "asset create",
+    "issue": "asset issue {issue} {amount}",
+    "transfer": "asset transfer",
+    "retire": "asset retire {asset} {retire}",
+    "escrow": "escrow create {asset} {amount}",
+    "claim": "escrow claim {id}",
+    "refund": "escrow refund {id}",
+    "move": "asset move {asset} {amount}",
+    "split": "asset split {asset}:{retire}",
+    "offer": "swap offer",
+    "accept": "swap accept -",
+    "declare": "class create {name}",
+    "attest": "attest {subject} {about}",
+    "revoke": "attest revoke {id}",
+    "publish": "reader publish",
+    "open": "open {id}",
+    "erase": "erase {id} --yes",
+    "vote": "policy vote",
+    "balance": "balance",
+    "statements": "attest list",
+    "assets": "query assets --issuer {signer}",
+    "search": "query text assets {words}",
+    "verify_file": "verify file {file}",
+}
+FLAGS = {
+    "by": "key",
+    "issuer": "key",
+    "key": "idempotency-key",
+    "file": "attach",
+    "parts": "part",
+    "issuers": "issuer",
+    "data_schema": "schema",
+    "escrow_until": "until",
+    "ledger": "to-ledger",
+    "receiver": "to",
+}
+
+
+def in_terms_of_flags(step: Step) -> Step:
+    """The step as the command divides it into operations and arguments."""
+    for field, do in {"issue": "issue", "escrow_until": "escrow", "retire": "retire"}.items():
+        if field in step and step["do"] != "split":
+            step["do"] = do
+    if step["do"] in ("issue", "escrow", "split") and "to" in step:
+        [(step["to"], step["amount"])] = step["to"]
+    elif "to" in step:
+        step["to"] = [f"{owner}:{amount}".removesuffix(":everything") for owner, amount in step["to"]]
+    if "give" in step:
+        if "metadata" in step:
+            step["metadata"] = f"{step['get' if 'with' in step else 'give'][0]}={json.dumps(step['metadata'])}"
+        step |= {side: "{}:{}".format(*step[side]) for side in ("give", "get")}
+    if "about" in step:
+        step["subject"] = "key" if step["about"].strip("0123456789abcdef") else "asset"
+    if "classes_only" in step:
+        step["assets"] = "classes-only" if step.pop("classes_only") else "any"
+    if "kms" in step:
+        step["by"] = signer_file(Path(step["by"]), step.pop("kms"))
+    if step["do"] == "balance" and "until" in step:
+        step["at"] = step.pop("until")
+    step["erasable_by"] = step.pop("erasure", {}).get("by", [])
+    return step | {"seal": [f"{field}={reader}" for field, reader in step.get("seal", {}).items()]}
+
+
+def signer_file(key: Path, works: bool) -> str:
+    """A program with the key file stands in for a KMS."""
+    signs = "import sys, cairn_client as c; sys.stdout.buffer.write(c.SigningKey.read(sys.argv[1]).sign(sys.stdin.buffer.read()))"
+    command = [sys.executable, "-c", signs if works else "exit('the KMS is down')", str(key)]
+    public, path = key.read_text().split("public key: ")[1].split()[0], key.with_suffix(".signer")
+    path.write_text(f'public_key = "{public}"\ncommand = {json.dumps(command)}\ntimeout_seconds = 300\n')
+    return str(path)
+
+
+def perform(step: Step, connection: str) -> Step:
+    step = in_terms_of_flags(step)
+    do, offer = step.pop("do"), step.pop("offer", "")
+    line = [sys.argv[1], *(it.format(**step) for it in COMMANDS[do].split()), connection, "--output=json"]
+    for name, values in step.items():
+        for it in values if isinstance(values, list) else [values]:
+            if f"{{{name}}}" not in COMMANDS[do]:
+                line.append(
+                    f"--{FLAGS.get(name, name).replace('_', '-')}={it if isinstance(it, str) else json.dumps(it)}"
+                )
+    ran = subprocess.run(line, input=offer, capture_output=True, text=True, check=False)
+    if ran.returncode:
+        return {"error": ran.stderr + ran.stdout}
+    return (
+        {"offer": ran.stdout}
+        if do == "offer"
+        else result(do, [json.loads(it) for it in re.split(r"(?m)^(?=\{)", ran.stdout) if it.strip()])
+    )
+
+
+def result(do: str, rows: list[Step]) -> Step:
+    match do:
+        case "balance":
+            return {"value": sum(int(it["own"]) for it in rows)}
+        case "statements" | "assets" | "search":
+            return {"value": [it["id"] for it in rows]}
+        case "verify_file":
+            return {"value": [it["transaction_id"] for it in rows[0]["attachments"]]}
+        case "open":
+            return {"value": rows[0]["fields"][0]["value"]}
+        case "vote":
+            return {"value": rows[0]["in_force"]}
+        case "move" | "publish" | "erase":
+            return {}
+    return {"ids": [it["transaction_id"] for it in rows[0].get("members", rows)]}
+
+
+def main() -> None:
+    connection = ""
+    for step in map(json.loads, sys.stdin):
+        if step["do"] == "connect":
+            connection = f"--shards={step['shards']}" if "shards" in step else f"--url={step['urls']}"
+        print(json.dumps({} if step["do"] == "connect" else perform(step, connection)), flush=True)
+
+
+main()

@@ -1,0 +1,162 @@
+"""Performs the operations of the clients' specification with the Python library: one JSON line in, one out."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import cairn_client as cairn
+
+Step = dict[str, Any]
+
+
+class Kms:
+    """A stand-in for a KMS: the library sees only `public` and `sign`."""
+
+    def __init__(self, key: cairn.SigningKey, works: bool) -> None:
+        self.public, self._key, self._works = key.public, key, works
+
+    def sign(self, message: bytes, /) -> bytes:
+        if not self._works:
+            raise ValueError("the KMS is down")
+        return self._key.sign(message)
+
+
+def having(ledger: Any, id: str | None) -> Any:
+    """The shard with a transaction, or else the first or only ledger."""
+    if not isinstance(ledger, cairn.Shards):
+        return ledger
+    return ledger.shard(ledger.having(id)) if id else ledger.first
+
+
+def value(result: Any) -> Any:
+    return result.value if isinstance(result, cairn.OnShard) else result
+
+
+def ids(result: Any) -> Step:
+    sent = value(result)
+    return {"ids": [it.id for it in (sent if isinstance(sent, list) else [sent])]}
+
+
+def draft(step: Step) -> Step:
+    return {
+        "to": step.get("to", ()),
+        "metadata": step.get("metadata"),
+        "idempotency_key": step.get("key"),
+        "seal": {field: [reader] for field, reader in step.get("seal", {}).items()},
+        "files": [cairn.attachment(step["file"])] if "file" in step else (),
+    }
+
+
+def create(step: Step) -> cairn.Create:
+    return cairn.Create(step.get("data"), class_=step.get("class"), issue=step.get("issue"), **draft(step))
+
+
+def transfer(ledger: Any, step: Step) -> cairn.Transfer:
+    fields, (owner, amount) = draft(step), step.get("to", [("", 0)])[0]
+    if "escrow_until" in step:
+        fields |= {"to": (), "escrow": cairn.Escrow(owner, amount, step["escrow_until"])}
+    elif amount == "everything":
+        fields |= {"to": (), "everything_to": owner}
+    asset = step["asset"] if len(step["asset"]) == 64 else ledger.resolve(step["asset"])
+    return cairn.Transfer(asset, retire=step.get("retire", 0), **fields)
+
+
+def swap(step: Step, paid: str) -> cairn.Swap:
+    metadata = {step[paid][0]: step["metadata"]} if "metadata" in step else {}
+    return cairn.Swap(give=dict([step["give"]]), get=dict([step["get"]]), metadata=metadata)
+
+
+def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
+    client, reader_file = having(ledger, step.get("id")), Path(step["by"]).with_suffix(".reader")
+    match step["do"]:
+        case "create":
+            return ids(ledger.create(create(step), key))
+        case "transfer":
+            return ids(ledger.transfer(transfer(ledger, step), key))
+        case "split":
+            shared = {name: step[name] for name in ("class", "to") if name in step}
+            parent = cairn.Transfer(step["asset"], retire=step["retire"], idempotency_key=step.get("key"))
+            issuer = cairn.SigningKey.read(step["issuer"]) if "issuer" in step else None
+            return ids(ledger.split(parent, [create(shared | {"data": it}) for it in step["parts"]], key, issuer))
+        case "offer":
+            return {
+                "offer": value(ledger.offer(swap(step, "get"), key, to=step["with"], until=step["until"])).to_json()
+            }
+        case "accept":
+            return ids(ledger.accept(cairn.Group.read(step["offer"]), swap(step, "give"), key))
+        case "declare":
+            definition = {name: it for name, it in step.items() if name not in ("do", "by", "seal", "kms")}
+            sealed = [{"field": field, "readers": [it]} for field, it in step.get("seal", {}).items()]
+            return ids(client.declare_class(definition | ({"sealed": sealed} if sealed else {}), key))
+        case "attest":
+            return ids(ledger.attest(step["about"], create(step), key))
+        case "revoke" | "claim" | "refund":
+            return ids(getattr(client, step["do"])(step["id"], key))
+        case "open":
+            return {"value": client.open(step["id"], cairn.ReaderKeys.read(reader_file))[step["field"]].value}
+        case "vote":
+            return {"value": client.vote_for_policy(key, classes_only=step["classes_only"], class_makers=None)}
+        case "move":
+            ledger.move(
+                cairn.Move(
+                    step["asset"],
+                    to_ledger=step["ledger"],
+                    to=step["receiver"],
+                    amount=step["amount"],
+                    metadata=step.get("metadata"),
+                    idempotency_key=step.get("key"),
+                ),
+                key,
+            )
+        case "publish":
+            client.publish_reader_key(cairn.ReaderKeys.add_to(reader_file), key)
+        case "erase":
+            client.erase(cairn.Erase(transactions=[step["id"]]), key)
+        case other:
+            raise NotImplementedError(other)
+    return {}
+
+
+def read(ledger: Any, step: Step) -> object:
+    client = having(ledger, step.get("asset"))
+    match step["do"]:
+        case "balance":
+            found = ledger.balance(
+                step["owner"], step["asset"], **{it: step[it] for it in ("as_of", "until") if it in step}
+            )
+            return getattr(found, "total", found)
+        case "statements":
+            return [it["id"] for it in client.statements(about=step["asset"])]
+        case "assets":
+            return [it["id"] for it in client.assets(issuer=step["signer"])]
+        case "search":
+            return [it["id"] for it in client.search(step["words"]).items]
+        case "first_event":
+            return next(iter(client.stream(from_=1, public_key=step["owners"], events="transaction")))["id"]
+        case "verify_file":
+            file, trust = cairn.attachment(step["file"]), cairn.Trust.read(step["trust"])
+            return [
+                it.proven.transaction_id
+                for it in client.verify_file(file, trust, asset=step.get("asset"), signer=step.get("signer"))
+            ]
+    raise NotImplementedError(step["do"])
+
+
+def main() -> None:
+    ledger: Any = None
+    for step in map(json.loads, sys.stdin):
+        try:
+            if step["do"] == "connect":
+                ledger, result = cairn.Shards(step["shards"]) if "shards" in step else cairn.Client(step["urls"]), {}
+            elif "by" in step:
+                key = cairn.SigningKey.read(step["by"])
+                result = write(ledger, step, Kms(key, step["kms"]) if "kms" in step else key)
+            else:
+                result = {"value": read(ledger, step)}
+        except (cairn.CairnError, ValueError, TypeError, AttributeError) as error:
+            result = {"error": f"{type(error).__name__} {getattr(error, 'code', '')} {error}"}
+        print(json.dumps(result), flush=True)
+
+
+main()

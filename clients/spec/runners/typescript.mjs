@@ -1,0 +1,116 @@
+// Performs the operations of the clients' specification with the TypeScript library: one JSON line in, one out.
+import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { attachment, Client, canonical, parseExact, ShardedWallet, Shards, Trust, Wallet } from 'cairn-client'
+import { addReaderKey, readKeyFile, readReaderFile } from 'cairn-client/node'
+
+let ledger
+
+/** The shard with a transaction, or else the first or only ledger. */
+const having = (id) => (ledger instanceof Shards ? (id ? ledger.having(id) : ledger.first) : ledger)
+const value = (result) => (ledger instanceof Shards && 'value' in result ? result.value : result)
+const ids = async (result) => ({ ids: [value(await result)].flat().map((it) => it.id) })
+const nothing = (result) => result.then(() => ({}))
+const listed = async (rows) => (await rows.toArray()).map((it) => it.id)
+const fileOf = (path) => attachment('file', readFileSync(path))
+const readerFile = ({ by }) => by.replace(/key$/, 'reader')
+
+const draft = ({ to, metadata, key, seal = {}, file }) => ({
+  ...(to && { shares: to.map(([to, amount]) => ({ to, amount: BigInt(amount) })) }),
+  metadata,
+  idempotencyKey: key,
+  seal: Object.fromEntries(Object.entries(seal).map(([field, reader]) => [field, [reader]])),
+  files: file && [fileOf(file)],
+})
+const create = (step) => ({ ...draft(step), data: step.data, class: step.class, issue: step.issue })
+
+async function transfer({ asset: name, retire, escrow_until: until, ...step }) {
+  const [asset, [to, amount]] = [name.length === 64 ? name : await ledger.resolve(name), step.to?.[0] ?? []]
+  const rest = { ...draft({ ...step, to: undefined }), asset, retire: retire && BigInt(retire) }
+  if (until) return { ...rest, escrow: { receiver: to, amount: BigInt(amount), until } }
+  return amount === 'everything' ? { ...rest, to, amount } : { ...rest, ...draft(step) }
+}
+
+function side({ give, get, metadata }, [paid]) {
+  return {
+    gives: { [give[0]]: BigInt(give[1]) },
+    gets: { [get[0]]: BigInt(get[1]) },
+    metadata: metadata && { [paid]: metadata },
+  }
+}
+
+/** `wallet` writes on any shard, and `local` on that of the step's transaction. */
+const writes = (wallet, local) => ({
+  create: (step) => ids(wallet.create(create(step))),
+  transfer: async (step) => ids(wallet.transfer(await transfer(step))),
+  move: ({ asset, ledger: toLedger, receiver: to, amount, key, metadata }) =>
+    nothing(wallet.move({ asset, metadata, toLedger, to, amount: BigInt(amount), idempotencyKey: key })),
+  async split(step) {
+    const { idempotencyKey, ...shared } = create(step)
+    const [parts, issuer] = [
+      step.parts.map((data) => ({ ...shared, data })),
+      step.issuer && (await readKeyFile(step.issuer)),
+    ]
+    return ids(wallet.split({ asset: step.asset, retire: BigInt(step.retire), parts, issuer, idempotencyKey }))
+  },
+  offer: async (step) => ({
+    offer: value(await wallet.offer({ ...side(step, step.get), with: step.with, until: step.until })).toText(),
+  }),
+  accept: (step) => ids(wallet.accept(step.offer, side(step, step.give))),
+  declare: ({ by: _by, seal, ...definition }) =>
+    ids(
+      local.declareClass({
+        ...definition,
+        sealed: seal && Object.entries(seal).map(([field, it]) => ({ field, readers: [it] })),
+      }),
+    ),
+  attest: (step) =>
+    ids(
+      wallet.attest(
+        { [/^[0-9a-f]+$/.test(step.about) ? 'asset' : 'key']: step.about },
+        { ...create(step), once: true },
+      ),
+    ),
+  revoke: ({ id }) => ids(local.revoke(id)),
+  claim: ({ id }) => ids(local.claim(id)),
+  refund: ({ id }) => ids(local.refund(id)),
+  publish: async (step) => nothing(local.publishReaderKey(await addReaderKey(readerFile(step)))),
+  open: async (step) => ({
+    value: (await local.client.open(step.id, await readReaderFile(readerFile(step))))[step.field].value,
+  }),
+  erase: ({ id }) => nothing(local.erase({ transactions: [id] })),
+  vote: async ({ classes_only }) => ({ value: await local.voteForPolicy({ classes_only, class_makers: null }) }),
+})
+
+const reads = (client) => ({
+  balance: ({ owner, asset, ...query }) => ledger.balance(owner, asset, query).then((it) => it.total ?? it),
+  statements: ({ asset }) => listed(client.attestations({ about: asset })),
+  assets: ({ signer }) => listed(client.assets({ issuer: signer })),
+  search: async ({ words }) => (await client.search(words)).items.map((it) => it.id),
+  async first_event({ owners }) {
+    for await (const { id } of client.stream({ from: 1, public_key: owners, events: 'transaction' })) return id
+  },
+  verify_file: async ({ file, trust, ...by }) =>
+    (await client.verifyFile(fileOf(file), new Trust(readFileSync(trust)), by)).map((it) => it.proven.transaction_id),
+})
+
+async function perform({ do: name, kms, ...step }) {
+  if (name === 'connect') {
+    ledger = step.shards ? new Shards(JSON.parse(readFileSync(step.shards))) : new Client(step.urls)
+    return {}
+  }
+  if (!step.by) return { value: await reads(await having(step.asset))[name](step) }
+  const key = await readKeyFile(step.by)
+  // A stand-in for a KMS: the library sees only these two members.
+  const external = {
+    publicKey: key.publicKey,
+    sign: async (it) => (kms ? key.sign(it) : Promise.reject(new Error('the KMS is down'))),
+  }
+  const signer = kms === undefined ? key : external
+  const local = new Wallet(await having(step.id), signer)
+  return writes(ledger instanceof Shards ? new ShardedWallet(ledger, signer) : local, local)[name](step)
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  console.log(canonical(await perform(parseExact(line)).catch((error) => ({ error: `${error.code ?? ''} ${error}` }))))
+}
