@@ -32,10 +32,11 @@ export async function withLeastMetadata<T>(
 
 /** The value that says least. It never chooses among the values of an `enum`. */
 function blank(schema: Schema): unknown {
+  if (Array.isArray(schema.enum) && schema.enum.length === 1) return schema.enum[0]
   const types = [schema.type ?? 'null'].flat()
   if ('const' in schema || types.includes('null')) return schema.const ?? null
   const inner = (name: string) => blank(Object(schema.properties?.[name] ?? schema.additionalProperties))
   if (types[0] === 'object') return Object.fromEntries((schema.required ?? []).map((name) => [name, inner(name)]))
   const string = '-'.repeat(Math.min(Number(schema.minLength ?? 0), LENGTH_MAX))
-  return { string, boolean: false, array: [] }[String(types[0])] ?? 0
+  return { string, boolean: false, array: [] }[String(types[0])] ?? Math.max(Number(schema.minimum ?? 0), 0)
 }

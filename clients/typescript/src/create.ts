@@ -5,7 +5,7 @@ import { hasCode, PaymentError, Transient, unlessAbsent, unlessTransient } from 
 import { findEarlier, isSameShare } from './idempotency.js'
 import { copiedObject } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
-import { checkedWrite, checkOptions, type Deadline, deadlineMs } from './options.js'
+import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_CREATIONS } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { creation, currentIfAbsent, Reads } from './reads.js'
@@ -110,12 +110,14 @@ export async function metadataOf(client: Reads, { metadata, until, files }: Writ
 
 export function checkedCreate(given: Create): Create {
   const asset = {
-    ...checkedWrite(given, ['data', 'class', 'issue', 'about', 'parents']),
+    ...checkedWrite(given, OF_CREATIONS),
     data: copiedObject('data', given.data),
   }
   if (('to' in given || 'shares' in given) && !given.to && !given.shares?.length)
     throw new TypeError('the recipient is undefined or empty: leave it out to give the asset to its issuer')
-  return asset.about === undefined ? asset : { ...asset, about: checkedSubject(asset.about) }
+  if ('issue' in asset && !asset.issue && !asset.data)
+    throw new TypeError('issue is undefined, which would create a new asset')
+  return 'about' in asset ? { ...asset, about: checkedSubject(asset.about as Subject) } : asset
 }
 
 export function checkedSubject(about: Subject): Subject {

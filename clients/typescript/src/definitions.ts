@@ -2,8 +2,11 @@
 import type { ClassDefinition } from './create.js'
 import { copiedObject } from './json.js'
 import { bareKey } from './keys.js'
+import { periodSeconds } from './times.js'
 
 const SEALED_MAX = 16
+/** The marks of another syntax, or a root in another case. */
+const MALFORMED = /[[\]*$/,]|^\w+\.(meta)?data(\.|$)/i
 
 /** The keywords that the library reads. */
 export interface Schema {
@@ -22,6 +25,8 @@ export function normalised(given: object): ClassDefinition {
   const definition = copiedObject('a definition', given) as ClassDefinition
   dropRemarks(definition.data_schema)
   dropRemarks(definition.metadata_schema)
+  const { erasure } = definition
+  if (erasure?.retention_seconds) erasure.retention_seconds = periodSeconds(erasure.retention_seconds)
   definition.administrators &&= definition.administrators.map(bareKey)
   definition.issuers &&= definition.issuers.map(bareKey)
   definition.sealed &&= definition.sealed.flatMap((it) =>
@@ -63,9 +68,14 @@ function pathsOf(definition: ClassDefinition, name: string): string[] {
 
 function checkSealed(definition: ClassDefinition, name: string, paths: string[]): void {
   const found = paths.map((it) => lookUp(definition, it))
+  if (
+    !found.some((it) => it.is === 'listed' && Object.keys(it.schema).length > 0) &&
+    paths.some((it) => MALFORMED.test(it))
+  ) {
+    const remedy = 'seal an array as a whole, and list a field that really has such a name in a schema'
+    throw new RangeError(`${name} is no path of names with dots, such as data.deal.price: ${remedy}`)
+  }
   if (found.some((it) => it.is === 'listed')) return
-  if (paths.some((it) => /[[\]*$]|\.\//.test(it)))
-    throw new RangeError(`${name} is no path of names with dots, such as deal.price: seal an array as a whole`)
   const fault = found.find((it) => it.is !== 'open')
   if (fault?.is === 'within')
     throw new RangeError(

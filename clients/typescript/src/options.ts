@@ -7,6 +7,8 @@ import { instantMs } from './times.js'
 /** Milliseconds since 1970, a `Date`, or a time with its zone as text. */
 export type Deadline = number | Date | string
 
+export const OF_CREATIONS = ['data', 'class', 'issue', 'about', 'parents']
+export const OF_TRANSFERS = ['asset', 'retire', 'escrow', 'spend']
 const OF_WRITES = ['to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
 
 export function checkOptions(options: object, known: readonly string[]): void {
@@ -15,9 +17,16 @@ export function checkOptions(options: object, known: readonly string[]): void {
   if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ') || 'none'}`)
 }
 
+/** The options as own members. A spread would lose those that are inherited, or getters of a class. */
+export function ownOptions<T extends object>(options: T, further: readonly string[]): T {
+  const known = [...further, ...OF_WRITES]
+  checkOptions(options, known)
+  return Object.fromEntries(known.filter((it) => it in options).map((it) => [it, Object(options)[it]])) as T
+}
+
 /** A copy with bare keys and plain JSON. `further` has the options that only this kind of write takes. */
-export function checkedWrite<T extends Omit<Create, 'amount'> & { amount?: unknown }>(write: T, further: string[]): T {
-  checkOptions(write, [...further, ...OF_WRITES])
+export function checkedWrite<T extends Omit<Create, 'amount'> & { amount?: unknown }>(given: T, further: string[]): T {
+  const write = ownOptions(given, further)
   const { to, shares, amount } = write
   if (shares && (to ?? amount) !== undefined) throw new TypeError('give either shares, or to and amount')
   return {

@@ -6,7 +6,7 @@ import { InvalidAnswer, PaymentError, unlessPruned } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
-import { checkedWrite, checkOptions, type Deadline, deadlineMs } from './options.js'
+import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_TRANSFERS } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
@@ -248,7 +248,7 @@ export class Payment {
 }
 
 export function checkedTransfer(transfer: Transfer): Transfer {
-  return checkedWrite(transfer, ['asset', 'retire', 'escrow', 'spend'])
+  return checkedWrite(transfer, OF_TRANSFERS)
 }
 
 export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {

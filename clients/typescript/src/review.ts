@@ -4,7 +4,7 @@ import { PaymentError } from './errors.js'
 import type { Group } from './group.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
-import { checkOptions, ownMetadata } from './options.js'
+import { checkOptions, deadlineMs, ownMetadata } from './options.js'
 import { madeOutputs, type Reads, unproven } from './reads.js'
 import { sharesOf, sum } from './transaction.js'
 
@@ -63,7 +63,8 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
 /** Checks the options of an offer. `accept` also takes a `Party`, or the options of the offer with the sides exchanged. */
 export function checkSide(side: Expected): void {
   checkOptions(side, ['gives', 'gets', 'metadata', 'with', 'until', 'seal', 'owners'])
-  if (Object.keys(side.metadata ?? {}).some((it) => !(it in { ...side.gives, ...side.gets })))
+  if ('with' in side) bareKey(side.with as PublicKey)
+  if (Object.keys(ownMetadata(side.metadata) ?? {}).some((it) => !(it in { ...side.gives, ...side.gets })))
     throw new TypeError('metadata of a swap is by the id of one of its assets')
 }
 
@@ -71,6 +72,10 @@ export function checkSide(side: Expected): void {
 export async function checkSwap(client: Reads, group: Group, key: PublicKey, expected: Expected): Promise<void> {
   const { gives, gets, metadata = {} } = expected
   const noSwap = (why: string) => new PaymentError(`not the expected swap: ${why}`, { code: 'NO_SWAP' })
+  const { seal, until = group.until } = Object(expected)
+  if (Object.keys(seal ?? {}).length > 0)
+    throw new TypeError('only an offer seals: open its fields, and leave out `seal`')
+  if (group.until > deadlineMs(until)) throw noSwap('its deadline is later')
   for (const { fields, terms } of group.members) {
     // An idempotency key would be used up in the name of the party that accepts.
     const isPlain = Object.keys(terms).every((it) => ['chain', 'until', 'group', 'salt'].includes(it))

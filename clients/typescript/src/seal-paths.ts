@@ -32,22 +32,30 @@ export function readersOf(values: Values, seal: Seal, demands: Seal): Map<string
   const clear = new Map([...values].filter(([path]) => !covering(path)))
   checkWays(Object.keys(demands), clear)
   // Validators accept a field in clear whose path is nearly that of a sealed one.
-  const meant = new Map([...Object.keys(demands), ...Object.keys(seal).flatMap(pathsOf)].map((it) => [folded(it), it]))
-  const near =
-    meant.size > 0 && [...clear].flatMap((it) => withInner(...it)).find((it) => meant.has(folded(it)) && !covering(it))
-  if (near)
-    throw new RangeError(
-      `${near} would be sent in clear, and ${meant.get(folded(near))} is to be sealed: rename or seal it`,
-    )
+  for (const meant of [...Object.keys(demands), ...Object.keys(seal).flatMap(pathsOf)]) {
+    const near = [...clear]
+      .flatMap((it) => withInner(...it))
+      .find((it) => isNear(it, meant, values.has(meant)) && !covering(it))
+    if (near) throw new RangeError(`${near} would be sent in clear, and ${meant} is to be sealed: rename or seal it`)
+  }
   return wanted
 }
 
-export function folded(path: string): string {
-  // Earlier commands declared `asset.price` as `data.asset.price`.
-  return path
-    .replaceAll('.asset.', '.')
+/** The letters and digits of a name, in lower case and without accents. */
+export function folded(name: string): string {
+  return name
     .toLowerCase()
+    .normalize('NFKD')
     .replace(/[^\p{Alphabetic}\p{N}]/gu, '')
+}
+
+/** Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one. */
+function isNear(path: string, meant: string, isPresent: boolean): boolean {
+  const plain = (it: string) => it.replace(/[\s\\]/g, '').toLowerCase()
+  if (isPresent) return plain(path) === plain(meant)
+  // Earlier commands declared `asset.price` as `data.asset.price`.
+  const [[root, ...names], wanted] = [path.split('.'), folded(meant.replace(/^\w+\.(asset\.)?/, ''))]
+  return meant.startsWith(`${root}.`) && names.some((_, at) => folded(names.slice(at).join()) === wanted)
 }
 
 function presentPaths(name: string, values: Values): string[] {

@@ -4,6 +4,7 @@ import { allOf, type Condition } from './conditions.js'
 import { type Create, checkedCreate, creationOf, earlierCreate } from './create.js'
 import { PaymentError } from './errors.js'
 import type { Signer } from './keys.js'
+import { OF_TRANSFERS, ownOptions } from './options.js'
 import { earlierDespite } from './payer.js'
 import { checkedTransfer, Payment, type Transfer } from './payment.js'
 import { classOfAsset, type Reads } from './reads.js'
@@ -23,8 +24,7 @@ export interface Split extends Transfer {
 }
 
 export async function split(client: Client, described: Split, signers: [Signer, ...Signer[]]): Promise<Sent[]> {
-  const { parts: given, issuer = signers[0], ...rest } = described
-  checkSplit(described)
+  const { parts: given, issuer = signers[0], ...rest } = checkedSplit(described)
   const parent = checkedTransfer(rest)
   const [owners, key] = [signers.map((it) => it.publicKey), parent.idempotencyKey]
   const parts = await inheriting(client, parent.asset, given, allOf([...new Set(owners)]))
@@ -61,16 +61,23 @@ export async function inheriting(
   to: Condition,
 ): Promise<Create[]> {
   const copies = parts.map(checkedCreate)
-  const { name, unique = [] } = await classOfAsset(client, parent)
+  const { name, unique = [], sealed, data_schema } = await classOfAsset(client, parent)
   return copies.map((part) => {
     const [hasOwners, fields] = [Boolean(part.to ?? part.shares), Object.keys(part.data ?? {}).map(folded)]
     // A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
-    const isOtherKind = hasOwners && unique.length > 0 && !unique.some((it) => fields.includes(folded(it)))
-    return { ...part, ...(!hasOwners && { to }), class: part.class ?? (isOtherKind ? undefined : name) }
+    const isOtherKind =
+      hasOwners &&
+      !sealed?.length &&
+      !data_schema &&
+      unique.length > 0 &&
+      !unique.some((it) => fields.join().includes(folded(it)))
+    return { ...part, ...(!hasOwners && { to }), class: (part.class ?? (isOtherKind ? '' : name)) || undefined }
   })
 }
 
-export function checkSplit({ retire, parts }: Split): void {
+export function checkedSplit(given: Split): Split {
+  const { retire, parts } = given
   if (!retire || parts.length < 1 || parts.length > 15) throw new RangeError('a split needs retire, and 1 to 15 parts')
   if (parts.some((it) => 'idempotencyKey' in it)) throw new TypeError('the idempotency key belongs to the whole split')
+  return ownOptions(given, [...OF_TRANSFERS, 'parts', 'issuer'])
 }

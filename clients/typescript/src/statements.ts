@@ -3,6 +3,7 @@ import { type Create, checkedSubject, creationOf } from './create.js'
 import { withoutTerms } from './fields.js'
 import { canonical } from './json.js'
 import type { Signer } from './keys.js'
+import { OF_CREATIONS, ownOptions } from './options.js'
 import { sendNamed } from './payer.js'
 import { Prepared } from './prepared.js'
 import type { Reads } from './reads.js'
@@ -18,9 +19,10 @@ export interface Statement extends Create {
 export async function attest(
   wallet: Wallet,
   about: Subject,
-  { once, ...content }: Statement,
+  given: Statement,
   signers: [Signer, ...Signer[]],
 ): Promise<Sent> {
+  const { once, ...content } = ownOptions(given, [...OF_CREATIONS, 'once'])
   const [{ client }, statement] = [wallet, { ...content, about: checkedSubject(about) }]
   if (!once || content.idempotencyKey !== undefined) return wallet.create(statement)
   const keyed = await creationOf(client, statement, [...new Set(signers.map((it) => it.publicKey))], signers[0])

@@ -139,6 +139,12 @@ test('an unknown, undefined or empty option is refused', async () => {
   await refuses(() => new Client(urls, { api_key: 'k' }))
 })
 
+test('an inherited option counts', async () => {
+  const order = Object.create({ amount: 7n, idempotencyKey: 'inherited' })
+  const [first, again] = [await wallet.create(order), await wallet.create(order)]
+  assert.deepEqual([again.id, await client.balance(wallet.publicKey, first.id)], [first.id, 7n])
+})
+
 test('addresses are those of the vectors', async () => {
   const { valid, invalid } = JSON.parse(readFileSync(`${process.env.ROOT}/clients/address-vectors.json`))
   for (const { key, address } of valid)

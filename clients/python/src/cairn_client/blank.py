@@ -44,6 +44,8 @@ def with_least_metadata(
 
 def _blank(schema: Json) -> Any:
     """The value that says least. It never chooses among the values of an `enum`."""
+    if len(schema.get("enum", ())) == 1:
+        return schema["enum"][0]
     types = types_of(schema)
     if "const" in schema or not types or "null" in types:
         return schema.get("const")
@@ -51,4 +53,4 @@ def _blank(schema: Json) -> Any:
         listed, others = schema.get("properties", {}), schema.get("additionalProperties")
         return {name: _blank(keywords(listed.get(name, others))) for name in schema.get("required", ())}
     text = "-" * min(int(schema.get("minLength", 0)), _LENGTH_MAX)
-    return {"string": text, "boolean": False, "array": []}.get(types[0], 0)
+    return {"string": text, "boolean": False, "array": []}.get(types[0], max(schema.get("minimum", 0), 0))

@@ -1,5 +1,6 @@
 """Prepares the definition of a class, and checks its sealed and unique fields against its schemas."""
 
+import re
 from collections.abc import Sequence
 from enum import Enum
 from typing import Any
@@ -9,6 +10,8 @@ from .canonical import Json, copied_object
 from .times import period_seconds
 
 _SEALED_MAX = 16
+# The marks of another syntax, or a root in another case.
+_MALFORMED = re.compile(r"[\[\]*$/,]|^\w+\.(meta)?data(\.|$)", re.IGNORECASE)
 
 
 class _Absent(Enum):
@@ -81,12 +84,13 @@ def _paths(definition: Json, name: str) -> list[str]:
 
 def _check_sealed(definition: Json, name: str, paths: Sequence[str]) -> None:
     found = [_look_up(definition, it) for it in paths]
+    if not any(isinstance(it, dict) and it for it in found) and any(map(_MALFORMED.search, paths)):
+        raise ValueError(
+            f"{name} is no path of names with dots, such as data.deal.price: "
+            "seal an array as a whole, and list a field that really has such a name in a schema"
+        )
     if any(isinstance(it, dict) for it in found):
         return
-    if any(mark in path for path in paths for mark in (*"[]*$", "./")):
-        raise ValueError(
-            f"{name} is no path of names with dots, such as deal.price: seal an array as a whole"
-        )
     for it in found:
         if isinstance(it, str):
             raise ValueError(f"{name} cannot be sealed, because {it} is no object: seal {it} as a whole")  # noqa: TRY004

@@ -70,6 +70,8 @@ def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline
 
 def accept(session: Session, offer: Group, swap: Swap, key: Signer) -> Flow[list[Sent]]:
     """Sign and send an offer, if it is exactly this swap. Repeating the call adds nothing."""
+    if swap.seal:
+        raise ValueError("only an offer seals: open its fields, and leave out `seal`")
     group = Group.read(offer.to_json())
     for member in group.members:
         asset = (member.body["asset"] or {}).get("id", "")

@@ -226,8 +226,8 @@ def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:
         shares.append(Share(all_of([escrow.receiver, payer]), checked_amount(escrow.amount)))
     if bool(shares) == bool(transfer.everything_to):
         raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
-    if transfer.everything_to and transfer.spend == []:
-        raise ValueError("`spend` is empty, which would send all outputs: leave it out, or skip the call")
+    if not transfer.spend and transfer.spend != ():
+        raise ValueError("`spend` is empty, which would spend any outputs: leave it out, or skip the call")
     checked_amount(total(shares) or 1)
     return shares, terms
 

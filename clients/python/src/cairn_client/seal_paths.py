@@ -1,6 +1,8 @@
 """Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import product
+from unicodedata import normalize
 
 from .addresses import public_key
 from .canonical import Json
@@ -46,15 +48,27 @@ def check_ways(paths: Collection[str], values: Json, sealed: Collection[str]) ->
 
 def check_spelling(paths: Collection[str], values: Json, sealed: Collection[str]) -> None:
     """Validators accept a field in clear whose path is nearly one of these."""
-    wanted = {folded(it): it for it in paths}
-    for path in (it for outer, value in values.items() for it in _with_inner(outer, value)):
-        if (meant := wanted.get(folded(path))) and not covering(path, sealed):
+    clear = [
+        it for outer, value in values.items() for it in _with_inner(outer, value) if not covering(it, sealed)
+    ]
+    for meant, path in product(paths, clear):
+        if _is_near(path, meant, meant in values):
             raise ValueError(f"{path} would be sent in clear, and {meant} is to be sealed: rename or seal it")
 
 
-def folded(path: str) -> str:
+def folded(name: str) -> str:
+    """The letters and digits of a name, in lower case and without accents."""
+    return "".join(filter(str.isalnum, normalize("NFKD", name.lower())))
+
+
+def _is_near(path: str, meant: str, is_present: bool) -> bool:
+    """Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one."""
+    if is_present:
+        return "".join(path.lower().split()) == "".join(meant.lower().split())
+    (root, *names), (part, _, member) = path.split("."), meant.partition(".")
     # Earlier commands declared `asset.price` as `data.asset.price`.
-    return "".join(filter(str.isalnum, path.replace(".asset.", ".").lower()))
+    wanted = folded(member.removeprefix("asset."))
+    return root == part and any(folded("".join(names[at:])) == wanted for at in range(len(names)))
 
 
 def _with_inner(path: str, value: object) -> Iterator[str]:

@@ -56,11 +56,13 @@ def inheriting(session: Session, parent: str, parts: Sequence[Create], owner: st
     """The parts with the parent's owner and class, unless they name their own."""
     definition = yield from reads.class_of_asset(session, parent)
     unique = set(map(folded, definition.get("unique", ())))
+    has_rules = definition.get("sealed") or definition.get("data_schema")
 
     def completed(part: Create) -> Create:
         # A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
-        is_other_kind = part.to and unique and unique.isdisjoint(map(folded, part.data or ()))
-        class_ = part.class_ or (None if is_other_kind else definition.get("name"))
+        names = " ".join(map(folded, part.data or ()))
+        is_other_kind = part.to and unique and not (has_rules or any(it in names for it in unique))
+        class_ = part.class_ or (None if is_other_kind or part.class_ == "" else definition.get("name"))
         return replace(part, class_=class_, to={owner: 1} if part.to == () else part.to)
 
     return [completed(it) for it in parts]

@@ -5,10 +5,11 @@ import { Group } from '../group.js'
 import { hasUsed } from '../idempotency.js'
 import type { PublicKey, Signer } from '../keys.js'
 import { checkedMove, type Move, type Moved, together } from '../moves.js'
+import { ownOptions } from '../options.js'
 import { checkedTransfer, checkFuture, Payment, type Transfer } from '../payment.js'
 import { checkSide, type Expected } from '../review.js'
 import type { Sent } from '../sending.js'
-import { checkSplit, inheriting, type Split } from '../split.js'
+import { checkedSplit, inheriting, type Split } from '../split.js'
 import type { Statement } from '../statements.js'
 import type { Subject } from '../terms.js'
 import { sum } from '../transaction.js'
@@ -97,7 +98,8 @@ export class ShardedWallet {
   }
 
   /** Moves shares, and returns when they have arrived. Vouchers go through their home, in two hops. */
-  async move({ from, ...wanted }: ShardMove): Promise<Moved[]> {
+  async move(given: ShardMove): Promise<Moved[]> {
+    const { from, ...wanted } = ownOptions(given, ['asset', 'toLedger', 'timeoutMs', 'from'])
     const move = checkedMove(wanted)
     const home = await this.shards.home(move.asset)
     // A wrong name must not leave the shares half way.
@@ -155,8 +157,8 @@ export class ShardedWallet {
   }
 
   /** Splits on the shard that creates the parts. The shares move there first. */
-  async split(described: Split): Promise<Gathered<Sent[]>> {
-    checkSplit(described)
+  async split(given: Split): Promise<Gathered<Sent[]>> {
+    const described = checkedSplit(given)
     const { parts, issuer: _, ...parent } = described
     const [first] = await inheriting(...(await locate(this.#set, parent.asset)), parts, this.publicKey)
     const shard = await forCreate(this.#set, { ...first, parents: [parent.asset] }, this.publicKey)

@@ -39,6 +39,15 @@ impl Client {
         self.pages(&account_path(owner, "statement"), query)
     }
 
+    /// The same movements, each with its metadata, and with the ledgers of a move.
+    pub fn statement_entries(
+        &self,
+        owner: &PublicKey,
+        query: Query,
+    ) -> Pages<crate::api::StatementEntry> {
+        self.pages(&account_path(owner, "statement"), query)
+    }
+
     /// The unspent escrows of which a key is the sender or the receiver.
     pub fn escrows(&self, party: &PublicKey, query: Query) -> Pages<OpenEscrow> {
         self.pages(&account_path(party, "escrows"), query)

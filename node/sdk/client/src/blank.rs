@@ -37,7 +37,9 @@ impl Client {
 
 /// The value that says least. It never chooses among the values of an `enum`.
 fn blank(schema: &Value) -> Value {
-    if let Some(only) = schema.get("const") {
+    if let Some(only) =
+        schema.get("const").or(schema["enum"].get(0).filter(|_| schema["enum"].get(1).is_none()))
+    {
         return only.clone();
     }
     let types =
@@ -47,7 +49,7 @@ fn blank(schema: &Value) -> Value {
         Some("string") => {
             "-".repeat(schema["minLength"].as_u64().unwrap_or(0).min(LENGTH_MAX) as usize).into()
         }
-        Some("integer" | "number") => json!(0),
+        Some("integer" | "number") => json!(schema["minimum"].as_u64().unwrap_or(0)),
         Some("boolean") => json!(false),
         Some("array") => json!([]),
         Some("object") => {

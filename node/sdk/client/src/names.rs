@@ -86,6 +86,11 @@ fn unquoted(text: &str) -> &str {
     PAIRS.into_iter().find_map(inner).unwrap_or(text).trim_start_matches(is_blank).trim_ascii_end()
 }
 
+/// A pasted name can have an invisible character that no value has.
+fn visible(it: char) -> String {
+    if is_blank(it) && it != ' ' { it.escape_unicode().to_string() } else { it.to_string() }
+}
+
 impl fmt::Display for AssetName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -107,17 +112,15 @@ impl Client {
             AssetName::OnlyOf(class) => (self.current_class(class)?, None),
             AssetName::Unique(class, value) => (self.current_class(class)?, Some(value.as_str())),
         };
+        if value.is_none() && !self.is_certified() {
+            // An index that lags would show the first of several assets as the only one.
+            self.current_height()?;
+        }
         let found = self.current_if_absent(|| {
             let found =
                 value.map_or_else(|| self.first_two(&class), |it| self.with_value(&class, it));
             Ok(Some(found?).filter(|it| !it.is_empty()))
         })?;
-        // A pasted name can end with an invisible character that no value has.
-        if let (None, Some(value)) = (&found, value)
-            && let Some(shorter) = value.strip_suffix(is_blank).filter(|it| !it.is_empty())
-        {
-            return self.resolve(&AssetName::Unique(class.name, shorter.to_owned()));
-        }
         let form = |field| format!("{}/{field}={}", class.name, value.unwrap_or("VALUE"));
         Err(Error::from(match found {
             Some(assets) if assets.len() == 1 => return Ok(assets[0]),
@@ -127,7 +130,7 @@ impl Client {
             }
             None if value.is_none() => TermsError::EmptyClass(class.name),
             None if class.unique.is_empty() => TermsError::NoUniqueField(class.name),
-            None => TermsError::UnknownName(name.to_string()),
+            None => TermsError::UnknownName(name.to_string().chars().map(visible).collect()),
         }))
     }
 

@@ -81,9 +81,9 @@ fn first_valid_key(mut seeds: impl FnMut() -> [u8; 32]) -> SigningKey {
     }
 }
 
-/// The private key as text: its seed in base58.
+/// The private key as text: its seed in base58. That of an external key is empty.
 pub fn private_text(key: &SigningKey) -> String {
-    base58(&key.seed())
+    if key.is_external() { String::new() } else { base58(&key.seed()) }
 }
 
 /// Marks a key that no validator has used yet. A validator removes the line when it creates the

@@ -70,11 +70,12 @@ impl MemberKey {
         }
     }
 
-    /// The key as an owner of assets uses it. A signer gets a first request now.
+    /// The key as an owner of assets uses it. A signer is checked now.
     ///
     /// # Errors
     /// When the signer fails.
     pub fn for_owner(self) -> Result<SigningKey, Failure> {
+        self.signer().map_or(Ok(()), |signer| signer.check())?;
         match self {
             Self::Local(key) => Ok(SigningKey::from_seed(key.seed())),
             Self::External(signer) => {

@@ -22,6 +22,6 @@ pub use self::{
     opening::{Field, Grant, OpenError, Sealed, in_clear, may_be_sealed},
     publication::Publication,
     salt::{Derived, has_data, has_salt},
-    tree::{free_form, has_field, obstacle, similar_fields},
+    tree::{folded, free_form, has_field, obstacle, similar_fields},
     writing::{Fields, SealError, protect, with_terms},
 };

@@ -7,6 +7,7 @@ use cairn_ledger::{
     json::{self, Spelling, Strictness, Value},
 };
 use sha3::{Digest, Sha3_256};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::envelope::is_envelope;
 
@@ -22,8 +23,8 @@ pub fn has_field(transaction: &[u8], path: &str) -> bool {
     field(&mut parse(transaction), path).is_some()
 }
 
-/// The fields of a transaction whose path has the letters and digits of this one, in any case. A field of the
-/// elements of an array has a path such as `data.lines[].price`.
+/// The fields of a transaction that have this path, without regard to case and white space. If none has it exactly,
+/// also those whose path ends with its letters and digits, such as `data.lines[].unitPrice` for `data.unit_price`.
 pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
     fn collect(value: &Value<'_>, path: &str, paths: &mut Vec<String>) {
         for element in value.as_array().unwrap_or_default() {
@@ -36,18 +37,25 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
             collect(member, &format!("{path}.{name}"), paths);
         }
     }
-    // Earlier commands declared `asset.price` as `data.asset.price`.
-    let folded = |path: &str| {
-        path.replace(".asset.", ".").to_lowercase().replace(|it: char| !it.is_alphanumeric(), "")
-    };
     let (root, part, mut paths) =
         (parse(transaction), path.split('.').next().unwrap_or_default(), Vec::new());
     if let Some(start) = root.get(part).or_else(|| root.get("asset")?.get(part)) {
         collect(start, part, &mut paths);
     }
-    let wanted = folded(path);
-    paths.retain(|it| folded(it) == wanted);
+    if paths.iter().any(|it| it == path) {
+        let plain = |it: &str| it.replace(char::is_whitespace, "").to_lowercase();
+        paths.retain(|it| plain(it) == plain(path));
+    } else {
+        // Earlier commands declared `asset.price` as `data.asset.price`.
+        let wanted = folded(path[part.len()..].trim_start_matches(".asset."));
+        paths.retain(|it| it.match_indices('.').any(|(at, _)| folded(&it[at..]) == wanted));
+    }
     paths
+}
+
+/// The letters and digits of a name, in lower case and without accents.
+pub fn folded(name: &str) -> String {
+    name.to_lowercase().nfkd().filter(|it| it.is_alphanumeric()).collect()
 }
 
 /// The field on the way to a path that is no object, such as the array `data.lines` for `data.lines.price`.

@@ -25,7 +25,9 @@ pub(crate) struct Quantity {
 
 impl Quantity {
     pub(crate) fn resolve(&self, ledgers: &Ledgers) -> Result<(TransactionId, u64), Failure> {
-        if let Some(whole) = self.whole.as_ref().filter(|it| ledgers.resolve(it).is_ok()) {
+        if let Some(whole) = &self.whole
+            && exists(ledgers.first()?.library(), whole).map_err(failure)?
+        {
             return Err(Failure::general(format!(
                 "{whole} is the name of an asset, and can also mean an amount of {}: add the amount, as in {whole}:1, or use an id",
                 self.asset
@@ -60,6 +62,18 @@ impl FromStr for Quantity {
             amount: Some(number::amount(amount).map_err(wrong)?),
             whole: text.parse().ok(),
         })
+    }
+}
+
+fn exists(
+    client: &cairn_client::Client,
+    AssetName(name): &AssetName,
+) -> cairn_client::Result<bool> {
+    match client.shards().map_or_else(|| client.resolve(name), |all| all.resolve(name)) {
+        Err(cairn_client::Error::Terms(it)) => {
+            Ok(matches!(*it, cairn_client::TermsError::AmbiguousName { .. }))
+        }
+        found => found.map(|_| true),
     }
 }
 

@@ -73,15 +73,16 @@ impl ClassDefinition {
 
     fn check_sealed(&self, name: &str, paths: &[String]) -> Result<()> {
         let found: Vec<_> = paths.iter().map(|path| self.look_up(path)).collect();
-        if found.iter().any(|it| matches!(it, Lookup::Listed(_))) {
-            return Ok(());
-        }
-        let is_pointer = |path: &String| path.contains("./");
-        if name.contains(['[', ']', '*', '$']) || paths.iter().any(is_pointer) {
+        let is_literal =
+            found.iter().any(|it| matches!(it, Lookup::Listed(schema) if !schema.is_null()));
+        if !is_literal && paths.iter().any(|it| is_malformed(it)) {
             return invalid(
                 name,
-                "a path is names with dots between them, such as `deal.price`. Seal an array as a whole",
+                "a path is names with dots between them, such as `data.deal.price`. Seal an array as a whole. A schema has to list a field that really has such a name",
             );
+        }
+        if found.iter().any(|it| matches!(it, Lookup::Listed(_))) {
+            return Ok(());
         }
         match found.into_iter().find(|it| *it != Lookup::Open) {
             None => Ok(()),
@@ -138,6 +139,12 @@ impl ClassDefinition {
         }
         Lookup::Listed(schema)
     }
+}
+
+/// Whether a path has the marks of another syntax, or a root in another case.
+fn is_malformed(path: &str) -> bool {
+    let first = path.split('.').nth(1).unwrap_or_default().to_lowercase();
+    path.contains(['[', ']', '*', '$', '/', ',']) || ["data", "metadata"].contains(&first.as_str())
 }
 
 /// Whether a schema allows one of these types.

@@ -8,7 +8,7 @@ use cairn_seal::free_form;
 use super::check_size;
 use crate::{
     Client, Create, Difference, PaymentError, PublicKey, Result, Seals, Sent, Share, SigningKey,
-    TransactionId, Transfer, Wait, create::Creation, ledger::class::Class,
+    TransactionId, Transfer, Wait, create::Creation, ledger::class::Class, seal::folded,
 };
 
 /// A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
@@ -33,7 +33,7 @@ impl Split {
         Self { parent, amount, metadata, parts: Vec::new(), seals, idempotency_key: None }
     }
 
-    /// Adds a new asset, of at most 15. By default it has the owner and the class of the parent.
+    /// Adds a new asset, of at most 15. By default it has the owner and the class of the parent; the class `""` is none.
     pub fn part(mut self, part: Create) -> Self {
         self.parts.push(part.parent(self.parent));
         self
@@ -62,6 +62,7 @@ impl Split {
             {
                 part.class = Some(class.name.clone());
             }
+            part.class.take_if(|it| it.is_empty());
             if part.shares.is_empty() {
                 part.shares.push(Share::to(owner, 1));
             }
@@ -83,9 +84,15 @@ impl Split {
 
 /// A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
 fn is_other_kind(part: &Create, class: &Class) -> bool {
-    let lacks =
-        |field| cairn_seal::similar_fields(&part.content(), &format!("data.{field}")).is_empty();
-    !part.shares.is_empty() && !class.unique.is_empty() && class.unique.iter().all(lacks)
+    let content: serde_json::Value = serde_json::from_slice(&part.content()).unwrap_or_default();
+    let names: Vec<_> =
+        content["asset"]["data"].as_object().into_iter().flatten().map(|it| folded(it.0)).collect();
+    let lacks = |field: &String| names.iter().all(|it| !it.contains(&folded(field)));
+    let has_rules = class.data_schema.is_some() || !class.sealed.is_empty();
+    !part.shares.is_empty()
+        && !has_rules
+        && !class.unique.is_empty()
+        && class.unique.iter().all(lacks)
 }
 
 impl Client {
