@@ -52,7 +52,7 @@ class Player:
         return {".address": key.address, ".mistyped": mistyped}.get(found[2], key.public)
 
     def key_file(self, name: str) -> Path:
-        path = self.ledger.folder / "validator-0/member.key" if name == "member" else self.folder / f"{name}.key"
+        path = self.ledger.folder / "members/validator-0.key" if name == "member" else self.folder / f"{name}.key"
         if not path.exists():
             SigningKey.generate().write(path)
         return path

@@ -124,7 +124,7 @@ export class Submission {
     try {
       const reports = [answer.json<Api['Report'] | Api['Report'][]>()].flat()
       const reasons = reports.flatMap((it) => it.reason ?? [])
-      const cause = reasons.find((it) => it.code !== 'GROUP_REFUSED') ?? reasons[0]
+      const cause = reasons.find((it) => !['GROUP_REFUSED', 'GROUP_INCOMPLETE'].includes(it.code)) ?? reasons[0]
       if (cause) {
         const message = `${answer.url}: ${cause.code}: ${cause.message}`
         if (cause.code === 'BODY_DUPLICATE' || reports.every((it) => it.status === 'refused'))

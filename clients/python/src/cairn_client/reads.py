@@ -93,7 +93,10 @@ def current_class(session: Session, name: str) -> Flow[Json]:
 
 def listed_class(session: Session, name: str) -> Flow[Json]:
     """The same as the word of one validator."""
-    listed = yield from current_if_absent(session, f"classes/{quote(name, '')}")
+    try:
+        listed = yield from current_if_absent(session, f"classes/{quote(name, '')}")
+    except NotFound as error:
+        raise NotFound(f"there is no class {name}", error.code) from error
     with answer_of(session.url):
         return {**listed["definition"], "version": listed["version"]}
 

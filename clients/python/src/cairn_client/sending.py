@@ -156,7 +156,7 @@ class _Submission:
 
 def _group_error(reports: list[Json]) -> CairnError:
     reasons = [it["reason"] for it in reports if it.get("reason")]
-    cause = min(reasons, key=lambda it: it["code"] == "GROUP_REFUSED")
+    cause = min(reasons, key=lambda it: it["code"] in ("GROUP_REFUSED", "GROUP_INCOMPLETE"))
     code = str(cause["code"])
     is_settled = code == "BODY_DUPLICATE" or all(it["status"] == "refused" for it in reports)
     kind = Rejected if is_settled else Transient
