@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use cairn_client::{
     AttachedBy, ClassDefinition, Client, Condition, Create, Error, Group, Height, Move, PublicKey,
     Query, ReaderKeys, Seals, Searched, Sent, ShardList, Shards, SigningKey, Split, Subject, Swap,
-    TransactionId, Transfer, Trust, Wait, api::PlanRequest, attachment, keys,
+    TransactionId, Transfer, Trust, Wait, api::erasures::PlanRequest, attachment, keys,
 };
 use serde_json::{Value, json};
 

@@ -4,11 +4,7 @@ use cairn_api_types::VoteCount;
 use cairn_base::exit::Failure;
 use cairn_client::api::{PolicyFields, PolicyVotes};
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{
-    ids::{ChainId, PublicKey},
-    policy::Policy,
-    signature::Sign,
-};
+use cairn_ledger::{ids::PublicKey, policy::Policy};
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use serde_json::json;
 

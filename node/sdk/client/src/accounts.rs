@@ -44,7 +44,7 @@ impl Client {
         &self,
         owner: &PublicKey,
         query: Query,
-    ) -> Pages<crate::api::StatementEntry> {
+    ) -> Pages<crate::api::accounts::StatementEntry> {
         self.pages(&account_path(owner, "statement"), query)
     }
 

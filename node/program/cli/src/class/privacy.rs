@@ -4,10 +4,9 @@ use cairn_api_types::time::TimeError;
 use cairn_base::exit::Failure;
 use cairn_client::{ClassDefinition, ErasureDefinition, SealedDefinition};
 use cairn_ledger::erasure::Ground;
-use cairn_tables::json::Json;
 use clap::Args;
 
-use crate::context::{client::json_of, deadline, names, seals::SealFlags};
+use crate::context::{deadline, names, seals::SealFlags};
 
 const DAY_SECONDS: u64 = 86_400;
 
