@@ -160,6 +160,12 @@ impl Client {
             return Ok(answer);
         }
         let error = answer.error();
+        if error.code() == Some(&ErrorCode::ParamInvalid)
+            && let Some(Ok(id)) = query.value("asset_id").map(str::parse)
+            && let typed @ Error::NotFound(NotFound::IsTransfer { .. }) = self.missing_asset(&id)
+        {
+            return Err(typed);
+        }
         if error.code() == Some(&ErrorCode::HeightNotReached) {
             self.correct_seen_height(seen);
         }
