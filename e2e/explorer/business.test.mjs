@@ -192,3 +192,18 @@ test('these pages fit on a phone, and have no fault for screen readers', async (
   }
   await close(page)
 })
+
+test('a flag is on the first screen of a phone, however many statements are before it', async () => {
+  const ring = create('mine', { name: 'Ring' })
+  by('registry', 'class', 'create', 'stolen')
+  for (let scan = 0; scan < 21; scan++) by('stranger', 'attest', 'asset', ring, '--data', `{"scan": ${scan}}`)
+  for (const data of ['{"stolen": true}', '{"case": 4711}']) by('registry', 'attest', 'asset', ring, '--class', 'stolen', '--data', data)
+  const phone = await open(`/explorer/assets/${ring}`, { viewport: PHONE, bypassCSP: true })
+  assert.ok((await phone.locator('.stated .tag').boundingBox()).y < PHONE.height)
+  assert.equal(await phone.locator('.statements > .classed').count(), 2)
+  await assertFitsAndIsAccessible(phone)
+  await phone.getByRole('link', { name: 'Read all' }).click()
+  await phone.waitForURL(/class=stolen/)
+  assert.equal(await phone.locator('.statements > li').count(), 2)
+  await close(phone)
+})

@@ -165,6 +165,7 @@ def test_a_voucher_has_its_home_and_class_but_no_issuer(story: Story, tmp_path: 
     assert story.get(0, f"accounts/{story.alice}/balances")["items"][0]["home"] == home
     arrived = story.get(0, f"accounts/{story.bob}/statement")["items"][0]
     assert (arrived["kind"], arrived["counterparties"]) == ("moved_in", [])
+    assert (arrived["move"]["from_chain"], arrived["move"]["refund_to"]) == (story.home, [story.alice])
     assert [story.get(it, "assets/count")["count"] for it in range(3)] == [0, 1, 0]
     assert story.get(0, "transactions/count?kind=delivery")["count"] > 0
     assert story.get(0, "transactions/count?filter=exists asset.proof")["count"] == 0

@@ -180,7 +180,7 @@ pub enum ApiError {
     UnknownArguments(String),
     #[error("Not found")]
     NotFound,
-    #[error("{id} is the id of a transaction, not of an asset: its asset is {asset}")]
+    #[error("{id} is a transfer of asset {asset}: use the id of the asset")]
     NotAnAsset { id: TransactionId, asset: TransactionId },
     #[error("Method not allowed")]
     MethodNotAllowed,

@@ -5,6 +5,7 @@ pub mod assets;
 pub mod catalog;
 pub mod entries;
 pub mod owners;
+pub mod prominent;
 pub mod stored;
 pub mod unspent;
 

@@ -84,7 +84,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
                         (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
                     }
                 }
-                (attestations::section(reader, Subject::Asset(id), &prominent, None)?)
+                (attestations::section(reader, Subject::Asset(id), &prominent)?)
             }
             (history(reader, &id, after, total)?)
         };

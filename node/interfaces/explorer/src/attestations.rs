@@ -6,7 +6,10 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters, key_in_path},
-    reads::{asset_ids::check_filter, catalog},
+    reads::{
+        catalog,
+        prominent::{Prominent, Search},
+    },
 };
 use cairn_api_types::{AttachedFile, Attestation};
 use cairn_base::text::bare;
@@ -33,15 +36,12 @@ pub(super) async fn page(
 }
 
 async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let after = filters::mark(&QueryParameters::ask(api, uri, &["after"]).await?)?;
+    let parameters = QueryParameters::ask(api, uri, &["after", "class"]).await?;
+    let (after, class) = (filters::mark(&parameters)?, filters::class(&parameters)?);
     let subject =
         about.parse().map(Subject::Asset).or_else(|_| key_in_path(about).map(Subject::Key))?;
     reader::page(api, api.query.height(), move |reader| {
-        if let Subject::Asset(id) = subject {
-            check_filter(reader.query(), "about", id, reader.height)?;
-        }
-        let first = if after.is_none() { prominent(reader, subject)? } else { Vec::new() };
-        let list = section(reader, subject, &first, after)?;
+        let list = listed(reader, subject, &Prominent::default(), class, after)?;
         let content = html! {
             h1 { "Statements" }
             p { "About " (reader.subject(&subject)?) @if list.0.is_empty() { ": none" } "." }
@@ -52,46 +52,56 @@ async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiErro
     .await
 }
 
-/// The newest statement in force of each class. Only the issuers of a class can make one.
-pub(super) fn prominent(reader: &Reader, subject: Subject) -> Result<Vec<Attestation>, ApiError> {
+/// Some statements in force of each class. Only the issuers of a class can make one.
+pub(super) fn prominent(
+    reader: &Reader,
+    subject: Subject,
+) -> Result<Prominent<Attestation>, ApiError> {
     if !reader.has_terms() {
-        return Ok(Vec::new());
+        return Ok(Prominent::default());
     }
-    catalog::one_of_each_class(|filter| {
+    let class_of = |it: &Attestation| it.class.clone().map(|it| it.name).unwrap_or_default();
+    Prominent::find(class_of, |Search { filter, newest_first: descending, most }| {
         let filter = Filter::parse(filter)
             .map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
         let all = catalog::statements(vec![Label::About(subject)], reader.height);
-        let newest = Selection {
-            filter: Some(filter),
-            spent: Some(false),
-            descending: true,
-            most: 1,
-            ..all
+        let selection =
+            Selection { filter: Some(filter), spent: Some(false), descending, most, ..all };
+        let rows = match reader.select(selection) {
+            // Anybody can make and revoke more statements than a search reads.
+            Err(ApiError::TooMuch(_)) => return Ok(None),
+            page => page?.map(|it| it.rows).unwrap_or_default(),
         };
-        let Some(row) = reader.select(newest)?.and_then(|mut page| page.rows.pop()) else {
-            return Ok(None);
-        };
-        let statement = catalog::statement_at(reader.query(), &row)?;
-        Ok(statement.class.clone().map(|class| (class.name, statement)))
+        let statements = rows.iter().map(|row| catalog::statement_at(reader.query(), row));
+        Ok(Some(statements.collect::<Result<Vec<_>, _>>()?))
     })
 }
 
-/// A line for each of the [`prominent`] statements, for the top of a page.
-pub(super) fn summary(reader: &Reader, prominent: &[Attestation]) -> Markup {
+/// A line for each class of the [`prominent`] statements, for the top of a page.
+pub(super) fn summary(reader: &Reader, prominent: &Prominent<Attestation>) -> Markup {
     html! {
-        @if !prominent.is_empty() {
+        @if !prominent.classes.is_empty() || !prominent.is_complete {
             div.stated {
                 b { "Statements in force" }
-                @for Attestation { id, issuers, class, created, .. } in prominent {
-                    p {
-                        @if let Some(class) = class { (layout::class(&class.name)) }
-                        " by " (reader.keys(issuers)) ", " (layout::time(created.time_ms)) ". "
-                        a href={ "/explorer/transactions/" (id) } { "Read it" }
+                @for (class, statements) in &prominent.classes {
+                    @if let [newest, earlier @ ..] = &statements[..] {
+                        p {
+                            (layout::class(class)) " by " (reader.keys(&newest.issuers)) ", " (layout::time(newest.created.time_ms))
+                            @if !earlier.is_empty() { ", and earlier" } ". "
+                            a href={ (path(newest.about)) "?class=" (class) } { @if earlier.is_empty() { "Read it" } @else { "Read all" } }
+                        }
                     }
                 }
-                @if prominent.len() == catalog::STATEMENT_CLASSES_MAX { p { "There may be statements of further classes." } }
+                @if !prominent.is_complete { p { "There are too many to name all their classes here. The list below has all statements." } }
             }
         }
+    }
+}
+
+fn path(subject: Subject) -> String {
+    match subject {
+        Subject::Asset(id) => format!("/explorer/statements/{id}"),
+        Subject::Key(key) => format!("/explorer/statements/{key}"),
     }
 }
 
@@ -99,32 +109,38 @@ pub(super) fn summary(reader: &Reader, prominent: &[Attestation]) -> Markup {
 pub(super) fn section(
     reader: &Reader,
     subject: Subject,
-    prominent: &[Attestation],
+    prominent: &Prominent<Attestation>,
+) -> Result<Markup, ApiError> {
+    listed(reader, subject, prominent, None, None)
+}
+
+fn listed(
+    reader: &Reader,
+    subject: Subject,
+    prominent: &Prominent<Attestation>,
+    class: Option<String>,
     after: Option<PageToken>,
 ) -> Result<Markup, ApiError> {
     if !reader.has_terms() {
         return Ok(html! {});
     }
-    let all = catalog::statements(vec![Label::About(subject)], reader.height);
+    let mut all = catalog::statements(vec![Label::About(subject)], reader.height);
+    all.labels.extend(class.clone().map(Label::Class));
     let Some(page) = reader.select(Selection { after, most: ROWS, ..all })? else {
         return Ok(reader.not_searched("Statements about it"));
     };
-    let about = match subject {
-        Subject::Asset(id) => id.to_string(),
-        Subject::Key(key) => key.to_string(),
-    };
     let rows = page.rows.iter().map(|row| catalog::statement_at(reader.query(), row));
     let mut others = rows.collect::<Result<Vec<_>, _>>()?;
-    others.retain(|it| prominent.iter().all(|shown| shown.id != it.id));
+    others.retain(|it| prominent.statements().all(|shown| shown.id != it.id));
     others.sort_by_key(|it| !has_class_in_force(it));
     Ok(html! {
         @if !page.rows.is_empty() {
             h2 { "Statements about it" }
             p.muted { "Anybody can make a statement. The ledger proves who made it, not that it is true. Those in force with a class are first, then the oldest." }
-            ul.statements { @for statement in prominent.iter().chain(&others) { (item(reader, statement)) } }
+            ul.statements { @for statement in prominent.statements().chain(&others) { (item(reader, statement)) } }
         }
         @if let Some(PageToken(mark)) = page.next {
-            p { a href={ "/explorer/statements/" (about) "?after=" (hex::encode(mark)) } { "Later statements" } }
+            p { a href={ (path(subject)) "?after=" (hex::encode(mark)) @if let Some(class) = &class { "&class=" (class) } } { "Later statements" } }
         }
     })
 }

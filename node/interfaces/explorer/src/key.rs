@@ -97,7 +97,7 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
                     }
                 }
             } @else { (reader::not_indexed("Balances and movements")) }
-            (attestations::section(reader, Subject::Key(owner), &prominent, None)?)
+            (attestations::section(reader, Subject::Key(owner), &prominent)?)
             p.pages {
                 a href={ "/explorer/assets?issuer=" (owner) } { "Assets that it created" }
                 a href="?all=false" { "Unspent outputs" }

@@ -290,8 +290,8 @@ fn described(reader: &Reader, movement: &Movement) -> Markup {
         MovementKind::Refunded => ("Escrow taken back", " from "),
         MovementKind::Moved => ("Moved", ", with "),
         MovementKind::MovedOut => ("Locked for another ledger", ", for "),
-        MovementKind::MovedIn => ("Arrived from another ledger", ", in the name of "),
-        MovementKind::MoveRefunded => ("Move refunded", "; it was meant for "),
+        MovementKind::MovedIn => ("Arrived from another ledger", ", with "),
+        MovementKind::MoveRefunded => ("Move refunded", ", with "),
     };
     html! {
         (verb)
@@ -309,10 +309,12 @@ fn details(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> 
     let metadata =
         reader.metadata(&entry.movement.transaction_id, &entry.metadata, entry.erased.as_ref());
     Ok(html! {
-        @if let Some(moved) = entry.moved {
+        @if let Some(moved) = &entry.moved {
             br; a href={ "/explorer/moves/" (moved.id) } { "Move" }
-            @if entry.movement.kind == MovementKind::MovedIn { " from " (links::ledger(reader, moved.from_chain)?) }
-            @else { " to " (links::ledger(reader, moved.to_chain)?) }
+            @if entry.movement.kind == MovementKind::MovedIn {
+                " from " (links::ledger(reader, moved.from_chain)?) ", in the name of "
+                (reader.keys(&Vec::from_iter(moved.refund_to.iter().map(ToString::to_string))))
+            } @else { " to " (links::ledger(reader, moved.to_chain)?) }
         }
         @if let Some(metadata) = metadata { (metadata) }
     })

@@ -97,7 +97,7 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
             p.muted { "The ledger has only the hash. " code { "cairn verify file" } " checks a copy against it." }
         }
         @if asset.kind == AssetKind::Asset { h2 { "Inputs and outputs" } (flow(reader, effect, &effect.other_ledger(reader)?)) }
-        (attestations::section(reader, Subject::Asset(step.id), &[], None)?)
+        (attestations::section(reader, Subject::Asset(step.id), &Default::default())?)
         (receipt(&step.id))
     };
     Ok(Page::new(event.title(), reader.height, content))

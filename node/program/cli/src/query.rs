@@ -345,15 +345,22 @@ fn select_on(
     };
     loop {
         pages.set_page_size(left.min(PAGE_MAX));
-        let mut page = match (pages.next(), fallback.take()) {
+        let mut page = match (pages.next(), fallback.clone()) {
             // A validator of an earlier version lacks the parameter.
-            (Some(Err(error)), Some(query)) if error.code() == Some(&ErrorCode::ParamUnknown) => {
-                pages = pages_of(query);
+            (Some(Err(error)), Some(query))
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::ParamUnknown | ErrorCode::NotCertified)
+                ) =>
+            {
+                (pages, fallback) = (pages_of(query), None);
                 continue;
             }
             (Some(page), _) => page.map_err(failure)?,
             (None, _) => break,
         };
+        fallback =
+            fallback.zip(page.next_cursor.as_deref()).map(|(query, next)| query.cursor(next));
         is_empty &= page.items.is_empty();
         let is_old = |item: &Item| height_of(&json_of(item)) <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
@@ -447,16 +454,12 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     // One more shows whether there are more.
     let limit = words.limit.map(|limit| limit.min(1 << 32) + 1);
     ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
-        let found = part
-            .client
-            .library()
-            .search(&words.words, within, limit)
-            .map_err(crate::context::client::failure)?;
+        let found = part.client.library().search(&words.words, within, limit).map_err(failure)?;
         let shown = if field == "data" { cells::data } else { cells::metadata };
         let row = |it: &TextMatch| {
             let mut item = Json::Object(Vec::new());
-            item.set(field, crate::context::client::json_of(&it.content));
-            item.set("id", Json::from(serde_json::json!(it.id)));
+            item.set(field, json_of(&it.content));
+            item.set("id", json!(it.id));
             Row::line(vec![it.id.to_string(), free(&shown(&item))], &item)
         };
         let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);

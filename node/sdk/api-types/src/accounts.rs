@@ -156,8 +156,7 @@ pub struct Movement {
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
     pub retired: u64,
-    /// Up to 16 keys on the other side: issuers, payers, payees, the other party of an escrow. For an arrival
-    /// they are the keys that the payer named for a refund, which need not have signed.
+    /// Up to 16 keys on the other side: issuers, payers, payees, the other party of an escrow.
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub counterparties: Vec<PublicKey>,
     /// Whether these are all.
@@ -194,7 +193,7 @@ impl From<Movement> for StatementEntry {
 }
 
 /// A move between two ledgers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct MoveReference {
     /// Its id, which is the same on both.
@@ -209,11 +208,20 @@ pub struct MoveReference {
     /// The payer's transaction on `from_chain`. It has the signatures and the metadata.
     #[schema(value_type = schema::Id)]
     pub lock: TransactionId,
+    /// The keys in whose name it is paid, and which a refund goes to. The payer chooses them, so they prove nothing.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub refund_to: Vec<PublicKey>,
 }
 
 impl From<&Move> for MoveReference {
     fn from(record: &Move) -> Self {
-        Self { id: record.id(), from_chain: record.from, to_chain: record.to, lock: record.lock }
+        Self {
+            id: record.id(),
+            from_chain: record.from,
+            to_chain: record.to,
+            lock: record.lock,
+            refund_to: record.refund.keys(),
+        }
     }
 }
 

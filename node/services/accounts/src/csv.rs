@@ -12,12 +12,12 @@ use cairn_ledger::{
 
 /// The columns of an account statement.
 #[rustfmt::skip]
-pub const STATEMENT_HEAD: [&str; 21] = [
+pub const STATEMENT_HEAD: [&str; 22] = [
     "time", "height", "kind", "asset", "asset_id",
     "net_own", "net_joint", "net_escrow_in", "net_escrow_out",
     "own", "joint", "escrow_in", "escrow_out",
     "retired", "counterparties", "transaction_id", "group",
-    "metadata", "move_id", "from_ledger", "to_ledger",
+    "metadata", "move_id", "from_ledger", "to_ledger", "refund_to",
 ];
 
 /// How a statement shows times, keys and ledgers.
@@ -66,7 +66,7 @@ pub fn balance_cells(
     let first = ["", &height.to_string(), kind, asset_name, &balance.asset_id.to_string()]
         .map(str::to_owned);
     let empty = <[String; 4]>::default();
-    [&first[..], &empty, &amount_cells(balance.amounts), &empty, &empty].concat()
+    [&first[..], &empty, &amount_cells(balance.amounts), &empty, &empty, &empty[..1]].concat()
 }
 
 /// The row of a statement with a movement.
@@ -90,12 +90,14 @@ pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_
     ];
     let metadata = match (erased, metadata) {
         (Some(_), _) => "(erased)".to_owned(),
-        // JSON has these only between its tokens.
-        (None, Some(json)) => json.get().replace(['\n', '\r', '\t'], " "),
+        (None, Some(json)) => json_cell(json.get()),
         (None, None) => String::new(),
     };
     let ledger = style.ledger;
-    let moved = moved.map(|it| [it.id.to_string(), ledger(it.from_chain), ledger(it.to_chain)]);
+    let moved = moved.as_ref().map(|it| {
+        let refund_to = Vec::from_iter(it.refund_to.iter().map(style.key)).join(", ");
+        [it.id.to_string(), ledger(it.from_chain), ledger(it.to_chain), refund_to]
+    });
     [
         &first[..],
         &amount_cells(*net),
@@ -116,6 +118,20 @@ pub fn amount_cells(amounts: Amounts) -> [String; 4] {
 pub fn counterparties(movement: &Movement, name_of_key: &dyn Fn(&PublicKey) -> String) -> String {
     let more = (!movement.counterparties_complete).then(|| "and others".to_owned());
     movement.counterparties.iter().map(name_of_key).chain(more).collect::<Vec<_>>().join(", ")
+}
+
+/// JSON with the same value, and without the characters that [`field`] would change or defuse.
+fn json_cell(json: &str) -> String {
+    let mut cell = String::new();
+    for c in json.chars() {
+        match c {
+            // These are only between tokens, and the others only in strings.
+            '\n' | '\r' | '\t' => cell.push(' '),
+            c if c == ';' || c.is_control() => cell.push_str(&format!("\\u{:04x}", u32::from(c))),
+            c => cell.push(c),
+        }
+    }
+    cell
 }
 
 fn field(text: &str) -> String {
@@ -158,6 +174,11 @@ mod tests {
             let create = format!(r#"{{"asset": {asset}, "metadata": {{"$cairn": {terms}}}}}"#);
             assert_eq!(asset_name(create.as_bytes()), name);
         }
+    }
+
+    #[test]
+    fn metadata_keeps_its_value() {
+        assert_eq!(field(&json_cell("[\n-1,\"a; -2%\"]")), r#""[ -1,""a\u003b -2%""]""#);
     }
 
     #[test]

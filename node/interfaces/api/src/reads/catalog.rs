@@ -21,25 +21,6 @@ pub fn statements(mut labels: Vec<Label>, as_of: Height) -> Selection {
     Selection { labels, ..Selection::all(Rows::Outputs, as_of) }
 }
 
-/// The most classes that [`one_of_each_class`] looks for. Each costs a search.
-pub const STATEMENT_CLASSES_MAX: usize = 16;
-
-/// One statement of each class, so that many statements of one kind hide no other kind. `find` gets a filter, and
-/// returns a statement that matches it, with the name of its class.
-pub fn one_of_each_class<T, E>(
-    mut find: impl FnMut(&str) -> Result<Option<(String, T)>, E>,
-) -> Result<Vec<T>, E> {
-    const CLASS: &str = r#"metadata."$cairn".class.name"#;
-    let (mut filter, mut found) = (format!("exists {CLASS}"), Vec::new());
-    while found.len() < STATEMENT_CLASSES_MAX
-        && let Some((class, statement)) = find(&filter)?
-    {
-        filter = format!(r#"{filter} and not {CLASS} = "{class}""#);
-        found.push(statement);
-    }
-    Ok(found)
-}
-
 /// The statement of a row of [`statements`].
 pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError> {
     let (Asset { id, about, issuers, data, class, files, created, erased, .. }, _) =

@@ -29,16 +29,16 @@ pub fn of(
         let (stored, body) = StoredTransaction::at(query, place, None)?;
         bytes += body.len();
         let mut entry = StatementEntry::from(movement.clone());
-        if stored.terms.lock.is_some() || stored.terms.payout().is_some() {
-            let parsed = parsed_at(query, place)?;
-            entry.moved = parsed.moved().map(MoveReference::from);
-            let others = parsed.moved().map(|record| match stored.terms.arrival {
-                Some(_) => record.refund.keys(),
-                None => record.receiver.keys(),
-            });
-            // A lock can also pay keys of this ledger, which have no part in the move.
-            if stored.terms.lock.is_none() || movement.net.own + movement.net.joint < 0 {
-                cairn_accounts::add_counterparties(&mut entry.movement, others.unwrap_or_default());
+        // A lock can also pay keys of this ledger, which have no part in the move.
+        let has_locked =
+            stored.terms.lock.is_some() && <[i128; 4]>::from(movement.net).iter().any(|it| *it < 0);
+        if (has_locked || stored.terms.payout().is_some())
+            && let Some(record) = parsed_at(query, place)?.moved()
+        {
+            entry.moved = Some(MoveReference::from(record));
+            // Only signers count as payers, and those of an arrival are on the other ledger.
+            if has_locked {
+                cairn_accounts::add_counterparties(&mut entry.movement, record.receiver.keys());
             }
         }
         entry.metadata =

@@ -134,6 +134,8 @@ impl QueryParameters {
     pub(super) fn identity(&self) -> Vec<(&str, &str)> {
         let pairs = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let mut pairs: Vec<_> = pairs.filter(|(name, _)| !PAGING.contains(name)).collect();
+        // A list goes on without it at a validator of an earlier version.
+        pairs.retain(|pair| *pair != ("include", "circulation"));
         pairs.sort_unstable();
         pairs
     }

@@ -131,8 +131,12 @@ fn table_cells(
     style: &csv::Style<'_>,
 ) -> Vec<String> {
     let movement = &entry.movement;
-    let elsewhere = entry.moved.map(|it| match movement.kind {
-        MovementKind::MovedIn => format!(" (move from {})", (style.ledger)(it.from_chain)),
+    let elsewhere = entry.moved.as_ref().map(|it| match movement.kind {
+        MovementKind::MovedIn => format!(
+            "(move from {}, in the name of {})",
+            (style.ledger)(it.from_chain),
+            names::all_shown(&it.refund_to)
+        ),
         _ => format!(" (move to {})", (style.ledger)(it.to_chain)),
     });
     let group = movement.group.map(|hash| format!(" in group {:.8}", hash.to_string()));

@@ -1,9 +1,9 @@
 //! What `cairn asset show` adds to an asset from other transactions: who declared its class, what was
 //! retired for it, what was made from it, and what others have said about it.
 
-use cairn_api::reads::catalog::one_of_each_class;
+use cairn_api::reads::prominent::{Prominent, Search};
 use cairn_base::exit::Failure;
-use cairn_client::{PublicKey, Query, TransactionId, ledger::terms::Subject};
+use cairn_client::{ErrorCode, PublicKey, Query, TransactionId, ledger::terms::Subject};
 use cairn_tables::json::Json;
 use serde_json::json;
 
@@ -52,27 +52,28 @@ pub(super) fn add(
         asset.set(&format!("{name}_complete"), json!(is_complete));
     }
     if has_index && asset["statements_complete"] == false {
-        add_newest_of_each_class(client, &about, asset)?;
+        add_prominent(client, &about, asset)?;
     }
     Ok(())
 }
 
 /// Many earlier statements must not hide one that has a class.
-fn add_newest_of_each_class(
-    client: &Client,
-    about: &Query,
-    asset: &mut Json,
-) -> Result<(), Failure> {
-    let newest = about.clone().parameter("revoked", false).sort("-height").page_size(1);
-    let found = one_of_each_class(|filter| {
+fn add_prominent(client: &Client, about: &Query, asset: &mut Json) -> Result<(), Failure> {
+    let found = Prominent::find(cells::class, |Search { filter, newest_first, most }| {
+        let order = if newest_first { "-height" } else { "height" };
+        let query = about.clone().parameter("revoked", false).filter(filter).sort(order);
         let pages =
-            client.library().pages::<Item>("/api/v2/statements", newest.clone().filter(filter));
-        let first = pages.items().next().transpose().map_err(failure)?.map(|it| json_of(&it));
-        Ok::<_, Failure>(first.map(|it| (cells::class(&it), it)))
+            client.library().pages::<Item>("/api/v2/statements", query.page_size(most as u64));
+        match pages.items().take(most).collect::<Result<Vec<_>, _>>() {
+            Ok(items) => Ok(Some(items.iter().map(|it| json_of(it)).collect())),
+            // Anybody can make and revoke more statements than a search reads.
+            Err(error) if error.code() == Some(&ErrorCode::QueryTooMuch) => Ok(None),
+            Err(error) => Err(failure(error)),
+        }
     })?;
-    let oldest = asset["statements"].elements();
-    let further = found.into_iter().filter(|it| !oldest.contains(it));
-    let all = further.chain(oldest.iter().cloned()).collect();
+    let others = asset["statements"].elements().iter();
+    let others = others.filter(|it| found.statements().all(|first| first != *it));
+    let all = found.statements().chain(others).cloned().collect();
     asset.set("statements", Json::Array(all));
     Ok(())
 }

@@ -59,7 +59,10 @@ impl Client {
         let url = client.url();
         let probe =
             Self::builder(&[url], settings).retries(0).request_timeout(CONFIRMATION_TIMEOUT);
-        if probe.build().map_err(failure)?.current_height().is_err() {
+        let current = probe.build().map_err(failure)?.current_height().ok();
+        // Lists then wait until the search index has these blocks.
+        client.0.advance_to(current.unwrap_or_default());
+        if current.is_none() {
             note!(
                 "warning: this answer may be out of date: {url} is at block {height}, and did not \
                  confirm that this is the latest. Ask another validator with --url"
