@@ -81,7 +81,11 @@ class Ledger:
         height, url = get(port, "status")["height"], f"--url=http://127.0.0.1:{port}"
         lines = [f"asset create --data={{}} --key={key} {url}"] * (KEPT_BLOCKS + 1)
         genesis = f"--genesis={self.folder}/genesis.json"
-        for line in (*lines, f"backup create --to={backup} --admin=127.0.0.1:{port + 2}", f"backup verify {backup} {genesis}"):
+        for line in (
+            *lines,
+            f"backup create --to={backup} --admin=127.0.0.1:{port + 2}",
+            f"backup verify {backup} {genesis}",
+        ):
             ran = subprocess.run([self.cairn, *line.split()], capture_output=True, check=False)
             assert ran.returncode == 0, ran.stderr
         wait_for("nothing is pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")

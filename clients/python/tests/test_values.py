@@ -106,6 +106,10 @@ class Watched(Client):
 client = Watched(os.environ["CAIRN_URL"], retries=100)
 
 
+def teardown_module():
+    client.close()
+
+
 def refuses(call, *arguments):
     before = client.writes
     with pytest.raises((TypeError, ValueError)):

@@ -74,7 +74,8 @@ export function addressOf(key: PublicKey): string {
 
 /** The bare key of an address or a key. It throws for a mistyped address. */
 export function bareKey(key: PublicKey): PublicKey {
-  return base58.encode(keyBytes(key))
+  // An address that was cut can be valid Base58.
+  return base58.encode(/^cairn1/i.test(key) ? addressBytes(key) : keyBytes(key))
 }
 
 export function keyBytes(key: PublicKey): Uint8Array {

@@ -9,7 +9,7 @@ _ALPHABET = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _GENERATORS = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 _BECH32M = 0x2BC830A3
 _KEY_DIGITS, _CHECKSUM_DIGITS = 52, 6
-_BARE_LENGTH_MAX = 44
+BARE_LENGTH_MAX = 44
 
 
 def address_of(key: str) -> str:
@@ -21,7 +21,8 @@ def public_key(text: str) -> str:
     """The bare key of an address or a key. A mistyped address is a `ValueError`."""
     if not isinstance(text, str):
         raise TypeError(f"a public key or an address is a str, not {type(text).__name__}")
-    if len(text) <= _BARE_LENGTH_MAX:
+    # An address that was cut can be valid base58.
+    if len(text) <= BARE_LENGTH_MAX and not text.lower().startswith(f"{_PREFIX}1"):
         base58.decode(text)
         return text
     number = 0

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from . import base58
-from .addresses import public_key
+from .addresses import BARE_LENGTH_MAX, public_key
 from .canonical import Json
 
 _ED25519, _THRESHOLD = 0xA4, 0xA2
@@ -20,7 +20,12 @@ class Threshold:
     subconditions: Sequence["Condition"]
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "subconditions", tuple(map(checked_condition, self.subconditions)))
+        # The ledger can have a bare key that begins like an address.
+        parts = (
+            public_key(it) if isinstance(it, str) and len(it) > BARE_LENGTH_MAX else it
+            for it in self.subconditions
+        )
+        object.__setattr__(self, "subconditions", tuple(parts))
         if not 1 <= self.threshold <= len(self.subconditions):
             raise ValueError("a threshold is between 1 and the number of owners")
 
