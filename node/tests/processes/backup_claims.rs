@@ -410,7 +410,7 @@ fn a_restore_says_the_time_of_its_last_block_and_how_it_read_the_flag() {
     assert!(said.contains(text(&first, "time")), "{said}");
     for flag in ["query assets --until", "query assets --since", "backup verify whole --to-time"] {
         let said = fixture.shell.fails(2, &words(&format!("{flag} {local}[Mars/Olympus]")));
-        assert!(said.contains("does not know the zone"), "{said}");
+        assert!(said.contains("the zone Mars/Olympus is unknown"), "{said}");
         let said = fixture.shell.run(&words(&format!("{flag} {local}"))).stderr;
         assert!(
             String::from_utf8(said).unwrap().contains(&format!("read as UTC: {time}")),
