@@ -138,7 +138,7 @@ def read(ledger: Any, step: Step) -> object:
             file, trust = cairn.attachment(step["file"]), cairn.Trust.read(step["trust"])
             return [
                 it.proven.transaction_id
-                for it in client.verify_file(file, trust, asset=step.get("asset"), signer=step.get("signer"))
+                for it in client.verify_file(file, trust, **{it: step[it] for it in ("asset", "signer") if it in step})
             ]
     raise NotImplementedError(step["do"])
 

@@ -42,7 +42,7 @@ export async function verifyFile(
     if (receipts.length === RECEIPTS_MAX) break
   }
   if (receipts.length > 0) return receipts
-  throw new Rejected('no such transaction has this file: it was changed, revoked, or never attached', {
+  throw new Rejected('this file was changed, revoked, or never attached for this asset and signer', {
     code: 'NOT_FOUND',
   })
 }

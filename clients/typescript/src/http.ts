@@ -2,7 +2,7 @@
 import { Answer } from './answer.js'
 import { hasCode, InvalidAnswer, Transient } from './errors.js'
 import { bareKey } from './keys.js'
-import { checkOptions } from './options.js'
+import { checkedObject, checkOptions } from './options.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -110,7 +110,8 @@ export class Http {
 
   /** A read that sees all earlier writes and reads. */
   async read(path: string, query: { min_height?: number; certified?: boolean } = {}): Promise<Answer> {
-    if (query.certified) throw new TypeError('this call verifies nothing: use certified or certifiedItems')
+    if (checkedObject(query).certified)
+      throw new TypeError('this call verifies nothing: use certified or certifiedItems')
     const seen = this.state.seenHeight
     const answer = await this.request({ path, query: { ...query, min_height: Math.max(seen, query.min_height ?? 0) } })
     if (answer.isSuccess || answer.status === 404) this.advanceTo(answer.height)
@@ -232,7 +233,10 @@ function textOf(name: string, value: unknown): string {
 export function parted(written: string, query?: object): [string, object] {
   const [path = '', search] = written.replace(/^\/*(api\/v2\/)?/, '').split(/\?(.*)/s)
   const given = new URLSearchParams(search)
-  return [path, { ...Object.fromEntries([...given.keys()].map((it) => [it, given.getAll(it)])), ...query }]
+  return [
+    path,
+    { ...Object.fromEntries([...given.keys()].map((it) => [it, given.getAll(it)])), ...checkedObject(query ?? {}) },
+  ]
 }
 
 /** A template for paths, in which no value can name another route. */

@@ -61,7 +61,15 @@ export function canonical(value: unknown, spelling: Spelling = 'python'): string
 export function copiedObject(name: string, value: unknown): object | null {
   const text = canonical(value ?? null, 'written')
   if (text !== 'null' && text[0] !== '{') throw new TypeError(`${name} must be an object`)
+  const rounded = text.match(TOKEN)?.find(isRoundedInteger)
+  if (rounded) throw new RangeError(`${rounded} in ${name} may have lost digits: write it as a bigint or a string`)
   return parseExact(text) as object | null
+}
+
+/** Whether a number is probably an integer of 64 bits that JavaScript has rounded. */
+function isRoundedInteger(token: string): boolean {
+  const size = Math.abs(Number(token))
+  return !isInteger(token) && size >= 2 ** 53 && size <= 2 ** 64 && Number(size.toPrecision(15)) !== size
 }
 
 /** Node.js 20 does not show the source of a number to a reviver. So each number is replaced by its index. */

@@ -11,8 +11,14 @@ export const OF_CREATIONS = ['data', 'class', 'issue', 'about', 'parents']
 export const OF_TRANSFERS = ['asset', 'retire', 'escrow', 'spend']
 const OF_WRITES = ['to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
 
+/** A `Date`, a `Map` or a number has no members, so it would pass for no options at all. */
+export function checkedObject<T>(options: T): T {
+  if (Object.prototype.toString.call(options) === '[object Object]') return options
+  throw new TypeError(`expected an object with named options, not ${String(options)}`)
+}
+
 export function checkOptions(options: object, known: readonly string[]): void {
-  if (typeof options !== 'object' || !options) throw new TypeError(`expected an object with ${known.join(', ')}`)
+  checkedObject(options)
   const unknown = Object.keys(options).find((it) => !known.includes(it))
   if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ') || 'none'}`)
 }

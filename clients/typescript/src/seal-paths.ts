@@ -51,11 +51,13 @@ export function folded(name: string): string {
 
 /** Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one. */
 function isNear(path: string, meant: string, isPresent: boolean): boolean {
-  const plain = (it: string) => it.replace(/[\s\\]/g, '').toLowerCase()
-  if (isPresent) return plain(path) === plain(meant)
+  const plain = (it: string) => it.replace(/[\s\\_-]/g, '').toLowerCase()
+  if (isPresent) return plain(path) === plain(meant) && path.includes('._') === meant.includes('._')
   // Earlier commands declared `asset.price` as `data.asset.price`.
   const [[root, ...names], wanted] = [path.split('.'), folded(meant.replace(/^\w+\.(asset\.)?/, ''))]
-  return meant.startsWith(`${root}.`) && names.some((_, at) => folded(names.slice(at).join()) === wanted)
+  // A column often has its unit in parentheses.
+  const ends = names.map((_, at) => names.slice(at).join()).flatMap((it) => [it, it.replace(/\([^(]*$/, '')])
+  return meant.startsWith(`${root}.`) && ends.some((it) => folded(it) === wanted)
 }
 
 function presentPaths(name: string, values: Values): string[] {

@@ -22,6 +22,7 @@ export interface TextMatches {
 export async function search(http: Http, words: string, options: Search): Promise<TextMatches> {
   checkOptions(options, ['within', 'limit'])
   const [{ within = 'assets', limit }, { seenHeight }] = [options, http.state]
+  if (!words) throw new RangeError('a search needs words')
   if (within !== 'assets' && within !== 'metadata') throw new RangeError("a search is within 'assets' or 'metadata'")
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const answer = await http.request({ path: `v1/${within}`, query: { search: words, limit } })

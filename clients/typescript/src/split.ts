@@ -64,9 +64,10 @@ export async function inheriting(
   const { name, unique = [], sealed, data_schema } = await classOfAsset(client, parent)
   return copies.map((part) => {
     const [hasOwners, fields] = [Boolean(part.to ?? part.shares), Object.keys(part.data ?? {}).map(folded)]
-    // A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+    // A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.
     const isOtherKind =
       hasOwners &&
+      (part.shares ?? [part]).some((it) => (it.amount ?? 1n) > 1n) &&
       !sealed?.length &&
       !data_schema &&
       unique.length > 0 &&

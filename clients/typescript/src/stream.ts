@@ -1,10 +1,12 @@
 // Follows the chain, and resumes at any validator after the last event.
+
 import { createParser, type EventSourceMessage } from 'eventsource-parser'
 import { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
 import { hasCode, Rejected, Transient } from './errors.js'
 import { type Http, target } from './http.js'
 import { parse } from './json.js'
+import { checkedObject } from './options.js'
 import { sleep, within } from './waiting.js'
 
 export type StreamEvent =
@@ -24,7 +26,7 @@ export type Subscription = Omit<Query<'stream'>, 'from' | 'lastEventId'> & {
 const SILENCE_MS_MAX = 45_000
 
 export async function* stream(http: Http, subscription: Subscription): AsyncGenerator<StreamEvent> {
-  let { after, reconnectTimeoutMs = Infinity, ...query } = subscription
+  let { after, reconnectTimeoutMs = Infinity, ...query } = checkedObject(subscription)
   // Within the loop, an invalid filter would count as a failed connection.
   target({ path: 'stream', query })
   const pruned = new Set<string>()

@@ -37,6 +37,8 @@ const holders = [
 ]
 const foreign = [
   NaN,
+  2 ** 53 + 1,
+  2 ** 60,
   -Infinity,
   new Date('31.12.2026'),
   dayjs('no date'),
@@ -63,7 +65,7 @@ const { value } = fc.letrec((tie) => ({
         fc.boolean(),
         fc.string({ unit: 'binary' }),
         fc.bigInt(),
-        fc.double({ noNaN: true, noDefaultInfinity: true }),
+        fc.double({ noNaN: true, min: -1e15, max: 1e15 }),
       )
       .map((it) => [it, it]),
     fc.tuple(date, fc.boolean()).map(([it, wraps]) => [wraps ? dayjs(it) : it, it.toISOString()]),
@@ -136,6 +138,8 @@ test('an unknown, undefined or empty option is refused', async () => {
   await refuses(() => wallet.erase({ assets: [asset], dryRun: true }))
   await refuses(() => client.outputs({ public_key: [] }).toArray())
   await refuses(() => client.assets({ since: new Date('') }).toArray())
+  await refuses(() => client.balance(wallet.publicKey, asset, new Date()))
+  await refuses(() => client.assets(new URLSearchParams({ class: 'a' })).toArray())
   await refuses(() => new Client(urls, { api_key: 'k' }))
 })
 

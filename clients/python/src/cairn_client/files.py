@@ -1,5 +1,7 @@
 """Proves by receipts that committed transactions have attached a file."""
 
+from typing import TypedDict, Unpack
+
 from . import reads
 from .addresses import public_key
 from .canonical import Json
@@ -16,14 +18,21 @@ from .verifier import Trust
 _RECEIPTS_MAX = 20
 
 
-def verify_file(
-    session: Session, file: File, trust: Trust, *, asset: str | None = None, signer: str | None = None
-) -> Flow[list[Receipt]]:
+class AttachedBy(TypedDict, total=False):
+    asset: str
+    signer: str
+
+
+def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[AttachedBy]) -> Flow[list[Receipt]]:
     """The receipts of the oldest transactions that have attached a file, without revoked statements.
 
     Anybody can attach any file, so name the `asset` or the `signer`. With both, statements about the asset count too.
     """
-    signer = None if signer is None else public_key(signer)
+    if not isinstance(file, dict):
+        raise TypeError("the file is a result of attachment(path)")
+    if by.keys() - {"asset", "signer"} or not all(by.values()):
+        raise TypeError("the options are `asset` and `signer`, and with None any would count")
+    asset, signer = by.get("asset"), public_key(by["signer"]) if "signer" in by else None
 
     def counts(it: Parsed) -> bool:
         files = [(attached["size"], attached["sha256"]) for attached in it.terms.get("files", ())]
@@ -48,7 +57,7 @@ def verify_file(
                 return receipts
     if not receipts:
         raise NotFound(
-            "no such transaction has this file: it was changed, revoked, or never attached", "NOT_FOUND"
+            "this file was changed, revoked, or never attached for this asset and signer", "NOT_FOUND"
         )
     return receipts
 

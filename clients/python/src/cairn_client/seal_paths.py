@@ -1,5 +1,6 @@
 """Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write."""
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
 from unicodedata import normalize
@@ -64,11 +65,13 @@ def folded(name: str) -> str:
 def _is_near(path: str, meant: str, is_present: bool) -> bool:
     """Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one."""
     if is_present:
-        return "".join(path.lower().split()) == "".join(meant.lower().split())
+        return len({("._" in it, re.sub(r"[\s_-]", "", it.lower())) for it in (path, meant)}) == 1
     (root, *names), (part, _, member) = path.split("."), meant.partition(".")
     # Earlier commands declared `asset.price` as `data.asset.price`.
     wanted = folded(member.removeprefix("asset."))
-    return root == part and any(folded("".join(names[at:])) == wanted for at in range(len(names)))
+    ends = ["".join(names[at:]) for at in range(len(names))]
+    # A column often has its unit in parentheses.
+    return root == part and any(wanted in (folded(it), folded(it.rsplit("(", 1)[0])) for it in ends)
 
 
 def _with_inner(path: str, value: object) -> Iterator[str]:

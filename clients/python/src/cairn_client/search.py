@@ -29,6 +29,8 @@ def search(
     limit: int | None = None,
 ) -> Flow[TextMatches]:
     """The transactions with any of these words, in all blocks that this client has seen. The best match is first."""
+    if not words:
+        raise ValueError("a search needs words")
     if within not in ("assets", "metadata"):
         raise ValueError("a search is within 'assets' or 'metadata'")
     seen, path = session.height, with_query(f"v1/{within}", {"search": words, "limit": limit})

@@ -16,6 +16,7 @@ from .payments import Transfer, payment_of, prepare_transfer
 from .seal_paths import folded
 from .sending import Sent, send_group
 from .session import Session
+from .terms import recipients
 
 # A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
 _DEADLINE_S = 3600
@@ -59,9 +60,10 @@ def inheriting(session: Session, parent: str, parts: Sequence[Create], owner: st
     has_rules = definition.get("sealed") or definition.get("data_schema")
 
     def completed(part: Create) -> Create:
-        # A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+        # A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.
         names = " ".join(map(folded, part.data or ()))
-        is_other_kind = part.to and unique and not (has_rules or any(it in names for it in unique))
+        is_fungible = any(it.amount > 1 for it in recipients(part))
+        is_other_kind = is_fungible and unique and not (has_rules or any(it in names for it in unique))
         class_ = part.class_ or (None if is_other_kind or part.class_ == "" else definition.get("name"))
         return replace(part, class_=class_, to={owner: 1} if part.to == () else part.to)
 

@@ -188,10 +188,14 @@ export class ShardedWallet {
     return parts
   }
 
-  async #moveFirst(part: ShardMove, { seal }: Transfer): Promise<Moved[]> {
+  async #moveFirst(part: ShardMove, payment: Transfer): Promise<Moved[]> {
     const [home, asset] = await locate(this.#set, part.asset)
+    // A payment that cannot be sealed must not move shares.
+    await Payment.of(home, { ...payment, asset }, this.#keys, {})
     try {
-      return await withLeastMetadata(home, { asset, seal }, (metadata, seal) => this.move({ ...part, metadata, seal }))
+      return await withLeastMetadata(home, { asset, seal: payment.seal }, (metadata, seal) =>
+        this.move({ ...part, metadata, seal }),
+      )
     } catch (cause) {
       // Another payment was faster, and this one finds out what is left.
       if (hasCode(cause, 'INSUFFICIENT')) return []

@@ -177,7 +177,7 @@ fn create(
         shards.shard(name.trim()).and_then(|it| it.chain_for_terms()).map_err(failure)
     });
     let signing = version.signing(&keys);
-    let class = version.applied_to(ClassDefinition {
+    let first = ClassDefinition {
         name: version.name.clone(),
         version: 1,
         issuers: if issuer.is_empty() { signing.clone() } else { issuer.clone() },
@@ -185,6 +185,12 @@ fn create(
         unique: unique.clone(),
         home: home.transpose()?,
         ..ClassDefinition::default()
+    };
+    // The command that has declared a class can be repeated, also with paths that a new class may not have.
+    let class = version.applied_to(first.clone()).or_else(|error| {
+        let (known, _) =
+            client.library().registered_class(&version.name, Some(1)).map_err(|_| error)?;
+        version.applied_to(ClassDefinition { sealed: known.sealed, ..first })
     })?;
     version.declare(&client, &class, &keys)
 }

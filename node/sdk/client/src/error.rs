@@ -330,7 +330,7 @@ pub enum NotFound {
     Refused(TransactionId),
     /// No transaction that counts has attached the file with this SHA-256.
     #[error(
-        "no such transaction has this file (SHA-256 {0}): it was changed, revoked, or never attached"
+        "no transaction that counts has this file (SHA-256 {0}): it was changed, revoked, or never attached for this asset and signer"
     )]
     File(cairn_ledger::ids::Hash),
 }

@@ -23,7 +23,7 @@ pub fn has_field(transaction: &[u8], path: &str) -> bool {
     field(&mut parse(transaction), path).is_some()
 }
 
-/// The fields of a transaction that have this path, without regard to case and white space. If none has it exactly,
+/// The fields of a transaction that have this path, without regard to case and gaps between words. If none has it exactly,
 /// also those whose path ends with its letters and digits, such as `data.lines[].unitPrice` for `data.unit_price`.
 pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
     fn collect(value: &Value<'_>, path: &str, paths: &mut Vec<String>) {
@@ -43,12 +43,19 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
         collect(start, part, &mut paths);
     }
     if paths.iter().any(|it| it == path) {
-        let plain = |it: &str| it.replace(char::is_whitespace, "").to_lowercase();
+        let plain = |it: &str| {
+            let is_gap = |it: char| it.is_whitespace() || it == '_' || it == '-';
+            (it.contains("._"), it.replace(is_gap, "").to_lowercase())
+        };
         paths.retain(|it| plain(it) == plain(path));
     } else {
         // Earlier commands declared `asset.price` as `data.asset.price`.
         let wanted = folded(path[part.len()..].trim_start_matches(".asset."));
-        paths.retain(|it| it.match_indices('.').any(|(at, _)| folded(&it[at..]) == wanted));
+        // A column often has its unit in parentheses.
+        let is_near = |end: &str| {
+            folded(end) == wanted || end.rsplit_once('(').is_some_and(|it| folded(it.0) == wanted)
+        };
+        paths.retain(|it| it.match_indices('.').any(|(at, _)| is_near(&it[at..])));
     }
     paths
 }

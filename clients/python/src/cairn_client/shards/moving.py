@@ -20,7 +20,7 @@ from ..errors import (
 from ..idempotency import has_run, has_used
 from ..keys import Signer
 from ..moves import Move, Moved, together
-from ..payments import Transfer, shares_of
+from ..payments import Transfer, payment_of, shares_of
 from ..response import answer_of
 from ..seal_paths import Seal
 from ..wallet import Wallet, total
@@ -122,6 +122,8 @@ def _move_first(source: Shard, key: Signer, part: Move, payment: Transfer) -> Fl
         return move(source.shards, replace(part, metadata=metadata, seal=seal), key, from_=source.shard)
 
     home, asset = yield from locate(source.shards, part.asset)
+    # A payment that cannot be sealed must not move shares.
+    yield from payment_of(home, replace(payment, asset=asset), [key.public])
     try:
         return (yield from with_least_metadata(home, asset, payment.seal, send))
     except Insufficient:

@@ -30,7 +30,9 @@ impl ClassDefinition {
     /// [`TermsError::ClassField`] if the schemas list other fields, and not this one.
     pub fn seal(&mut self, name: &str, readers: &[PublicKey]) -> Result<()> {
         let mut paths = paths_of(name);
-        self.check_sealed(name, &paths)?;
+        if self.sealed.iter().all(|it| !paths.contains(&it.field)) {
+            self.check_sealed(name, &paths)?;
+        }
         paths.retain(|path| self.look_up(path) != Lookup::Forbidden);
         self.sealed.retain(|it| !paths.contains(&it.field));
         self.sealed.extend(

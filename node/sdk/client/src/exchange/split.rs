@@ -82,14 +82,14 @@ impl Split {
     }
 }
 
-/// A part that names its owners, and has none of the fields that identify an asset of the class, is something else.
+/// A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.
 fn is_other_kind(part: &Create, class: &Class) -> bool {
     let content: serde_json::Value = serde_json::from_slice(&part.content()).unwrap_or_default();
     let names: Vec<_> =
         content["asset"]["data"].as_object().into_iter().flatten().map(|it| folded(it.0)).collect();
     let lacks = |field: &String| names.iter().all(|it| !it.contains(&folded(field)));
     let has_rules = class.data_schema.is_some() || !class.sealed.is_empty();
-    !part.shares.is_empty()
+    part.shares.iter().any(|it| it.amount > 1)
         && !has_rules
         && !class.unique.is_empty()
         && class.unique.iter().all(lacks)

@@ -76,6 +76,9 @@ impl Shards {
         if missing > 0 {
             return Err(spread.scattered());
         }
+        // A payment that cannot be sealed must not move shares.
+        let (home, id) = self.locate(&asset)?;
+        home.protection_for(&id, &transfer.metadata, &transfer.seals)?;
         for (source, key, amount) in parts {
             shard.notify(&Notice::MovingFirst {
                 amount,

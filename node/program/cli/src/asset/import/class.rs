@@ -88,6 +88,17 @@ impl TargetClass {
             let flag = quoted(&format!("COLUMN={}", harmless(field)));
             note!("no column fills {field:?}, which the class needs: --field {flag} names one");
         }
+        let sealed = self
+            .rules
+            .sealed
+            .iter()
+            .filter_map(|it| it.field.strip_prefix("data.")?.split('.').next());
+        for field in sealed.filter(|it| !columns.is_empty() && !filled.contains(it)) {
+            let flag = quoted(&format!("COLUMN={}", harmless(field)));
+            note!(
+                "warning: the class seals {field:?}, and no column has that name: --field {flag} names one"
+            );
+        }
         let is_forbidden = |field: &String| {
             self.schema["additionalProperties"] == false
                 && self.schema["properties"][field.as_str()].is_null()
