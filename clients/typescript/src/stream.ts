@@ -1,5 +1,4 @@
 // Follows the chain, and resumes at any validator after the last event.
-
 import { createParser, type EventSourceMessage } from 'eventsource-parser'
 import { Answer } from './answer.js'
 import type { Api, Query } from './api.js'

@@ -147,6 +147,9 @@ class Movement(TypedDict):
     counterparties_complete: bool
     decided: Moment
     group: NotRequired[str | None]
+    metadata: NotRequired[Json | None]
+    erased: NotRequired[Erased | None]
+    move: NotRequired[Json | None]
 
 
 class AccountStatement(TypedDict):

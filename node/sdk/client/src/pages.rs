@@ -159,15 +159,7 @@ impl<T: DeserializeOwned> Pages<T> {
     }
 
     fn fetch(&mut self, query: Query) -> Result<Page<T>> {
-        let answer = self.client.read(&self.path, query.clone(), self.min_height);
-        // A validator refuses the id of a transfer, for which callers expect `NotFound::IsTransfer`.
-        if let Err(error) = &answer
-            && error.code() == Some(&crate::ErrorCode::ParamInvalid)
-            && let Some(Ok(asset)) = query.value("asset_id").map(str::parse::<TransactionId>)
-        {
-            self.client.check_asset(&asset)?;
-        }
-        let answer = answer?;
+        let answer = self.client.read(&self.path, query.clone(), self.min_height)?;
         if let (404, Some(asset)) = (answer.status, &self.asset) {
             return Err(self.client.missing_asset(asset));
         }
