@@ -1,7 +1,7 @@
 """The sink in a database that others use: published for replication, without a superuser, or with a released schema."""
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import pytest
 from cairn_client import CairnError, Client, Create, Erase, Outbox, SigningKey
@@ -13,11 +13,24 @@ PUBLISH = "CREATE PUBLICATION changes FOR ALL TABLES"
 RELEASED_STEPS = {"ledger": 6, "outbox": 5}
 
 
+@pytest.fixture(scope="module")
+def federation(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Federation]:
+    """Not the shared one, because the events of erasures would pass the filters of other tests."""
+    with Federation(tmp_path_factory.mktemp("hosting") / "federation") as running:
+        yield running
+
+
+@pytest.fixture
+def client(federation: Federation) -> Iterator[Client]:
+    with federation.client() as connected:
+        yield connected
+
+
 def erase_an_asset(client: Client) -> str:
     key, name = SigningKey.generate(), f"c{secrets.token_hex(8)}"
     client.declare_class({"name": name, "erasure": {"by": ["issuer"]}}, key)
     asset = client.create(Create({"name": "Ada"}, class_=name), key).asset
-    client.erase(Erase([asset]), key)
+    client.erase(Erase(assets=[asset]), key)
     return asset
 
 
@@ -67,12 +80,14 @@ def test_an_upgrade_corrects_rows_and_waits_for_no_prepared_transaction(
     database.rows("UPDATE cairn.transactions SET deadline = '9999-12-31 23:59:59Z' WHERE id = %s", late)
     database.rows(f"{PUBLISH}; CREATE VIEW report AS SELECT * FROM cairn.escrows, cairn.height_at('today')")
     name = f"cairn:{client.chain_for_terms()[:16]}:{secrets.token_hex(32)}:1"
-    database.rows(f"BEGIN; SELECT FROM cairn.outbox_settings; PREPARE TRANSACTION '{name}'")
+    database.rows(f"BEGIN; SELECT FROM cairn.outbox_settings, cairn.escrows; PREPARE TRANSACTION '{name}'")
     asset = erase_an_asset(client)
     sink = spawn("sink", "postgres", *flags(federation.url, database))
     sink.until(lambda: not database.rows("SELECT name FROM cairn.prepared()"))
     sink.until(lambda: database.value("SELECT erased FROM cairn.transactions WHERE id = %s", asset))
     check(federation.url, database)
+    load(federation.url, database)
+    assert "metadata" in database.value("SELECT pg_get_viewdef('cairn.escrows')")
 
 
 def test_creating_a_role_is_not_enough_to_end_its_prepared_transactions(

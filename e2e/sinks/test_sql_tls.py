@@ -119,10 +119,11 @@ def arrange(files: Path, server: Postgres, monkeypatch: pytest.MonkeyPatch) -> C
         ("self-signed", "sslmode=require", None),
         ("self-signed", "sslmode=verify-full sslrootcert=self-signed.pem", None),
         ("self-signed", FULL, "invalid peer certificate"),
-        ("self-signed", "sslmode=verify-ca sslrootcert=self-signed.pem sslcrl=lists/own.crl", "Revoked"),
         ("revoked", f"{FULL} PGSSLCRLDIR=lists", "Revoked"),
         ("named", f"{FULL} sslcrldir=lists sslsni=0", None),
         ("named", f"{FULL} PGSSLCRLDIR=.", "openssl rehash"),
+        ("revoked", "user=secret password=p:ss PGSSLROOTCERT=ca.pem PGSSLCRLDIR=lists", "Revoked"),
+        ("named", "PGREQUIREPEER=somebody PGSSLCOMPRESSION=1 PGGSSDELEGATION=1", None),
         ("", "PGREQUIRESSL=1", "does not support TLS"),
         ("", "PGREQUIRESSL=1 sslmode=disable", None),
         ("named TLSv1.2", "sslmode=require PGSSLMINPROTOCOLVERSION=TLSv1.3", "no version of TLS"),
@@ -155,14 +156,16 @@ def test_a_connection_succeeds_where_that_of_libpq_does(
 @pytest.mark.parametrize(
     ("certificate", "parameters", "cause"),
     [
+        ("named", "sslcrldir=lists", "needs `sslrootcert`"),
         ("p521", "", "not of P-521"),
+        ("self-signed", "sslmode=verify-ca sslrootcert=self-signed.pem sslcrl=lists/own.crl", "Revoked"),
         ("p521 TLSv1.2", "", "not of P-521"),
         ("sha512", FULL, "ECDSA with SHA-512"),
         ("sha512", "channel_binding=require", "cairn has no channel binding"),
         ("pss", "channel_binding=require", "cairn has no channel binding"),
     ],
 )
-def test_an_unsupported_certificate_is_named_as_the_cause(
+def test_a_refusal_of_what_libpq_accepts_names_the_cause(
     certificate: str, parameters: str, cause: str, arrange: Callable[[str, str], str], federation: Federation
 ) -> None:
     text = arrange(certificate, f"user=secret password=p:ss {parameters}")

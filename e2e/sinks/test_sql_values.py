@@ -51,8 +51,13 @@ def test_times_agree_with_the_vectors(session: Session) -> None:
 
 
 def test_a_text_without_one_meaning_is_refused(session: Session) -> None:
-    for text in ["2026-12-28[UTC+3]", "2026-12-28 PST", *(it["text"] for it in TIMES["invalid_times"])]:
-        if text != "yesterday" and not text.isdigit():
+    for text in [
+        "2026-12-28[UTC+3]",
+        "2026-12-28 PST",
+        "28 Dec 2026 -05",
+        *(it["text"] for it in TIMES["invalid_times"]),
+    ]:
+        if text not in ("yesterday", "2026-12-26T11:08 CET") and not text.isdigit():
             pytest.raises(psycopg.DataError, session.execute, "SELECT cairn.height_at(%s)", [text])
         pytest.raises(psycopg.DataError, session.execute, "SELECT merged.time_range(%s)", [text])
 
@@ -61,6 +66,10 @@ def test_a_day_ends_in_its_zone_or_in_that_of_the_session(session: Session) -> N
     session.execute("SET TIME ZONE 'America/Havana'")
     for text, following in {
         "2023-11-04": "2023-11-05T00:00-04:00",
+        "2026-1-31": "2026-02-01T00:00-05:00",
+        "31 Jan 2026": "2026-02-01T00:00-05:00",
+        "January 31, 2026": "2026-02-01T00:00-05:00",
+        "2026-12-31 8:59:59.999 CET": "2026-12-31T09:00+01:00",
         "2026-12-28 UTC": "2026-12-29T00:00Z",
         "2026-12-28 +01": "2026-12-29T00:00+01:00",
         "2026-12-28 Asia/Tokyo": "2026-12-29T00:00+09:00",

@@ -219,3 +219,12 @@ def test_a_filter_takes_an_address(receiver: Receiver, issuer: Issuer) -> None:
     assert ids(receiver.accepted) == [paid]
     assert "checksum" in cairn(*line, "--issuer", vectors["invalid"][0]["address"], check=False).stderr
     assert cairn(*line, "--public-key", "", check=False).returncode == 10
+
+
+def test_a_filter_refuses_the_id_of_a_transfer_as_an_asset(receiver: Receiver, issuer: Issuer) -> None:
+    [asset] = issuer.create()
+    sale = issuer.client.transfer(Transfer(asset, to={SigningKey.generate().public: 1}), issuer.key).id
+    line = [*receiver.sink, *issuer.flags, "--once", "--asset-id"]
+    assert f"of the asset {asset}" in cairn(*line, sale, check=False).stderr
+    cairn(*line, f"{asset},{'0' * 64}")
+    assert ids(receiver.accepted) == [asset, sale]

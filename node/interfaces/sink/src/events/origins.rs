@@ -58,16 +58,34 @@ fn origin(transaction: &Parsed, earlier: Option<AssetOrigin>) -> AssetOrigin {
 /// A certified block has named the id, which is the hash of the CREATE. So the source cannot change it.
 /// An erased CREATE and the first arrival of a voucher do not have that hash, and are taken from their blocks.
 async fn fetch(asset: TransactionId, height: Height, ledger: &Ledger) -> Result<Parsed, SinkError> {
-    let verify = |body: &[u8]| {
-        let text = serde_json::from_slice::<Report>(body).ok()?.transaction?;
-        let parsed = transaction::parse(text.get().as_bytes().into(), Strictness::Strict);
-        parsed.ok().filter(|it| it.id() == asset)
-    };
-    match ledger
-        .get_verified(&format!("/api/v2/transactions/{asset}?min_height={height}"), verify)
-        .await
-    {
+    let path = format!("/api/v2/transactions/{asset}?min_height={height}");
+    match ledger.get_verified(&path, |body| transaction_in(body, asset)).await {
         Err(error) => ledger.first_transaction(asset).await.ok_or(error),
         found => found,
     }
+}
+
+/// Refuses the id of an asset's later transaction in a filter, where it would match nothing. An id that no source
+/// has passes, because its asset may still be created.
+pub(crate) async fn require_assets(
+    ids: &[TransactionId],
+    ledger: &Ledger,
+) -> Result<(), SinkError> {
+    for &id in ids {
+        let path = format!("/api/v2/transactions/{id}");
+        let found = ledger.get_verified(&path, |body| transaction_in(body, id)).await;
+        if let Some(asset) = found.ok().map(|it| it.asset()).filter(|asset| *asset != id) {
+            return Err(SinkError::config(format!(
+                "the filter `asset_id` has {id}, which is a transaction of the asset {asset}: name that asset"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The transaction of a report, if it has this hash.
+fn transaction_in(report: &[u8], id: TransactionId) -> Option<Parsed> {
+    let text = serde_json::from_slice::<Report>(report).ok()?.transaction?;
+    let parsed = transaction::parse(text.get().as_bytes().into(), Strictness::Strict);
+    parsed.ok().filter(|it| it.id() == id)
 }

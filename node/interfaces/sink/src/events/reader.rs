@@ -15,7 +15,7 @@ use crate::events::{
     cursor::Cursor,
     erasure::ErasureEvent,
     event::{Event, EventData},
-    origins::OriginCache,
+    origins::{OriginCache, require_assets},
 };
 
 pub(crate) struct EventReader {
@@ -42,8 +42,10 @@ impl EventReader {
         filter: &Filter,
         context: &Context,
     ) -> Result<Self, SinkError> {
+        let position = start.verify(&context.ledger).await?;
+        require_assets(&filter.assets, &context.ledger).await?;
         Ok(Self {
-            feed: context.follow(&start.verify(&context.ledger).await?),
+            feed: context.follow(&position),
             ledger: context.ledger.clone(),
             start,
             filter: filter.clone(),

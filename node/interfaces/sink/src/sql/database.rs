@@ -34,6 +34,12 @@ struct Server {
     port: u16,
 }
 
+impl Server {
+    fn is_socket(&self) -> bool {
+        self.host.starts_with('/') && self.address.is_none()
+    }
+}
+
 impl Database {
     /// Reads a URL, `key=value` pairs, or the name of a database. libpq's environment variables fill in the rest.
     pub fn parse(text: &str) -> Result<Self, Error> {
@@ -76,6 +82,11 @@ impl Database {
     ) -> Result<Self, String> {
         let parameters = Parameters::read(text, variable)?;
         let (servers, config) = (servers(&parameters)?, parameters.driver_config()?);
+        if parameters.get("requirepeer").is_some() && servers.iter().any(Server::is_socket) {
+            return Err(
+                "`requirepeer` (PGREQUIREPEER) is not supported: remove it, or use TLS".to_owned()
+            );
+        }
         Ok(Self { mode: tls::Mode::of(&parameters)?, parameters, servers, config })
     }
 
@@ -85,9 +96,8 @@ impl Database {
         tls: MakeRustlsConnect,
     ) -> Result<Connection, Error> {
         let mut config = self.config.clone();
-        let is_socket = server.host.starts_with('/') && server.address.is_none();
         config.host(&server.host).port(server.port);
-        config.ssl_mode(if is_socket { SslMode::Disable } else { self.mode.of_driver() });
+        config.ssl_mode(if server.is_socket() { SslMode::Disable } else { self.mode.of_driver() });
         if let Some(address) = server.address {
             config.hostaddr(address);
         }

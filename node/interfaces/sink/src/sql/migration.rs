@@ -78,7 +78,10 @@ pub(crate) async fn begin_change(connection: &Connection, schema: &Schema) -> Re
 /// Creates or migrates the tables of the ledger.
 pub async fn migrate_ledger(connection: &Connection, schema: &Schema) -> Result<(), Error> {
     shards::reject_merged(connection, schema).await?;
-    migrate(connection, schema, LEDGER, &LEDGER_STEPS).await
+    migrate(connection, schema, LEDGER, &LEDGER_STEPS).await?;
+    let view = include_str!("../../migrations/ledger/escrows.sql")
+        .replace("@schema@", &schema.to_string());
+    connection.pipelined(connection.script(&view)).await
 }
 
 /// The number of steps that the schema has; `None` without the table of migrations.

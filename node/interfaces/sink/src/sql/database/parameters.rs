@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use tokio_postgres::Config;
 
 /// The keys that this module applies, each with its environment variable and its default.
-const OWN: [(&str, &str, &str); 13] = [
+const OWN: [(&str, &str, &str); 14] = [
     ("host", "PGHOST", ""),
     ("hostaddr", "PGHOSTADDR", ""),
     ("port", "PGPORT", ""),
@@ -19,16 +19,16 @@ const OWN: [(&str, &str, &str); 13] = [
     ("ssl_min_protocol_version", "PGSSLMINPROTOCOLVERSION", ""),
     ("ssl_max_protocol_version", "PGSSLMAXPROTOCOLVERSION", ""),
     ("require_auth", "PGREQUIREAUTH", ""),
+    ("requirepeer", "PGREQUIREPEER", ""),
 ];
 
 /// The keys of which only some values can be honoured, each with its environment variable and those values.
-const RESTRICTED: [(&str, &str, &[&str]); 8] = [
+const RESTRICTED: [(&str, &str, &[&str]); 7] = [
     ("service", "PGSERVICE", &[]),
-    ("requirepeer", "PGREQUIREPEER", &[]),
     ("gssencmode", "PGGSSENCMODE", &["disable", "prefer"]),
-    ("gssdelegation", "PGGSSDELEGATION", &["0"]),
+    ("gssdelegation", "PGGSSDELEGATION", &["0", "1"]),
     ("sslcertmode", "PGSSLCERTMODE", &["disable", "allow"]),
-    ("sslcompression", "PGSSLCOMPRESSION", &["0"]),
+    ("sslcompression", "PGSSLCOMPRESSION", &["0", "1"]),
     ("sslsni", "PGSSLSNI", &["0", "1"]),
     ("min_protocol_version", "PGMINPROTOCOLVERSION", &["3.0"]),
 ];

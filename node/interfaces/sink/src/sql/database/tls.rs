@@ -146,16 +146,20 @@ struct Roots {
 
 impl Roots {
     /// `None` if any certificate is accepted. As in libpq, `require` verifies the chain if there are roots.
+    /// So does `prefer`, if a setting names them.
     fn read(
         mode: Mode,
         parameters: &Parameters,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Option<Self>, Error> {
+        let is_asked =
+            ["sslrootcert", "sslcrl", "sslcrldir"].iter().any(|key| parameters.get(key).is_some());
         let path = match (mode, parameters.file("sslrootcert", ".postgresql/root.crt")) {
-            (Mode::Disable | Mode::Prefer, _) | (Mode::Require, None) => return Ok(None),
+            (Mode::Disable, _) => return Ok(None),
+            (Mode::Prefer, _) | (Mode::Require, None) if !is_asked => return Ok(None),
             (_, Some(path)) => path,
             (_, None) => {
-                let why = "this `sslmode` needs `sslrootcert`: a file with the database's CA, or `system`";
+                let why = "a verifying `sslmode` or a revocation list needs `sslrootcert`: a file with the database's CA, or `system`";
                 return Err(Error::Config(why.to_owned()));
             }
         };
