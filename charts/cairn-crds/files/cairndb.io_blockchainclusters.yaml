@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 23bf4586df6d6bb950f1f59e1ab04dc7
+    cairndb.io/schema-hash: 261216370e3cd75216a27cd86498aeca
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -102,13 +102,16 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     publicKey:
                       description: >-
-                        Its public key, base58, as status.observers.publicKey of its own object shows
-                        it.
-                      maxLength: 44
+                        Its public key, in base58 or as an address. status.observers.publicKey of its
+                        own object shows it.
+                      maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - message: a public key is 43 or 44 characters of base58, as in genesis.json
-                        rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                      - message: >-
+                          a public key is 43 or 44 characters of base58, as in genesis.json, or an
+                          address of 64 characters
+                        rule: >-
+                          self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                   required:
                   - name
                   - publicKey
@@ -805,12 +808,15 @@ spec:
                           minLength: 1
                           type: string
                         consensusKey:
-                          description: Its public consensus key, base58.
-                          maxLength: 44
+                          description: Its public consensus key, in base58 or as an address.
+                          maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - message: a public key is 43 or 44 characters of base58, as in genesis.json
-                            rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                          - message: >-
+                              a public key is 43 or 44 characters of base58, as in genesis.json, or an
+                              address of 64 characters
+                            rule: >-
+                              self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                         endpoint:
                           description: Address of its mesh port as host:port, such as bob.example:9987.
                           maxLength: 261
@@ -822,12 +828,15 @@ spec:
                             rule: >-
                               self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
                         memberKey:
-                          description: Its member's public key, base58.
-                          maxLength: 44
+                          description: Its member's public key, in base58 or as an address.
+                          maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - message: a public key is 43 or 44 characters of base58, as in genesis.json
-                            rule: self.matches('^[1-9A-HJ-NP-Za-km-z]{43,44}$')
+                          - message: >-
+                              a public key is 43 or 44 characters of base58, as in genesis.json, or an
+                              address of 64 characters
+                            rule: >-
+                              self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                         name:
                           description: "Its name in the federation: a DNS label of at most 63 characters."
                           maxLength: 63
@@ -1780,6 +1789,29 @@ spec:
                               - key
                               - name
                               type: object
+                            credsSecret:
+                              description: A Secret with a .creds file, which has a user's JWT and seed. None by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
                             filter:
                               description: Which events are published. Those of all committed transactions by default.
                               properties:
@@ -1816,7 +1848,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 issuer:
-                                  description: Public keys of issuers, base58. All by default.
+                                  description: Public keys of issuers, in base58 or as addresses. All by default.
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -1832,7 +1864,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 publicKey:
-                                  description: Public keys that a transaction names, base58. All by default.
+                                  description: Public keys that a transaction names, in base58 or as addresses. All by default.
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -1850,6 +1882,18 @@ spec:
                               x-kubernetes-validations:
                               - message: must be start, now, or a height from 1
                                 rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                            handshakeFirst:
+                              description: >-
+                                Whether a connection begins with TLS, for servers that have handshake_first.
+                                False by default.
+                              type: boolean
+                            maxBytes:
+                              description: >-
+                                The size limit in bytes of a stream that the sink creates. Beyond it NATS drops
+                                the oldest events. None by default.
+                              format: int64
+                              minimum: 1048576
+                              type: integer
                             name:
                               description: A DNS label of at most 63 characters.
                               maxLength: 63
@@ -1857,6 +1901,29 @@ spec:
                               x-kubernetes-validations:
                               - message: a name must be a-z, 0-9 and -, without - at either end, for example "bus"
                                 rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            nkeySecret:
+                              description: A Secret with the seed of a user's NKey. None by default.
+                              properties:
+                                key:
+                                  description: The key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                              required:
+                              - key
+                              - name
+                              type: object
                             passwordSecret:
                               description: A Secret with the user's password. None by default.
                               properties:
@@ -1943,10 +2010,10 @@ spec:
                           - servers
                           type: object
                           x-kubernetes-validations:
-                          - message: set user with passwordSecret, or tokenSecret, or none of them
-                            rule: >-
-                              has(self.user) == has(self.passwordSecret) && !(has(self.user) &&
-                              has(self.tokenSecret))
+                          - message: >-
+                              set user with passwordSecret, or one of tokenSecret, nkeySecret and
+                              credsSecret, or none of them
+                            rule: "has(self.user) == has(self.passwordSecret) && (has(self.user) ? 1 : 0) + (has(self.tokenSecret) ? 1 : 0) + (has(self.nkeySecret) ? 1 : 0) + (has(self.credsSecret) ? 1 : 0) <= 1"
                         maxItems: 8
                         type: array
                         x-kubernetes-list-map-keys:
@@ -2086,6 +2153,13 @@ spec:
                               - key
                               - name
                               type: object
+                            contentType:
+                              description: >-
+                                The content type of the requests, such as application/json.
+                                application/cloudevents+json by default.
+                              maxLength: 255
+                              minLength: 3
+                              type: string
                             filter:
                               description: Which events are sent. Those of all committed transactions by default.
                               properties:
@@ -2122,7 +2196,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 issuer:
-                                  description: Public keys of issuers, base58. All by default.
+                                  description: Public keys of issuers, in base58 or as addresses. All by default.
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -2138,7 +2212,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 publicKey:
-                                  description: Public keys that a transaction names, base58. All by default.
+                                  description: Public keys that a transaction names, in base58 or as addresses. All by default.
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -2156,6 +2230,59 @@ spec:
                               x-kubernetes-validations:
                               - message: must be start, now, or a height from 1
                                 rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
+                            headers:
+                              description: "Further headers, each with a unique name: at most 16. None by default."
+                              items:
+                                description: >-
+                                  A header of a webhook's requests. Exactly one of value and valueSecret must be
+                                  set.
+                                properties:
+                                  name:
+                                    description: The name, such as X-Api-Key.
+                                    maxLength: 128
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: the name of a header must be one word, for example "X-Api-Key"
+                                      rule: self.matches('^[-A-Za-z0-9_.]+$')
+                                  value:
+                                    description: A value that is no secret. None by default.
+                                    maxLength: 4096
+                                    minLength: 1
+                                    type: string
+                                  valueSecret:
+                                    description: A Secret with the value. None by default.
+                                    properties:
+                                      key:
+                                        description: The key in the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                        x-kubernetes-validations:
+                                        - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                          rule: self.matches('^[-._a-zA-Z0-9]+$')
+                                      name:
+                                        description: The name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                        x-kubernetes-validations:
+                                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                required:
+                                - name
+                                type: object
+                                x-kubernetes-validations:
+                                - message: set either value or valueSecret
+                                  rule: has(self.value) != has(self.valueSecret)
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
                             name:
                               description: >-
                                 A DNS label of at most 63 characters. The position is kept under it, so a new
