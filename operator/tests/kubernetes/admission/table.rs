@@ -262,7 +262,7 @@ async fn members_elsewhere_have_unique_names_keys_and_endpoints() {
         ("a place has a port",          [["dave", THIRD, FOURTH, "b.example"], carol], "\"bob.example:9987\""),
         ("no l in base58",              [["dave", "lzvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS", FOURTH, "b.example:1"], carol], "of base58"),
         ("a key is whole",              [["dave", "4zvw", FOURTH, "b.example:1"], carol], "of base58"),
-        ("a key is no longer",          [["dave", THIRD, "4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajSS", "b.example:1"], carol], "Too long"),
+        ("a key is no longer",          [["dave", THIRD, "4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajSS", "b.example:1"], carol], "43 or 44"),
     ];
     let good = members(&[["dave", THIRD, FOURTH, "[2001:db8::1]:9987"], carol]);
     for (why, bad, words) in table {
