@@ -3,6 +3,7 @@
 # the programs in the docs of the last release, unchanged.
 # Usage: installs.sh PATH/TO/cairn
 set -euo pipefail
+# shellcheck disable=SC2034 # start_federation runs it
 cairn=$(realpath "$1")
 root=$(realpath "$(dirname "$0")/..")
 url=file://$root commit=$(git -C "$root" rev-parse HEAD) release=89aec61a port=${BASE_PORT:-12200}

@@ -12,6 +12,7 @@ use cairn_api::{
     reads::unspent::UnspentLimits,
     testing::{KeyFile, Reply, World, ask, asset, given, text},
 };
+use cairn_api_types::address::address_of;
 use cairn_ledger::terms::Subject;
 use cairn_store::testing::{Draft, Signed, create, key, transfer};
 
@@ -57,15 +58,11 @@ async fn a_copied_name_is_marked_whatever_its_white_space() {
 async fn pages_show_the_ledger() {
     let world = world();
     let made = create(&key(1), "Roadster", &[(&[key(1).public()], 10)]);
-    let moved = transfer(
-        made.id,
-        &[(&key(1), made.output(0))],
-        &[(&[key(2).public()], 7), (&[key(1).public()], 3)],
-    );
+    let (sender, owner) = (key(1).public(), key(2).public());
+    let moved = transfer(made.id, &[(&key(1), made.output(0))], &[(&[owner], 7), (&[sender], 3)]);
     world.commit(&made).await;
     world.commit(&moved).await;
-    let (asset, transfer, owner) = (made.id, moved.id, key(2).public());
-    let address = cairn_api_types::address::address_of(&owner);
+    let (asset, transfer, address) = (made.id, moved.id, address_of(&owner));
     #[rustfmt::skip]
     let table = [
         ("/explorer".to_owned(),                          200, "Latest transactions"),

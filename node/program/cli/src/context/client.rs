@@ -61,7 +61,7 @@ impl Client {
             Self::builder(&[url], settings).retries(0).request_timeout(CONFIRMATION_TIMEOUT);
         let current = probe.build().map_err(failure)?.current_height().ok();
         // Lists then wait until the search index has these blocks.
-        client.0.advance_to(current.unwrap_or(cairn_client::Height(height)));
+        client.0.advance_to(current.unwrap_or(height));
         if current.is_none() {
             note!(
                 "warning: this answer may be out of date: {url} is at block {height}, and did not \
