@@ -102,7 +102,10 @@ mod tests {
     fn an_address_is_read_as_its_key_unless_it_is_mistyped() {
         let address = "cairn1xyuchtwun7zlcn7rwkcemfs6gfp7v563nsfns0vcprlnhumwh7wqsjmzn3";
         let mistyped = address.replace("xyu", "xuy");
-        let bob = json!({"name": "bob", "endpoint": "b:1", "memberKey": address, "consensusKey": mistyped});
+        let bob = json!({
+            "name": "bob", "endpoint": "b:1", "adminDomain": "b",
+            "memberKey": address, "consensusKey": mistyped,
+        });
         let spec = json!({"validators": [{"name": "alice"}], "federation": {"members": [bob]}});
         let spec: BlockchainClusterSpec = serde_json::from_value(spec).unwrap();
         let fields: Vec<_> = refusals(&spec).into_iter().map(|it| it.field).collect();

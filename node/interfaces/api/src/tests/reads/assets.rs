@@ -240,7 +240,7 @@ async fn outputs_are_found_by_owner_asset_and_whether_they_are_spent() {
         (format!("public_key={one}&spent=false&as_of=1"), vec![&a],                    "hers then"),
         (format!("public_key={two}&asset_id={of}"),      vec![&b, &f],                 "his of that"),
         (format!("asset_id={of}&spent=false"),           vec![&c, &e, &f],             "who holds it"),
-        (format!("asset_id={}", split.id),               vec![],                       "no asset"),
+        (format!("asset_id={}", "0".repeat(64)),         vec![],                       "no asset"),
         (format!("public_key={nobody}"),                 vec![],                       "nobody's"),
         (format!("filter={}", encoded(r#"asset.note = "other""#)), vec![&d],           "of what is so"),
     ];

@@ -23,7 +23,10 @@ async fn an_address_selects_what_its_key_selects_unless_it_is_mistyped() {
         let get = async |text: &str| {
             story.world.get(&format!("/api/{}", path.replace("KEY", text))).await
         };
-        assert_eq!(get(&address).await.text, get(&key).await.text, "{path}");
+        let (by_address, by_key) = (get(&address).await, get(&key).await);
+        assert_eq!(by_address.status, by_key.status, "{path}");
+        // Each error has a request id of its own.
+        assert!(by_key.status == StatusCode::NOT_FOUND || by_address.text == by_key.text, "{path}");
         assert_eq!(get(&address[..63]).await.status, StatusCode::BAD_REQUEST, "{path}");
     }
     let asked: LookupKey =
