@@ -62,6 +62,12 @@ def test_a_text_without_one_meaning_is_refused(session: Session) -> None:
         pytest.raises(psycopg.DataError, session.execute, "SELECT merged.time_range(%s)", [text])
 
 
+def test_a_time_that_postgresql_would_guess_is_refused(session: Session) -> None:
+    for text in ("01/02/2026 18:00", "2026-12-31 18:00 UTC+1", "2026-10-25 02:30 Europe/Paris"):
+        pytest.raises(psycopg.DataError, session.execute, "SELECT cairn.height_at(%s)", [text])
+    assert list(session.execute("SELECT cairn.height_at('2999-10-25 12:30 Europe/Paris')")) == [(2,)]
+
+
 def test_a_day_ends_in_its_zone_or_in_that_of_the_session(session: Session) -> None:
     session.execute("SET TIME ZONE 'America/Havana'")
     for text, following in {

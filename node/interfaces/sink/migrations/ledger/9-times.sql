@@ -10,7 +10,10 @@ RETURN CASE
     WHEN moment ~ '^[0-9]+$' THEN height_at(moment::bigint)
     WHEN moment ~* '^ *(yesterday|today|tomorrow) *$' THEN height_at(moment::date)
     WHEN moment ~* '[[]|^[-0-9]{10}[T ]([01][0-9]|2[0-3]):[-+:.,0-9Z]+$' THEN height_at(upper(time_range(moment)))
-    WHEN moment ~* '^ *(now|epoch|-?infinity) *$|[T ][0-9]{1,2}:[0-9]{2}' THEN height_at(moment::timestamptz)
+    WHEN moment ~* '^ *(now|epoch|-?infinity) *$|[T ][0-9]{1,2}:[0-9]{2}'
+        -- PostgreSQL would guess the order of day and month, invert the sign of UTC+1, and choose among repeated hours.
+        AND moment !~* '^ *[0-9]{1,2}[-/.][0-9]{1,2}[-/.]|(UTC|GMT)[-+]|^[-0-9]{10}[T ][0-9]{2}:[0-9:.]+ [a-z]+/'
+        THEN height_at(moment::timestamptz)
     WHEN moment ~* '^ *([0-9]{4}([-/.][0-9]{1,2}){2}|([0-9]+[- ][a-z]+|[a-z]+[- ][0-9]+,?)[- ][0-9]+) *$' THEN height_at(moment::date)
     ELSE height_at(upper(time_range(regexp_replace(btrim(moment), ' (UTC|GMT|[-+][0-9:]+|[a-z]+/[^ ]+)$', E'[\\1]', 'i'))))
 END;
