@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from sqlalchemy.ext.mutable import MutableDict
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from cairn_client import Client, Create, SigningKey, Transfer, address_of, public_key
+from cairn_client import Client, Create, SigningKey, Threshold, Transfer, address_of, public_key
 
 KEY = SigningKey.generate()
 REFUSED = object()
@@ -140,13 +140,16 @@ def test_an_empty_or_vague_argument_is_refused():
         {"to": {}},
         {"to": None},
         {"to": {None: 1}},
+        {"to": {Threshold(2, [KEY.public, "cairn1" + "q" * 37]): 1}},
         {"until": date.max},
         {"until": "31.12.2999"},
         {"data": cycle},
     ):
         refuses(client.create, Create(**fields), KEY)
     asset = client.create(Create(), KEY).asset
-    refuses(client.transfer, Transfer(asset, everything_to=KEY.public, spend=[]), KEY)
+    for nothing in ([], ()):
+        refuses(client.transfer, Transfer(asset, everything_to=KEY.public, spend=nothing), KEY)
+    assert client.transfer(Transfer(asset, to={KEY.public: 1}, spend=[]), KEY).asset == asset
     refuses(list, client.outputs(public_key=set()))
 
 

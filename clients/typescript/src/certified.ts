@@ -3,7 +3,7 @@ import { convertAmounts } from './api.js'
 import { Rejected } from './errors.js'
 import { type Http, target } from './http.js'
 import { parse } from './json.js'
-import { checkOptions } from './options.js'
+import { checkOptions, ownMembers } from './options.js'
 import type { Page } from './pages.js'
 import type { ProvenRead, Trust } from './receipts.js'
 
@@ -31,7 +31,10 @@ export async function fetchCertified<T>(
   checkOptions(how, ['trust', 'maxAgeMs'])
   const { trust, maxAgeMs = 60_000 } = how
   const minHeight = Math.max(http.state.seenHeight, query.min_height ?? 0)
-  const request = { path, query: { ...query, certified: true, checkpoint: trust.checkpoint, min_height: minHeight } }
+  const request = {
+    path,
+    query: { ...ownMembers(query ?? {}), certified: true, checkpoint: trust.checkpoint, min_height: minHeight },
+  }
   const expected = { question: target(request), minHeight, maxAgeMs, allowsPast: true }
   return http.firstValid(request, async (answer) => {
     // An absence needs its proof too.
@@ -51,6 +54,6 @@ export async function* certifiedItems<T>(http: Http, path: string, query: object
     if (!value) throw new Rejected(`${path} does not exist`, { code: 'NOT_FOUND' })
     yield* value.items
     if (!value.next_cursor) return
-    next = { ...query, cursor: value.next_cursor }
+    next = { ...ownMembers(query ?? {}), cursor: value.next_cursor }
   }
 }

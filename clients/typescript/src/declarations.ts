@@ -7,6 +7,7 @@ import { checkFields, normalised } from './definitions.js'
 import { InvalidAnswer, PaymentError, Rejected, unlessAbsent } from './errors.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
+import { ownMembers } from './options.js'
 import { Prepared } from './prepared.js'
 import { agreed } from './reads.js'
 import type { Terms } from './terms.js'
@@ -34,7 +35,7 @@ export async function prepareClass(client: Client, given: ClassDefinition, signe
 export async function nextVersion(client: Client, name: string, changes: ClassChanges) {
   if ('name' in changes || 'version' in changes) throw new TypeError('changes of a class have no name and no version')
   const current = await confirmedClass(client, name)
-  const given = Object.fromEntries(Object.entries(changes).filter(([, it]) => it !== undefined))
+  const given = Object.fromEntries(Object.entries(ownMembers(changes)).filter(([, it]) => it !== undefined))
   const wanted = normalised(
     Object.fromEntries(Object.entries({ ...current, ...given }).filter(([, it]) => it !== null)),
   )

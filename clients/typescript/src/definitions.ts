@@ -2,11 +2,12 @@
 import type { ClassDefinition } from './create.js'
 import { copiedObject } from './json.js'
 import { bareKey } from './keys.js'
+import { ownMembers } from './options.js'
 import { periodSeconds } from './times.js'
 
 const SEALED_MAX = 16
 /** The marks of another syntax, or a root in another case. */
-const MALFORMED = /[[\]*$/,]|^\w+\.(meta)?data(\.|$)/i
+const MALFORMED = /[[\]*$/,;]|^\w+\.(meta)?data(\.|$)/i
 
 /** The keywords that the library reads. */
 export interface Schema {
@@ -22,7 +23,7 @@ type Lookup =
 
 /** The definition as the ledger takes it: with bare keys and whole paths, and without remarks. */
 export function normalised(given: object): ClassDefinition {
-  const definition = copiedObject('a definition', given) as ClassDefinition
+  const definition = copiedObject('a definition', 'toJSON' in given ? given : ownMembers(given)) as ClassDefinition
   dropRemarks(definition.data_schema)
   dropRemarks(definition.metadata_schema)
   const { erasure } = definition
@@ -70,7 +71,7 @@ function checkSealed(definition: ClassDefinition, name: string, paths: string[])
   const found = paths.map((it) => lookUp(definition, it))
   if (
     !found.some((it) => it.is === 'listed' && Object.keys(it.schema).length > 0) &&
-    paths.some((it) => MALFORMED.test(it))
+    paths.some((it) => MALFORMED.test(it) || /^data\.(Asset|ASSET)\./.test(it))
   ) {
     const remedy = 'seal an array as a whole, and list a field that really has such a name in a schema'
     throw new RangeError(`${name} is no path of names with dots, such as data.deal.price: ${remedy}`)

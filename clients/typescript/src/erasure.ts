@@ -6,7 +6,7 @@ import { declaration } from './declarations.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { route } from './http.js'
 import { bareKey, isSignature, type PublicKey, type Signer } from './keys.js'
-import { checkOptions } from './options.js'
+import { checkOptions, ownMembers } from './options.js'
 import { agreed, type Reads } from './reads.js'
 import { randomSalt } from './terms.js'
 
@@ -36,7 +36,7 @@ export async function planErasure(client: Reads, what: Erase, signers: PublicKey
     await at.currentHeight()
     const answer = await at.http.request({
       path: 'erasure-plans',
-      body: JSON.stringify({ ...what, signers: signers.map(bareKey) }),
+      body: JSON.stringify({ ...ownMembers(what), signers: signers.map(bareKey) }),
     })
     return answer.json<Api['ErasurePlan']>()
   }

@@ -2,7 +2,7 @@
 import { Answer } from './answer.js'
 import { hasCode, InvalidAnswer, Transient } from './errors.js'
 import { bareKey } from './keys.js'
-import { checkedObject, checkOptions } from './options.js'
+import { checkOptions, ownMembers } from './options.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -109,9 +109,9 @@ export class Http {
   }
 
   /** A read that sees all earlier writes and reads. */
-  async read(path: string, query: { min_height?: number; certified?: boolean } = {}): Promise<Answer> {
-    if (checkedObject(query).certified)
-      throw new TypeError('this call verifies nothing: use certified or certifiedItems')
+  async read(path: string, given: { min_height?: number; certified?: boolean } = {}): Promise<Answer> {
+    const query = ownMembers(given)
+    if (query.certified) throw new TypeError('this call verifies nothing: use certified or certifiedItems')
     const seen = this.state.seenHeight
     const answer = await this.request({ path, query: { ...query, min_height: Math.max(seen, query.min_height ?? 0) } })
     if (answer.isSuccess || answer.status === 404) this.advanceTo(answer.height)
@@ -235,7 +235,7 @@ export function parted(written: string, query?: object): [string, object] {
   const given = new URLSearchParams(search)
   return [
     path,
-    { ...Object.fromEntries([...given.keys()].map((it) => [it, given.getAll(it)])), ...checkedObject(query ?? {}) },
+    { ...Object.fromEntries([...given.keys()].map((it) => [it, given.getAll(it)])), ...ownMembers(query ?? {}) },
   ]
 }
 

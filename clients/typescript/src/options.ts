@@ -11,23 +11,33 @@ export const OF_CREATIONS = ['data', 'class', 'issue', 'about', 'parents']
 export const OF_TRANSFERS = ['asset', 'retire', 'escrow', 'spend']
 const OF_WRITES = ['to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
 
-/** A `Date`, a `Map` or a number has no members, so it would pass for no options at all. */
-export function checkedObject<T>(options: T): T {
-  if (Object.prototype.toString.call(options) === '[object Object]') return options
-  throw new TypeError(`expected an object with named options, not ${String(options)}`)
+/** A copy with all members as its own. A spread would lose those that are inherited, or getters of a class. */
+export function ownMembers<T>(options: T): T {
+  // A `Date`, a `Map` or a number has no members, so it would pass for no options at all.
+  if (Object.prototype.toString.call(options) !== '[object Object]')
+    throw new TypeError(`expected an object with named options, not ${String(options)}`)
+  const names: string[] = []
+  for (let owner = options; owner; owner = Object.getPrototypeOf(owner)) {
+    for (const [name, it] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      if (it.enumerable || (it.get && name !== '__proto__')) names.push(name)
+    }
+  }
+  const members = names.map((it) => [it, Object(options)[it]])
+  return Object.fromEntries(
+    members.filter(([name, it]) => typeof it !== 'function' || Object.hasOwn(Object(options), name)),
+  )
 }
 
 export function checkOptions(options: object, known: readonly string[]): void {
-  checkedObject(options)
-  const unknown = Object.keys(options).find((it) => !known.includes(it))
+  const unknown = Object.keys(ownMembers(options)).find((it) => !known.includes(it))
   if (unknown) throw new TypeError(`unknown option ${unknown}: there are ${known.join(', ') || 'none'}`)
 }
 
-/** The options as own members. A spread would lose those that are inherited, or getters of a class. */
-export function ownOptions<T extends object>(options: T, further: readonly string[]): T {
-  const known = [...further, ...OF_WRITES]
-  checkOptions(options, known)
-  return Object.fromEntries(known.filter((it) => it in options).map((it) => [it, Object(options)[it]])) as T
+/** The options of a write as own members. */
+export function ownOptions<T extends object>(given: T, further: readonly string[]): T {
+  const options = ownMembers(given)
+  checkOptions(options, [...further, ...OF_WRITES])
+  return options
 }
 
 /** A copy with bare keys and plain JSON. `further` has the options that only this kind of write takes. */

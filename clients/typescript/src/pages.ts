@@ -1,4 +1,5 @@
 import type { Http } from './http.js'
+import { ownMembers } from './options.js'
 
 export interface Page<T> {
   items: T[]
@@ -20,7 +21,7 @@ export class Pages<T> implements AsyncIterable<T> {
       const page = (await this.http.read(this.path, query)).json<Page<T>>()
       yield page
       if (!page.next_cursor) return
-      query = { ...query, cursor: page.next_cursor }
+      query = { ...ownMembers(query), cursor: page.next_cursor }
     }
   }
 

@@ -15,7 +15,7 @@ import {
 import { type Http, parted, route } from './http.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
-import { checkedObject } from './options.js'
+import { ownMembers } from './options.js'
 import { Pages } from './pages.js'
 import type { Signed } from './signed.js'
 import { type Terms, voucherId } from './terms.js'
@@ -129,7 +129,7 @@ export class Reads {
     asset: string,
     query?: Omit<Query<'accounts/{key}/balances'>, 'asset_id'>,
   ): Promise<bigint> {
-    const [balance] = await this.balances(key, { ...checkedObject(query ?? {}), asset_id: route`${asset}` }).toArray()
+    const [balance] = await this.balances(key, { ...ownMembers(query ?? {}), asset_id: route`${asset}` }).toArray()
     if (!balance) await this.asset(asset)
     return balance?.own ?? 0n
   }

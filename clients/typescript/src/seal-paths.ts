@@ -1,6 +1,7 @@
 // Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write.
 import { JsonNumber } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
+import { ownMembers } from './options.js'
 
 /** The readers of each field, such as `price` or `metadata.terms.price`. */
 export type Seal = Readonly<Record<string, readonly PublicKey[]>>
@@ -15,8 +16,9 @@ export function pathsOf(name: string): string[] {
 }
 
 /** The readers of each path that the caller or the class names. */
-export function readersOf(values: Values, seal: Seal, demands: Seal): Map<string, Set<PublicKey>> {
-  if (Object.prototype.toString.call(seal) !== '[object Object]' || !Object.values(seal).every(Array.isArray))
+export function readersOf(values: Values, given: Seal, demands: Seal): Map<string, Set<PublicKey>> {
+  const seal = Object.prototype.toString.call(given) === '[object Object]' && ownMembers(given)
+  if (!seal || !Object.values(seal).every(Array.isArray))
     throw new TypeError('seal has a list of readers for each field, such as { price: [publicKey] }')
   const wanted = new Map<string, Set<PublicKey>>()
   const add = (path: string, keys: readonly PublicKey[]) =>
@@ -33,9 +35,10 @@ export function readersOf(values: Values, seal: Seal, demands: Seal): Map<string
   checkWays(Object.keys(demands), clear)
   // Validators accept a field in clear whose path is nearly that of a sealed one.
   for (const meant of [...Object.keys(demands), ...Object.keys(seal).flatMap(pathsOf)]) {
+    const isPresent = ['data', 'metadata'].some((root) => values.has(meant.replace(/^\w+/, root)))
     const near = [...clear]
       .flatMap((it) => withInner(...it))
-      .find((it) => isNear(it, meant, values.has(meant)) && !covering(it))
+      .find((it) => isNear(it, meant, isPresent) && !covering(it))
     if (near) throw new RangeError(`${near} would be sent in clear, and ${meant} is to be sealed: rename or seal it`)
   }
   return wanted
@@ -54,10 +57,17 @@ function isNear(path: string, meant: string, isPresent: boolean): boolean {
   const plain = (it: string) => it.replace(/[\s\\_-]/g, '').toLowerCase()
   if (isPresent) return plain(path) === plain(meant) && path.includes('._') === meant.includes('._')
   // Earlier commands declared `asset.price` as `data.asset.price`.
-  const [[root, ...names], wanted] = [path.split('.'), folded(meant.replace(/^\w+\.(asset\.)?/, ''))]
-  // A column often has its unit in parentheses.
-  const ends = names.map((_, at) => names.slice(at).join()).flatMap((it) => [it, it.replace(/\([^(]*$/, '')])
-  return meant.startsWith(`${root}.`) && ends.some((it) => folded(it) === wanted)
+  const [[root, ...names], member] = [path.split('.'), meant.replace(/^\w+\.(asset\.)?/, '')]
+  const ends = names.map((_, at) => names.slice(at).join())
+  return (
+    meant.startsWith(`${root}.`) &&
+    ends.some((it) => folded(it) === folded(member) || withoutUnit(it) === withoutUnit(member))
+  )
+}
+
+/** A column often has its unit in brackets. */
+function withoutUnit(name: string): string {
+  return folded(name.replace(/[([（][^)\]）]*/g, ''))
 }
 
 function presentPaths(name: string, values: Values): string[] {

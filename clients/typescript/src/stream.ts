@@ -5,7 +5,7 @@ import type { Api, Query } from './api.js'
 import { hasCode, Rejected, Transient } from './errors.js'
 import { type Http, target } from './http.js'
 import { parse } from './json.js'
-import { checkedObject } from './options.js'
+import { ownMembers } from './options.js'
 import { sleep, within } from './waiting.js'
 
 export type StreamEvent =
@@ -25,7 +25,7 @@ export type Subscription = Omit<Query<'stream'>, 'from' | 'lastEventId'> & {
 const SILENCE_MS_MAX = 45_000
 
 export async function* stream(http: Http, subscription: Subscription): AsyncGenerator<StreamEvent> {
-  let { after, reconnectTimeoutMs = Infinity, ...query } = checkedObject(subscription)
+  let { after, reconnectTimeoutMs = Infinity, ...query } = ownMembers(subscription)
   // Within the loop, an invalid filter would count as a failed connection.
   target({ path: 'stream', query })
   const pruned = new Set<string>()

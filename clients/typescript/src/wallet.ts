@@ -9,7 +9,7 @@ import { canonical } from './json.js'
 import type { PublicKey, Signer } from './keys.js'
 import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
-import { checkOptions, type Deadline, ownMetadata } from './options.js'
+import { checkOptions, type Deadline, ownMembers, ownMetadata } from './options.js'
 import { earlierDespite, pay, sendNamed } from './payer.js'
 import { checkFuture, Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
@@ -151,7 +151,7 @@ export class Wallet {
   async offer(swap: Swap): Promise<Group> {
     checkSide(swap)
     checkFuture(swap.until)
-    if (Object.keys(swap.seal ?? {}).some((it) => !swap.metadata?.[it]))
+    if (Object.keys(ownMembers(swap.seal ?? {})).some((it) => !swap.metadata?.[it]))
       throw new TypeError('seal of a swap is by asset, as its metadata is')
     const legs = (amounts: Side['gives'], from: PublicKey, to: PublicKey) =>
       Object.entries(amounts).map(([asset, amount]) =>

@@ -147,6 +147,14 @@ test('an inherited option counts', async () => {
   const order = Object.create({ amount: 7n, idempotencyKey: 'inherited' })
   const [first, again] = [await wallet.create(order), await wallet.create(order)]
   assert.deepEqual([again.id, await client.balance(wallet.publicKey, first.id)], [first.id, 7n])
+  class Past {
+    get until() {
+      return '2020-01-01'
+    }
+  }
+  assert.equal(await client.balance(wallet.publicKey, first.id, new Past()), 0n)
+  await refuses(() => wallet.create(Object.create({ idempotency_key: 'misspelled' })))
+  await refuses(() => wallet.create({ data: { price: 1 }, seal: Object.create({ prise: [wallet.publicKey] }) }))
 })
 
 test('addresses are those of the vectors', async () => {

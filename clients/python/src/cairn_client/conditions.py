@@ -37,7 +37,9 @@ Condition = str | Threshold
 def checked_condition(owners: Condition) -> Condition:
     if not isinstance(owners, str | Threshold):
         raise TypeError(f"an owner is a public key as a str, or a Threshold, not {type(owners).__name__}")
-    return public_key(owners) if isinstance(owners, str) else owners
+    if isinstance(owners, str):
+        return public_key(owners)
+    return Threshold(owners.threshold, [checked_condition(it) for it in owners.subconditions])
 
 
 def all_of(keys: Sequence[str]) -> Condition:

@@ -11,7 +11,7 @@ from .times import period_seconds
 
 _SEALED_MAX = 16
 # The marks of another syntax, or a root in another case.
-_MALFORMED = re.compile(r"[\[\]*$/,]|^\w+\.(meta)?data(\.|$)", re.IGNORECASE)
+_MALFORMED = re.compile(r"[\[\]*$/,;]|^data\.(?-i:Asset|ASSET)\.|^\w+\.(meta)?data(\.|$)", re.IGNORECASE)
 
 
 class _Absent(Enum):

@@ -37,6 +37,15 @@ class Escrow:
     until: Deadline
 
 
+class _AnyOutputs(tuple[OutputReference, ...]):
+    """The default of `spend`. It differs from the empty result of a caller's filter."""
+
+    __slots__ = ()
+
+
+_ANY_OUTPUTS = _AnyOutputs()
+
+
 @dataclass(frozen=True)
 class Transfer(Draft):
     """A payment. `retire` is an amount that leaves circulation; `spend` names the inputs.
@@ -49,7 +58,7 @@ class Transfer(Draft):
     everything_to: Condition | None = None
     retire: int = 0
     escrow: Escrow | None = None
-    spend: Sequence[OutputReference] = ()
+    spend: Sequence[OutputReference] = _ANY_OUTPUTS
 
 
 def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
@@ -226,8 +235,8 @@ def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:
         shares.append(Share(all_of([escrow.receiver, payer]), checked_amount(escrow.amount)))
     if bool(shares) == bool(transfer.everything_to):
         raise ValueError("a transfer needs `to`, `retire` or `escrow`, or else `everything_to` alone")
-    if not transfer.spend and transfer.spend != ():
-        raise ValueError("`spend` is empty, which would spend any outputs: leave it out, or skip the call")
+    if transfer.everything_to and not transfer.spend and not isinstance(transfer.spend, _AnyOutputs | None):
+        raise ValueError("`spend` is empty, which would send all outputs: leave it out, or skip the call")
     checked_amount(total(shares) or 1)
     return shares, terms
 

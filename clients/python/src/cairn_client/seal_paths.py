@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
-from unicodedata import normalize
+from unicodedata import category, combining, normalize
 
 from .addresses import public_key
 from .canonical import Json
@@ -53,13 +53,16 @@ def check_spelling(paths: Collection[str], values: Json, sealed: Collection[str]
         it for outer, value in values.items() for it in _with_inner(outer, value) if not covering(it, sealed)
     ]
     for meant, path in product(paths, clear):
-        if _is_near(path, meant, meant in values):
+        member = meant.partition(".")[2]
+        if _is_near(path, meant, f"data.{member}" in values or f"metadata.{member}" in values):
             raise ValueError(f"{path} would be sent in clear, and {meant} is to be sealed: rename or seal it")
 
 
 def folded(name: str) -> str:
     """The letters and digits of a name, in lower case and without accents."""
-    return "".join(filter(str.isalnum, normalize("NFKD", name.lower())))
+    # The vowel signs of Indic scripts and of Thai are marks, and no accents.
+    letters = normalize("NFKD", name.lower())
+    return "".join(it for it in letters if it.isalnum() or (category(it)[0] == "M" and not combining(it)))
 
 
 def _is_near(path: str, meant: str, is_present: bool) -> bool:
@@ -68,10 +71,14 @@ def _is_near(path: str, meant: str, is_present: bool) -> bool:
         return len({("._" in it, re.sub(r"[\s_-]", "", it.lower())) for it in (path, meant)}) == 1
     (root, *names), (part, _, member) = path.split("."), meant.partition(".")
     # Earlier commands declared `asset.price` as `data.asset.price`.
-    wanted = folded(member.removeprefix("asset."))
+    wanted = member.removeprefix("asset.")
     ends = ["".join(names[at:]) for at in range(len(names))]
-    # A column often has its unit in parentheses.
-    return root == part and any(wanted in (folded(it), folded(it.rsplit("(", 1)[0])) for it in ends)
+    return root == part and any(fold(it) == fold(wanted) for it in ends for fold in (folded, _without_unit))
+
+
+def _without_unit(name: str) -> str:
+    """A column often has its unit in brackets."""
+    return folded(re.sub(r"[(\[\uff08][^)\]\uff09]*", "", name))
 
 
 def _with_inner(path: str, value: object) -> Iterator[str]:

@@ -263,12 +263,17 @@ def _input(condition: Condition, fulfills: Json | None) -> Json:
 
 
 def _fields(inputs: list[Json], shares: Sequence[Share], metadata: Json | None) -> Json:
+    # Change can return to a threshold of the ledger, whose keys nobody has typed.
+    checked = (
+        (it if isinstance(it, conditions.Threshold) else conditions.checked_condition(it), amount)
+        for it, amount in shares
+    )
     outputs = [
         {
             "amount": str(checked_amount(amount)),
             "condition": {"details": details(owners, {}), "uri": conditions.uri(owners)},
             "public_keys": keys_of(owners),
         }
-        for owners, amount in ((conditions.checked_condition(it), amount) for it, amount in shares)
+        for owners, amount in checked
     ]
     return {"id": None, "inputs": inputs, "metadata": metadata or None, "outputs": outputs, "version": "2.0"}

@@ -3,7 +3,7 @@ import { hasCode } from '../errors.js'
 import { route, type Settings } from '../http.js'
 import type { PublicKey } from '../keys.js'
 import { resolve } from '../names.js'
-import { checkedObject, checkOptions } from '../options.js'
+import { checkOptions, ownMembers } from '../options.js'
 import type { Page, Pages } from '../pages.js'
 import type { Sent, Wait } from '../sending.js'
 import type { Signed } from '../signed.js'
@@ -113,7 +113,7 @@ export class Shards {
 
   /** Those of vouchers have a `home`. */
   outputs(query: Query<'outputs'> = {}): AsyncGenerator<OnShard<Api['Output']>> {
-    return this.#rows(query, (shard, asset_id) => shard.outputs({ ...query, asset_id }), query.asset_id)
+    return this.#rows(query, (shard, asset_id) => shard.outputs({ ...ownMembers(query), asset_id }), query.asset_id)
   }
 
   history(asset: string, query: Query<'assets/{id}/history'> = {}): AsyncGenerator<OnShard<Api['Step']>> {
@@ -148,7 +148,7 @@ export class Shards {
   }
 
   async *#rows<T>(query: object, list: List<T>, asset?: string): AsyncGenerator<OnShard<T>> {
-    const local = ['sort', 'as_of', 'cursor', 'min_height'].find((it) => Object(checkedObject(query))[it] !== undefined)
+    const local = ['sort', 'as_of', 'cursor', 'min_height'].find((it) => Object(ownMembers(query))[it] !== undefined)
     if (local) throw new TypeError(`${local} holds within one shard: use the client of that shard`)
     for (const { shard, value: pages } of await this.each(async (it) => this.#pages(it, list, asset))) {
       for await (const { items, as_of: height } of pages) yield* items.map((value) => ({ shard, height, value }))

@@ -5,7 +5,7 @@ import { Group } from '../group.js'
 import { hasUsed } from '../idempotency.js'
 import type { PublicKey, Signer } from '../keys.js'
 import { checkedMove, type Move, type Moved, together } from '../moves.js'
-import { ownOptions } from '../options.js'
+import { ownMembers, ownOptions } from '../options.js'
 import { checkedTransfer, checkFuture, Payment, type Transfer } from '../payment.js'
 import { checkSide, type Expected } from '../review.js'
 import type { Sent } from '../sending.js'
@@ -130,7 +130,10 @@ export class ShardedWallet {
       const wallet = this.#keys.length === 1 ? this : new ShardedWallet(this.shards, signer)
       moves.push(...(await wallet.#moveFirst(part, transfer)))
     }
-    return { ...answered(target, { ...transfer, asset: await idOn(this.#set, target, transfer.asset) }), moves }
+    return {
+      ...answered(target, { ...ownMembers(transfer), asset: await idOn(this.#set, target, transfer.asset) }),
+      moves,
+    }
   }
 
   /** Offers a swap on a shard where the other party has its side. The own side moves there first. */
@@ -191,7 +194,7 @@ export class ShardedWallet {
   async #moveFirst(part: ShardMove, payment: Transfer): Promise<Moved[]> {
     const [home, asset] = await locate(this.#set, part.asset)
     // A payment that cannot be sealed must not move shares.
-    await Payment.of(home, { ...payment, asset }, this.#keys, {})
+    await Payment.of(home, { ...ownMembers(payment), asset }, this.#keys, {})
     try {
       return await withLeastMetadata(home, { asset, seal: payment.seal }, (metadata, seal) =>
         this.move({ ...part, metadata, seal }),
@@ -221,12 +224,12 @@ export class ShardedWallet {
   async #localSide<T extends Expected>(shard: Shard, side: T): Promise<T> {
     checkSide(side)
     const [gives, gets] = [await this.#local(shard, side.gives), await this.#local(shard, side.gets)]
-    return { ...side, gives, gets, metadata: await this.#local(shard, side.metadata) }
+    return { ...ownMembers(side), gives, gets, metadata: await this.#local(shard, side.metadata) }
   }
 
   async #local<T>(shard: Shard, values: Record<string, T> = {}): Promise<Record<string, T>> {
     const local: Record<string, T> = {}
-    for (const [asset, value] of Object.entries(values)) {
+    for (const [asset, value] of Object.entries(ownMembers(values))) {
       const id = await idOn(this.#set, shard, asset)
       if (id in local) throw new TypeError('the swap names an asset twice, once by the id of its voucher')
       local[id] = value

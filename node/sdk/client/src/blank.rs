@@ -49,7 +49,10 @@ fn blank(schema: &Value) -> Value {
         Some("string") => {
             "-".repeat(schema["minLength"].as_u64().unwrap_or(0).min(LENGTH_MAX) as usize).into()
         }
-        Some("integer" | "number") => json!(schema["minimum"].as_u64().unwrap_or(0)),
+        Some("integer" | "number") if schema["minimum"].as_f64() > Some(0.0) => {
+            schema["minimum"].clone()
+        }
+        Some("integer" | "number") => json!(0),
         Some("boolean") => json!(false),
         Some("array") => json!([]),
         Some("object") => {
@@ -60,5 +63,17 @@ fn blank(schema: &Value) -> Value {
             required.map(|name| (name, blank(inner(name)))).collect()
         }
         _ => Value::Null,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_blank_number_is_zero_or_the_minimum() {
+        let found = [json!(-5), json!(0.01), json!(3)]
+            .map(|it| blank(&json!({"type": "number", "minimum": it})));
+        assert_eq!(found, [json!(0), json!(0.01), json!(3)]);
     }
 }

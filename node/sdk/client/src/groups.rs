@@ -105,7 +105,8 @@ fn outcome(answer: &Response, members: &[Parsed]) -> Result<Vec<Sent>> {
         return Err(answer.invalid(fault));
     }
     let reasons = reports.iter().filter_map(|report| report.reason.as_ref());
-    let Some(cause) = reasons.min_by_key(|reason| reason.code == ErrorCode::GroupRefused) else {
+    let consequences = [ErrorCode::GroupRefused, ErrorCode::GroupIncomplete];
+    let Some(cause) = reasons.min_by_key(|reason| consequences.contains(&reason.code)) else {
         let sent = reports.iter().zip(members).map(|(report, member)| {
             Ok(Sent { asset: member.asset(), ..Sent::of(report, answer, member.bytes())? })
         });
@@ -169,6 +170,7 @@ mod tests {
             ([unknown, committed], "committed"),
             ([["INPUT_PENDING"; 2], committed], "committed"),
             ([refused, refused], "DOUBLE_SPEND"),
+            ([["GROUP_INCOMPLETE", "DOUBLE_SPEND"]; 2], "DOUBLE_SPEND"),
             ([refused, unknown], "unknown"),
             ([half, refused], "unknown"),
         ];

@@ -23,8 +23,8 @@ pub fn has_field(transaction: &[u8], path: &str) -> bool {
     field(&mut parse(transaction), path).is_some()
 }
 
-/// The fields of a transaction that have this path, without regard to case and gaps between words. If none has it exactly,
-/// also those whose path ends with its letters and digits, such as `data.lines[].unitPrice` for `data.unit_price`.
+/// The fields of a transaction that have this path, without regard to case and gaps between words. If neither data nor
+/// metadata has that member, also those whose path ends with its letters and digits, such as `data.lines[].unitPrice` for `data.unit_price`.
 pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
     fn collect(value: &Value<'_>, path: &str, paths: &mut Vec<String>) {
         for element in value.as_array().unwrap_or_default() {
@@ -42,7 +42,9 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
     if let Some(start) = root.get(part).or_else(|| root.get("asset")?.get(part)) {
         collect(start, part, &mut paths);
     }
-    if paths.iter().any(|it| it == path) {
+    let member = &path[part.len()..];
+    let twin = format!("{}{member}", if part == "data" { "metadata" } else { "data" });
+    if paths.iter().any(|it| it == path) || has_field(transaction, &twin) {
         let plain = |it: &str| {
             let is_gap = |it: char| it.is_whitespace() || it == '_' || it == '-';
             (it.contains("._"), it.replace(is_gap, "").to_lowercase())
@@ -50,14 +52,20 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
         paths.retain(|it| plain(it) == plain(path));
     } else {
         // Earlier commands declared `asset.price` as `data.asset.price`.
-        let wanted = folded(path[part.len()..].trim_start_matches(".asset."));
-        // A column often has its unit in parentheses.
-        let is_near = |end: &str| {
-            folded(end) == wanted || end.rsplit_once('(').is_some_and(|it| folded(it.0) == wanted)
-        };
+        let wanted = member.trim_start_matches(".asset.");
+        let is_near =
+            |end: &str| folded(end) == folded(wanted) || without_unit(end) == without_unit(wanted);
         paths.retain(|it| it.match_indices('.').any(|(at, _)| is_near(&it[at..])));
     }
     paths
+}
+
+/// A column often has its unit in brackets.
+fn without_unit(name: &str) -> String {
+    name.split([')', ']', '）'])
+        .filter_map(|it| it.split(['(', '[', '（']).next())
+        .map(folded)
+        .collect()
 }
 
 /// The letters and digits of a name, in lower case and without accents.

@@ -51,7 +51,12 @@ impl ClassDefinition {
 
     /// Takes that demand back.
     pub fn unseal(&mut self, name: &str) {
-        self.sealed.retain(|it| !paths_of(name).contains(&it.field));
+        // The last release took `asset.price` for a bare name.
+        let literal = vec![format!("data.{name}"), format!("metadata.{name}")];
+        let is_literal =
+            name.starts_with("asset.") && self.sealed.iter().any(|it| literal.contains(&it.field));
+        let paths = if is_literal { literal } else { paths_of(name) };
+        self.sealed.retain(|it| !paths.contains(&it.field));
     }
 
     /// Checks the fields that the `current` version lacks, so that a class with a mistake can still change.
@@ -146,7 +151,10 @@ impl ClassDefinition {
 /// Whether a path has the marks of another syntax, or a root in another case.
 fn is_malformed(path: &str) -> bool {
     let first = path.split('.').nth(1).unwrap_or_default().to_lowercase();
-    path.contains(['[', ']', '*', '$', '/', ',']) || ["data", "metadata"].contains(&first.as_str())
+    path.contains(['[', ']', '*', '$', '/', ',', ';'])
+        || path.starts_with("data.Asset.")
+        || path.starts_with("data.ASSET.")
+        || ["data", "metadata"].contains(&first.as_str())
 }
 
 /// Whether a schema allows one of these types.
