@@ -1,6 +1,7 @@
 // Finds the shard of an asset or a transaction.
 import { hasCode, Rejected, ShardError, unlessAbsent } from '../errors.js'
 import { hasAsset } from '../links.js'
+import { creation } from '../reads.js'
 import type { Signed } from '../signed.js'
 import { voucherId } from '../terms.js'
 import { needed, type Shard, type ShardSet } from './list.js'
@@ -11,8 +12,11 @@ export async function locate(set: ShardSet, asset: string): Promise<[Shard, stri
   if (known) return [set.named(known[0]), known[1]]
   const creator = await unlessAbsent(having(set, asset))
   const found: [Shard, string] | undefined = creator ? [creator, asset] : await locateVoucher(set, asset)
-  if (!found || !(await hasAsset(...found)))
+  if (!found || !(await hasAsset(...found))) {
+    // For the id of a transfer, this throws an error that names the asset.
+    if (creator) await creation(creator, asset)
     throw new Rejected(`no shard has the asset ${asset}`, { code: 'NOT_FOUND' })
+  }
   set.remember(asset, ...found)
   return found
 }
