@@ -71,9 +71,9 @@ sed -e '/^ready$/d' -e 's/^/  /' "$work/dev.log"
 success "four validators run, each with its own key and its own copy of the ledger"
 
 heading "Alice creates an asset"
-"$cairn" key new --out "$work/alice.key" >/dev/null
-"$cairn" key new --out "$work/bob.key" >/dev/null
-"$cairn" key new --out "$work/carol.key" >/dev/null
+"$cairn" --output json key new --out "$work/alice.key" >/dev/null
+"$cairn" --output json key new --out "$work/bob.key" >/dev/null
+"$cairn" --output json key new --out "$work/carol.key" >/dev/null
 public() { "$cairn" --output json key show "$1" | field public_key; }
 bob=$(public "$work/bob.key")
 carol=$(public "$work/carol.key")
