@@ -47,13 +47,8 @@ fn a_new_address_reaches_the_others_by_an_election() {
         let id = election["asset_id"].as_str().unwrap();
         shell.says(&["federation", "approve", id, "--key", &key]);
     }
-    let node = &mut federation.nodes[3];
-    node.stop();
-    node.edit_config(|config| {
-        config.replace(&format!(":{}\"", node.mesh), &format!(":{address}\""))
-    });
-    node.mesh = address;
-    node.start_and_serve();
+    let configured = federation.nodes[3].mesh;
+    listen_at(&mut federation.nodes[3], address);
     // One of them has followed the election, and the other has read it from its blocks.
     for node in [&federation.nodes[0], &federation.nodes[3]] {
         shows(
@@ -66,4 +61,15 @@ fn a_new_address_reaches_the_others_by_an_election() {
     }
     federation.nodes[0].kill();
     federation.nodes[3].commits();
+
+    // The others have no quorum without it, and find it where their configuration says.
+    listen_at(&mut federation.nodes[3], configured);
+    federation.nodes[3].commits();
+}
+
+fn listen_at(node: &mut Node, port: u16) {
+    node.stop();
+    node.edit_config(|config| config.replace(&format!(":{}\"", node.mesh), &format!(":{port}\"")));
+    node.mesh = port;
+    node.start_and_serve();
 }

@@ -110,7 +110,7 @@ impl Liar {
             (mesh_of_the_fourth(federation), free_ports(), key_of(observer));
         let (own, public) = (config.peers[3].clone(), key.public());
         runtime.spawn(async move {
-            let honest = SourceConnection::dial(&own.address, config.chain, key.into()).await;
+            let honest = SourceConnection::dial(&own.addresses[0], config.chain, key.into()).await;
             let mesh = Mesh::new(MeshConfig { peers: vec![own], me: 0, ..config });
             mesh.serve_observers(Arc::new(Self(public, honest.unwrap())));
             mesh.start(tokio::net::TcpListener::bind(("127.0.0.1", port)).await.unwrap());

@@ -66,7 +66,7 @@ pub(super) struct Connections {
     pub(super) events: broadcast::Sender<PeerEvent>,
     pub(super) identity: Identity,
     pub(super) hello: Hello,
-    pub(super) addresses: BTreeMap<Peer, String>,
+    pub(super) addresses: BTreeMap<Peer, Vec<String>>,
     pub(super) consensus_keys: OnceLock<ConsensusKeys>,
     /// Keys that may send inquiries, and nothing else.
     pub(super) former_members: Mutex<Vec<PublicKey>>,
@@ -96,7 +96,7 @@ impl Connections {
         members: Members,
         me: Peer,
         credential: SharedCredential,
-        addresses: BTreeMap<Peer, String>,
+        addresses: BTreeMap<Peer, Vec<String>>,
         incarnation: u64,
     ) -> Arc<Self> {
         let tally = Arc::new(Tally::new());
@@ -375,7 +375,8 @@ pub(super) fn start(connections: &Arc<Connections>, tasks: &Tasks, listener: Tcp
         if peer == connections.me {
             continue;
         }
-        let Some(address) = connections.addresses.get(&peer).cloned() else {
+        let Some(addresses) = connections.addresses.get(&peer).filter(|it| !it.is_empty()).cloned()
+        else {
             if connections.dials(peer) {
                 tracing::warn!(
                     target: "cairn_node::mesh::links", peer = connections.name(peer),
@@ -387,9 +388,9 @@ pub(super) fn start(connections: &Arc<Connections>, tasks: &Tasks, listener: Tcp
         let connector =
             TlsConnector::from(connections.identity.client(Some(*key), Some(tls::KEY_PROOF)));
         if connections.dials(peer) {
-            tasks.spawn(dial(Arc::clone(connections), peer, address, connector));
+            tasks.spawn(dial(Arc::clone(connections), peer, addresses, connector));
         } else {
-            tasks.spawn(ask_to_be_dialled(Arc::clone(connections), peer, address, connector));
+            tasks.spawn(ask_to_be_dialled(Arc::clone(connections), peer, addresses, connector));
         }
     }
 }
@@ -470,7 +471,14 @@ async fn finish_handshake(
     }
 }
 
-async fn dial(connections: Arc<Connections>, peer: Peer, address: String, connector: TlsConnector) {
+/// Tries the addresses in turn; the member key proves who answers. It stays at one that gave a stable connection, and
+/// at one that refuses this process, because that notice must be renewed before it expires.
+async fn dial(
+    connections: Arc<Connections>,
+    peer: Peer,
+    mut addresses: Vec<String>,
+    connector: TlsConnector,
+) {
     let dial_now = &connections.dial_now[usize::from(peer)];
     let mut backoff = DIAL_BACKOFF;
     loop {
@@ -479,7 +487,7 @@ async fn dial(connections: Arc<Connections>, peer: Peer, address: String, connec
         if let Some(connection) = connections.to(peer) {
             connection.closed().await;
         }
-        let shaken = match look_up(&address).await {
+        let shaken = match look_up(&addresses[0]).await {
             Ok(found) => {
                 let shake = async {
                     let stream = tokio::select! {
@@ -505,10 +513,19 @@ async fn dial(connections: Arc<Connections>, peer: Peer, address: String, connec
                     backoff.reset();
                 } else {
                     is_refused = connections.is_reported_by(peer);
+                    if !is_refused {
+                        addresses.rotate_left(1);
+                    }
                 }
             }
-            Ok(None) => continue,
-            Err(error) => connections.failed(&connections.name(peer), &error),
+            Ok(None) => {
+                addresses.rotate_left(1);
+                continue;
+            }
+            Err(error) => {
+                connections.failed(&connections.name(peer), &error);
+                addresses.rotate_left(1);
+            }
         }
         tokio::select! {
             () = sleep(pause(&mut backoff, is_refused)) => {}
@@ -523,7 +540,7 @@ async fn dial(connections: Arc<Connections>, peer: Peer, address: String, connec
 async fn ask_to_be_dialled(
     connections: Arc<Connections>,
     peer: Peer,
-    address: String,
+    mut addresses: Vec<String>,
     connector: TlsConnector,
 ) {
     let mut backoff = ASK_BACKOFF;
@@ -531,6 +548,7 @@ async fn ask_to_be_dialled(
         if connections.to(peer).is_some() {
             backoff.reset();
         } else {
+            let address = addresses[0].clone();
             let ask = async {
                 let found = look_up(&address).await?;
                 let stream = TcpStream::connect(&found[..]).await?;
@@ -550,6 +568,10 @@ async fn ask_to_be_dialled(
                 && connections.to(peer).is_none()
             {
                 connections.serve(remote, stream).await;
+            }
+            // A notice must be renewed before it expires.
+            if !connections.is_reported_by(peer) {
+                addresses.rotate_left(1);
             }
         }
         sleep(pause(&mut backoff, connections.is_reported_by(peer))).await;

@@ -45,7 +45,7 @@ mod tests {
     fn guest(number: u32) -> Contact {
         let mut key = [0; 32];
         key[..4].copy_from_slice(&number.to_be_bytes());
-        Contact { name: number.to_string(), member_key: PublicKey(key), address: String::new() }
+        Contact { name: number.to_string(), member_key: PublicKey(key), addresses: Vec::new() }
     }
 
     #[test]

@@ -161,14 +161,24 @@ pub struct Contact {
     pub name: String,
     /// The key that it has to prove.
     pub member_key: PublicKey,
-    /// Where it listens, as host:port; resolved at each attempt to connect. Empty if it is not known.
-    pub address: String,
+    /// Where it may listen, as host:port. They are tried in turn, and resolved at each attempt to connect.
+    pub addresses: Vec<String>,
 }
 
 impl Contact {
-    /// A validator and its address.
+    /// A validator and its address, which is empty if it is not known.
     pub fn new(validator: Validator, address: String) -> Self {
-        Self { name: validator.name, member_key: validator.member_key, address }
+        Self { name: validator.name, member_key: validator.member_key, addresses: Vec::new() }
+            .or_at(address)
+    }
+
+    /// Adds an address, unless it is empty or known.
+    #[must_use]
+    pub fn or_at(mut self, address: String) -> Self {
+        if !address.is_empty() && !self.addresses.contains(&address) {
+            self.addresses.push(address);
+        }
+        self
     }
 }
 
@@ -267,8 +277,7 @@ impl Mesh {
             is_guest,
             has_fixed_indexes,
         };
-        let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.address));
-        let addresses = addresses.filter(|(_, address)| !address.is_empty()).collect();
+        let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.addresses)).collect();
         Self::among(members, me, config.member_key.into(), addresses, config.incarnation)
     }
 
@@ -276,7 +285,7 @@ impl Mesh {
         members: Members,
         me: Peer,
         credential: SharedCredential,
-        addresses: BTreeMap<Peer, String>,
+        addresses: BTreeMap<Peer, Vec<String>>,
         incarnation: u64,
     ) -> Arc<Self> {
         assert_eq!(
@@ -370,9 +379,14 @@ impl Mesh {
         tokio::time::timeout(within, answer).await.ok()?.ok()
     }
 
-    /// Where a peer listens, if that is known.
+    /// The first address of a peer, if one is known.
     pub fn address(&self, peer: Peer) -> Option<&str> {
-        self.connections.addresses.get(&peer).map(String::as_str)
+        self.addresses(peer).first().map(String::as_str)
+    }
+
+    /// All addresses at which a peer is tried.
+    pub fn addresses(&self, peer: Peer) -> &[String] {
+        self.connections.addresses.get(&peer).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// Whether there is a connection to that peer.

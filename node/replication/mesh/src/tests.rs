@@ -93,7 +93,7 @@ fn node(
 }
 
 fn unstarted(members: Members, me: Peer, key: &SigningKey, at: &[String]) -> Node {
-    let others = at.iter().cloned().enumerate().map(|(n, at)| (n as Peer, at));
+    let others = at.iter().cloned().enumerate().map(|(n, at)| (n as Peer, vec![at]));
     let mesh = Mesh::among(
         members,
         me,
@@ -223,6 +223,20 @@ async fn a_key_that_the_genesis_does_not_name_is_refused() {
     let honest = node(members(2, 1), 0, &key(0), listeners.pop().unwrap(), &at);
     eventually("refused", || honest.mesh.counters().unauthenticated > 0).await;
     assert!(honest.mesh.connected().is_empty() && impostor.mesh.connected().is_empty());
+}
+
+#[tokio::test]
+async fn a_peer_is_found_at_its_second_address_when_a_stranger_has_the_first() {
+    let (mut listeners, at) = listeners(3).await;
+    let _moved = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &[]);
+    let mut other = members(2, 1);
+    other.keys[1] = key(66).public();
+    let stranger = node(other, 1, &key(66), listeners.pop().unwrap(), &[]);
+    let addresses = BTreeMap::from([(1, at[1..].to_vec())]);
+    let first = Mesh::among(members(2, 1), 0, SharedCredential::of(&key(0)), addresses, 7);
+    first.start(listeners.pop().unwrap());
+    eventually("connected", || first.connected() == [1]).await;
+    assert_eq!(stranger.mesh.counters().connects, 0);
 }
 
 #[tokio::test]
@@ -489,7 +503,7 @@ async fn a_member_that_does_not_know_that_it_is_a_guest_is_connected() {
     validator.mesh.admit(vec![Contact {
         name,
         member_key: key(1).public(),
-        address: String::new(),
+        addresses: Vec::new(),
     }]);
     eventually("it is connected", || returning.mesh.connected().contains(&0)).await;
     let answer = returning.mesh.ask(0, Channel::Chain, Bytes::from_static(b"ab"), DEADLINE).await;

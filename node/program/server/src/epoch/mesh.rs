@@ -31,7 +31,8 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// An address that a block has set counts before a configured one.
+    /// An address that a block has set is tried before a configured one. That one is needed after a restore at
+    /// other addresses, when there is no quorum to elect them.
     ///
     /// # Errors
     /// When a validator's address is not known, and no block can set it.
@@ -44,12 +45,11 @@ impl Peers {
         let tip = history.tip();
         let record = tip.record();
         let contact = |Member { validator, address }| {
-            let configured = || config.peers.get(&validator.name).cloned().unwrap_or_default();
-            let address = Some(address).filter(|it| !it.is_empty()).unwrap_or_else(configured);
-            Contact::new(validator, address)
+            let configured = config.peers.get(&validator.name).cloned().unwrap_or_default();
+            Contact::new(validator, address).or_at(configured)
         };
         let mut contacts: Vec<_> = record.members().map(contact).collect();
-        for missing in contacts.iter().filter(|it| it.address.is_empty()) {
+        for missing in contacts.iter().filter(|it| it.addresses.is_empty()) {
             if !may_have_changed(config, genesis) && missing.member_key != own.public() {
                 return Err(missing_address(&missing.name));
             }
@@ -58,7 +58,7 @@ impl Peers {
         let me = contacts.iter().position(|it| it.member_key == own.public());
         if me.is_none() {
             let (name, member_key) = (config.name.clone(), own.public());
-            contacts.push(Contact { name, member_key, address: String::new() });
+            contacts.push(Contact { name, member_key, addresses: Vec::new() });
         }
         let index = me.unwrap_or(contacts.len() - 1);
         let index = Peer::try_from(index).expect("a chain has at most 128 validators");
@@ -87,7 +87,7 @@ impl MeshOpener {
             Role::Guest => true,
         };
         let others = (0..).zip(&peers.contacts).filter(|(index, _)| *index != peers.me);
-        for (_, Contact { name, .. }) in others.filter(|(_, it)| it.address.is_empty()) {
+        for (_, Contact { name, .. }) in others.filter(|(_, it)| it.addresses.is_empty()) {
             // The validator whose name is smaller connects to the other one.
             if is_guest || node.config.name < *name {
                 tracing::error!(target: LOG_TARGET, validator = %name, "there is no connection to this validator, because its address is not known: add it to [peers] and restart");

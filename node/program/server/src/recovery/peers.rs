@@ -86,7 +86,10 @@ impl ChainRecovery {
                 AskError::Declined { reason, .. } => {
                     reason.chars().filter(|it| !it.is_control()).take(REASON_CHARS_MAX).collect()
                 }
-                AskError::Disconnected(_) => "it is not connected".to_owned(),
+                AskError::Disconnected(_) => match epoch.mesh.addresses(peer) {
+                    [] => "it is not connected".to_owned(),
+                    tried => format!("it is not connected (tried at {})", tried.join(" and ")),
+                },
                 AskError::Silent(_) => "it does not answer".to_owned(),
             })
         };
