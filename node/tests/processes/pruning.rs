@@ -194,3 +194,31 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
         ends_as_abandoned(node, recovery);
     }
 }
+
+#[test]
+fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
+    let mut federation = Federation::found_changing("pruned-volume", 4, 4);
+    federation.nodes.iter_mut().for_each(restart_pruning);
+    all_vote(&federation.nodes);
+    let (home, first) = (federation.scratch.0.clone(), &federation.nodes[0]);
+    let shell = Shell::at(&home, first.api);
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    (0..2).for_each(|_| _ = first.commits());
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{}", first.admin));
+    run(&shell, "backup verify backup --genesis trusted.json");
+    let backed_up = first.end().unwrap();
+    (0..18).for_each(|_| _ = first.commits());
+    let last = first.end().unwrap();
+    for node in &federation.nodes {
+        reports(node, "relies on the backup", |it| it.pruned_to >= 2);
+    }
+
+    let node = &mut federation.nodes[3];
+    node.kill();
+    empty(node);
+    node.start();
+    until("the new volume is ready", || node.status().filter(|it| it["ready"] == true));
+    for height in backed_up + 1..last {
+        assert!(node.block(height).is_some(), "it lacks block {height}");
+    }
+}

@@ -176,11 +176,8 @@ impl Pruner {
             return Ok(None);
         };
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
-        let cannot_fetch = self.first_absent().is_some_and(|it| copies.have_dropped(it));
-        let mut holds = vec![(
-            if cannot_fetch { copies.existing() } else { copies.lasting() },
-            copies.shortfall(),
-        )];
+        // A node that joins relies on no validator that prunes either, whose volume may be replaced next.
+        let mut holds = vec![(copies.lasting(), copies.shortfall())];
         // Programs without protocol 3 cannot catch up with peers that prune.
         if !facts.history.rules().has_erasure() {
             holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];

@@ -347,7 +347,7 @@ impl Embedded {
 
     /// See [`Snapshots::first_absent`].
     pub fn first_absent(&self) -> Option<Height> {
-        self.blocks.damage().absent.first().copied()
+        self.blocks.damage().first_absent()
     }
 
     /// See [`Snapshots::absent_count`].

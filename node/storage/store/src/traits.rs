@@ -244,7 +244,8 @@ pub trait Maintenance {
 
     /// Drops the blocks up to a height, but never the last one. Returns [`StoreReader::pruned_to`].
     /// A node that prunes calls it regularly from its start on, also with an unchanged height. A store
-    /// that began with a snapshot needs no dropped block fetched. The embedded one drops all before it or none.
+    /// that began with a snapshot needs no dropped block fetched. The embedded one drops nothing until it has
+    /// the blocks that stay, which [`Snapshots::first_absent`] names first from now on.
     ///
     /// # Errors
     /// When what must outlive the blocks cannot be written now. The call may be repeated.
@@ -287,7 +288,8 @@ pub trait Snapshots {
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError>;
 
-    /// The first block before the installed snapshot that was not fetched yet.
+    /// The first block before the installed snapshot that was not fetched yet. Blocks that wait for
+    /// [`Maintenance::prune`] come last.
     fn first_absent(&self) -> Option<Height>;
 
     /// The number of such blocks.

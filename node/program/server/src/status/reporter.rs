@@ -453,6 +453,8 @@ impl StatusReporter {
         let is_alone = self.set.validators().len() == 1;
         // With a new volume it passes through earlier epochs, in which too few peers may connect to prove a height.
         let may_lag = matches!(self.role, Role::WithoutKey(_)) && chain.best_peer == Height(0);
+        let is_at_start = chain.tip.height <= self.history.tip().changed();
+        let may_lack_copies = may_lag && is_at_start && self.history.prunes();
         if let Some(why) = unavailable_because {
             Some(format!("the store cannot be reached: {why}"))
         } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
@@ -475,7 +477,7 @@ impl StatusReporter {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if !is_alone
             && (may_lag || self.mesh.connected().is_empty())
-            && self.since.elapsed() < PEERS_WITHIN
+            && waits_for_peers(self.since.elapsed(), may_lack_copies)
         {
             Some("no peer has answered yet".to_owned())
         } else {
@@ -510,6 +512,12 @@ impl StatusReporter {
     }
 }
 
+/// Whether a validator that does not know the height of the chain is still not ready. Where validators prune, a new
+/// volume waits without a limit: once it is ready the next one may be replaced, with the last copy of some blocks.
+fn waits_for_peers(waited: Duration, may_lack_copies: bool) -> bool {
+    may_lack_copies || waited < PEERS_WITHIN
+}
+
 /// Updates the metrics of damage in the store and the search index, and returns their sums.
 pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
     let DamageCounts { blocks, damaged, repaired, read_ms } = store.damage_counts();
@@ -520,4 +528,16 @@ pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts
     advance_to(&metrics.store_repaired, repaired + search);
     metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
     DamageCounts { blocks, damaged: damaged + search, repaired: repaired + search, read_ms }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_alone_makes_no_new_volume_of_a_pruning_validator_ready() {
+        assert!(waits_for_peers(Duration::MAX, true));
+        assert!(waits_for_peers(Duration::ZERO, false));
+        assert!(!waits_for_peers(PEERS_WITHIN, false));
+    }
 }

@@ -94,8 +94,8 @@ impl Copier<'_> {
 
     fn install_snapshot(&self) -> Result<(), Setback> {
         let (tip, _) = self.source.tip();
-        // An embedded source has only recent states, and an embedded copy takes all earlier blocks or none. The store
-        // in TiKV has neither limit.
+        // An embedded source has only recent states, and an embedded copy prunes only once it has all blocks that
+        // stay. The store in TiKV has neither limit.
         let height = match self.kind {
             StoreKind::Tikv => tip.height,
             StoreKind::Embedded => self.source.pruned_to().next(),

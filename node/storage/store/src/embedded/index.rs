@@ -318,9 +318,11 @@ impl Index {
         let mut certain = Vec::with_capacity(statuses.len());
         for (id, status) in statuses {
             let is_refused = matches!(status, TransactionStatus::Refused { .. });
-            if !is_refused
-                || !matches!(self.status(&id)?, Some(TransactionStatus::Committed { .. }))
-            {
+            let prevails = |known: TransactionStatus| match known {
+                TransactionStatus::Committed { .. } => true,
+                TransactionStatus::Refused { place } => place.height > status.place().height,
+            };
+            if !is_refused || !self.status(&id)?.is_some_and(prevails) {
                 certain.push((id, status));
             }
         }

@@ -48,7 +48,9 @@ impl Embedded {
         self.chunks.last_spent.enable();
         self.chunks.last_spent.save();
         let to = to.min(Height(self.state.read().tip.height.0.saturating_sub(1)));
-        if to > log.pruned_to() && self.index.partial_to().is_none_or(|last| last <= to.next()) {
+        // The index of a pruned store has the rows of all blocks that stay, so these are fetched first.
+        let lacks_kept = self.blocks.damage().want_above(to);
+        if to > log.pruned_to() && !lacks_kept {
             self.check_running()?;
             let mut bytes = 0;
             log.visit(log.pruned_to().next()..=to, |_, span| bytes += span.bytes());
@@ -105,13 +107,23 @@ impl Embedded {
     }
 
     /// Gives the index that came with the snapshot after block `last` the rows that a pruned one has:
-    /// those of that block, and the owners of the unspent outputs.
+    /// those of the blocks above `to`, and the owners of the unspent outputs.
     fn complete_partial_index(&self, last: Height, to: Height) -> Result<(), StoreError> {
-        if last > to {
-            let parse = || self.blocks.reader().parse(last, last).remove(0);
-            let (header, rows) = self.blocks.of_block(last, parse)?;
-            let block = (header.id(), Arc::new(rows));
-            self.write_index(|index| index.add_earlier(&header.chain, block))?;
+        let (mut blocks, mut weight) = (Vec::new(), 0);
+        for height in (to.next().0..=last.0).map(Height) {
+            self.check_running()?;
+            let parse = || self.blocks.reader().parse(height, height).remove(0);
+            let (header, rows) = self.blocks.of_block(height, parse)?;
+            weight += rows.len() + 1;
+            blocks.push((header.id(), Arc::new(rows)));
+            if weight >= BATCH_ROWS || height == last {
+                self.write_index(|index| index.add_earlier(&header.chain, &blocks))?;
+                blocks.clear();
+                weight = 0;
+            }
+        }
+        if last > to.next() {
+            self.state_files.record_places();
         }
         let mut rows = OwnerRows::default();
         for partition in 0..PARTITIONS {

@@ -67,13 +67,13 @@ impl Index {
         Ok(())
     }
 
-    /// Writes the rows of a block that is not above its height.
+    /// Writes the rows of blocks that are not above its height.
     pub(in crate::embedded) fn add_earlier(
         &self,
         chain: &ChainId,
-        block: Stored,
+        blocks: &[Stored],
     ) -> Result<(), StoreError> {
-        self.write_marked(&[block], &self.mark(chain)?.encode(chain))
+        self.write_marked(blocks, &self.mark(chain)?.encode(chain))
     }
 
     pub(in crate::embedded) fn add_owners(&self, rows: OwnerRows) -> Result<(), StoreError> {

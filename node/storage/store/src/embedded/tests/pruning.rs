@@ -103,3 +103,19 @@ fn a_pruned_store_that_is_behind_takes_a_snapshot() {
     assert_eq!(store.first_absent(), Some(Height(1)));
     joining::complete(&store, &scenario);
 }
+
+#[test]
+fn a_store_that_joins_and_prunes_fetches_the_blocks_that_stay() {
+    let (source, scenario) = stored_scenario();
+    let source = open(&source.0, &scenario.federation).unwrap();
+    let (scratch, store) = joined(&scenario, &source, 3);
+    scenario.federation.commit(&*store, &scenario.blocks[3].body);
+    assert_eq!(store.prune(Height(1)).unwrap(), Height(0));
+    assert_eq!(store.first_absent(), Some(Height(2)));
+    store.repair(&scenario.blocks[1]).unwrap();
+    assert!(store.incomplete_because().is_some());
+    assert_eq!(store.prune(Height(1)).unwrap(), Height(1));
+    scenario.check_pruned(&*store, 1);
+    drop(store);
+    scenario.check_pruned(&open(&scratch.0, &scenario.federation).unwrap(), 1);
+}
