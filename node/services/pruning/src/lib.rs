@@ -164,13 +164,14 @@ impl Pruner {
     ) -> Result<Option<(u64, String)>, StoreError> {
         let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
         let Some(retention) = &self.retention else {
-            // It stops waiting for blocks that no validator has. It has none of them, so it drops nothing.
-            let are_gone = facts.all_answered
-                && copies.have_dropped(Height(1))
-                && facts.ranges.iter().all(|(_, it)| it.after > Height(0));
-            if let Some(to) =
-                joined_after.filter(|_| are_gone && self.first_absent() == Some(Height(1)))
-            {
+            // It stops waiting for blocks that no validator has. It never gives up history of its own.
+            let gives_up = self.first_absent().is_some_and(|lacking| {
+                facts.all_answered
+                    && copies.have_dropped(lacking)
+                    && facts.ranges.iter().all(|(_, it)| it.after >= lacking)
+                    && has_only_changes_before(&*self.store, lacking)
+            });
+            if let Some(to) = joined_after.filter(|_| gives_up) {
                 self.store.prune(to)?;
             }
             return Ok(None);
@@ -222,6 +223,12 @@ impl Pruner {
 /// The height before the snapshot with which a store began, while it lacks earlier blocks.
 fn joined_after(store: &dyn Store) -> Option<Height> {
     store.snapshot_height().map(|it| Height(it.0.saturating_sub(1)))
+}
+
+/// Whether all blocks before a height changed the federation. Validators that prune keep and serve copies of those.
+fn has_only_changes_before(store: &dyn Store, height: Height) -> bool {
+    (1..height.0)
+        .all(|it| matches!(store.header(Height(it)), Ok(Some(own)) if own.changes_federation()))
 }
 
 /// Whether a block is not the store's own, as far as the store has blocks to compare it with.

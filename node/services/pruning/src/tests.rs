@@ -1,4 +1,4 @@
-use cairn_store::{StoreReader, memory::MemoryStore, testing::Federation};
+use cairn_store::{StoreReader, StoreWriter, memory::MemoryStore, testing::Federation};
 
 use super::{backup::BackupClaim, *};
 
@@ -68,5 +68,20 @@ fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
         BackupClaim { certified: 4, ..good },
     ] {
         assert!(claim.covers(&store, chain).is_err(), "{claim:?}");
+    }
+}
+
+#[test]
+fn changes_of_the_federation_are_no_history_to_keep() {
+    let federation = Federation::newest(4);
+    for is_change in [false, true] {
+        let store = MemoryStore::new(&federation.genesis);
+        let (block, changes) = federation.decide(&store, &[]);
+        let mut block = Arc::unwrap_or_clone(block);
+        block.header.federation.as_mut().unwrap().next.0[0] ^= u8::from(is_change);
+        block.certificate = federation.certify(&block.header);
+        store.commit(&Arc::new(block), &changes).unwrap();
+        let found = [1, 2, 3].map(|it| has_only_changes_before(&store, Height(it)));
+        assert_eq!(found, [true, is_change, false]);
     }
 }
