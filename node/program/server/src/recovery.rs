@@ -184,6 +184,7 @@ impl ChainRecovery {
         Ok(Report {
             height: tip.height,
             block: tip.block,
+            pruned_to: self.store.pruned_to(),
             quorum: self.sees_quorum(without),
             registration: self.own_registration(without)?.map(hex::encode),
             round: promised.round(),

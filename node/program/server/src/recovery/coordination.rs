@@ -90,8 +90,12 @@ impl ChainRecovery {
                 join_all(asked.iter().map(|peer| self.ask(&epoch, *peer, &request))).await;
             let (tip, _) = self.store.tip();
             let (mut reports, mut missing) = (Reports::new(), Vec::new());
+            let mut stored = Vec::new();
             for (peer, answer) in asked.iter().zip(answers) {
                 let name = epoch.name(*peer);
+                if let Ok(Report { pruned_to, height, .. }) = &answer {
+                    stored.push((name, *pruned_to, *height));
+                }
                 match answer {
                     Ok(Report { height, .. }) if height != tip.height => {
                         missing
@@ -108,6 +112,7 @@ impl ChainRecovery {
                 return Ok(reports);
             }
             if since.elapsed() > CAUGHT_UP_WITHIN {
+                missing.extend(pruning_advice(&stored));
                 return Err(format!("{}. {LEAVE_OUT}", missing.join("; ")));
             }
             tokio::time::sleep(ASK_AGAIN_AFTER).await;
@@ -303,4 +308,32 @@ impl ChainRecovery {
 
 fn reasons(refusals: &[String]) -> String {
     if refusals.is_empty() { String::new() } else { format!(" ({})", refusals.join("; ")) }
+}
+
+/// The way out if all validators that are ahead have pruned the next block of the one that is furthest behind.
+/// `stored` has the name, the last pruned block and the last block of each.
+fn pruning_advice(stored: &[(&str, Height, Height)]) -> Option<String> {
+    let (behind, _, least) = stored.iter().copied().min_by_key(|it| it.2)?;
+    let ahead = stored.iter().copied().filter(|it| it.2 > least);
+    let (name, to, _) = ahead.min_by_key(|it| it.1).filter(|it| it.1 > least)?;
+    Some(format!(
+        "{name} reports that it has pruned up to block {to}, so {behind} needs a snapshot, which validators with more than a third of the voting power must offer. If too few have the chain, stop {behind} and run `cairn backup restore` there, with a backup that has block {to}. Without one, and if you trust {name}, stop both and copy the data directory of {name} to {behind}, without `consensus.key` and `journal`"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pruning_is_named_if_nobody_has_the_next_block_of_a_validator() {
+        let advice = |carol| {
+            let stored = [("alice", 4, 20), ("bob", 0, 0), ("carol", 0, carol)];
+            pruning_advice(&stored.map(|(name, to, last)| (name, Height(to), Height(last))))
+        };
+        let text = advice(0).unwrap();
+        assert!(text.contains("pruned up to block 4, so bob"), "{text}");
+        assert!(text.contains("cairn backup restore"), "{text}");
+        assert_eq!(advice(20), None);
+    }
 }

@@ -48,6 +48,9 @@ pub(super) struct Report {
     /// Its last block.
     pub(super) height: Height,
     pub(super) block: BlockId,
+    /// The last block that it has pruned. It only chooses the advice in an error.
+    #[serde(default)]
+    pub(super) pruned_to: Height,
     /// Whether it sees a quorum.
     pub(super) quorum: bool,
     /// The registration of its consensus key in hexadecimal digits, if the chain knows another one.
