@@ -76,7 +76,10 @@ pub fn group_member(transaction: &[u8]) -> Option<GroupMember> {
 
 #[cfg(test)]
 mod tests {
+    use cairn_testing::stub::Stub;
+
     use super::*;
+    use crate::{ErrorCode, client_of};
 
     #[test]
     fn transactions_are_divided_by_number_and_size() {
@@ -88,5 +91,17 @@ mod tests {
         assert_eq!(of(&[]), [0_usize; 0]);
         assert_eq!(of(&[1; 2001]), [1000, 1000, 1]);
         assert_eq!(of(&[half, half, 1, 4 * half, 1]), [1, 2, 1, 1]);
+    }
+
+    #[test]
+    fn a_batch_passes_over_each_full_disk_once() {
+        let full = || Stub::start(vec![(507, r#"{"status":507,"code":"STORAGE_FULL"}"#); 2]);
+        let send = |client: Client| client.send_batch::<u8>(&["{}"], Wait::Committed);
+        let stubs = [full(), full(), Stub::start(vec![(200, "[7]")])];
+        assert_eq!(send(client_of(&stubs.each_ref())).unwrap(), [7]);
+        let stubs = [full(), full()];
+        let error = send(client_of(&stubs.each_ref())).unwrap_err();
+        assert_eq!(error.code(), Some(&ErrorCode::StorageFull));
+        assert_eq!(stubs.map(|it| it.asked().len()), [1, 1]);
     }
 }

@@ -15,6 +15,9 @@ use crate::{Client, ConnectionError, ErrorCode, Notice, Result, Transient};
 /// The longest delay of `Retry-After` that is accepted.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
 
+/// The HTTP status of a validator whose disk is full.
+pub(crate) const STORAGE_FULL: u16 = 507;
+
 /// The content type of a request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyKind {
@@ -59,7 +62,8 @@ impl Client {
     }
 
     /// Tries each URL once, from that with the index `at`, and retries where a server sends
-    /// `Retry-After`. A read also passes over a validator that cannot serve it.
+    /// `Retry-After`. A read also passes over a validator that cannot serve it, and a write one
+    /// whose disk is full.
     pub(crate) fn request(&self, at: usize, request: &Request<'_>) -> Result<Response> {
         self.request_noting_loss(at, request, &mut false)
     }
@@ -87,7 +91,7 @@ impl Client {
             };
             *is_lost |= answer.hides_outcome();
             let is_unserved = request.body.is_none() && answer.is_unavailable()
-                || answer.status == crate::pruned::GONE;
+                || matches!(answer.status, crate::pruned::GONE | STORAGE_FULL);
             if let Some(error) = is_unserved.then(|| answer.error_answer())
                 && error.code == Some(ErrorCode::IndexBehind)
             {

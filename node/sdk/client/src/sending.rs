@@ -9,7 +9,7 @@ use cairn_ledger::{
 use crate::{
     Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Query, Result, TransactionId,
     erased::erased_id,
-    http::{BodyKind, Request, Response},
+    http::{BodyKind, Request, Response, STORAGE_FULL},
     idempotency::Earlier,
     reads::transferred_asset,
     second_opinions::SecondOpinions,
@@ -102,9 +102,9 @@ impl Client {
         let request = posting(transaction, wait);
         let mut answer = self.request_noting_loss(self.current(), &request, is_lost)?;
         let mut at = answer.at;
-        // One validator may be cut off from the others.
+        // One validator may be cut off from the others. A full disk is the answer only after all were asked.
         for _ in 1..self.urls().len() {
-            if answer.status >= 500 {
+            if answer.status >= 500 && answer.status != STORAGE_FULL {
                 let next = self.request_noting_loss(self.fail_over(at), &request, is_lost)?;
                 at = next.at;
                 // Any other rejection does not say what became of a lost request.
