@@ -11,7 +11,7 @@ use cairn_api_types::erasures::{
 use cairn_base::clock::unix_ms;
 use cairn_ledger::{
     block::{Header, Place},
-    erasure::{Erasable, Erasure, Ground, Request, Target, refused_names},
+    erasure::{Erasable, Erasure, Ground, Request, Target, mark_of, refused_names},
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     registry::Registry,
@@ -181,11 +181,13 @@ impl Planner<'_> {
             Ok(erasable) => erasable,
             Err(why) => return Ok(impossible(id, why)),
         };
+        // If a restore has abandoned the erasure of a mark, other nodes may still have the data.
+        let is_marked = mark_of(&bytes, &outcome).is_some();
         let mut item = described(id, bytes, &outcome);
         item.erasure = self.eraser.catalog.read().cover(&[id], &erasable).map(|it| it.erasure);
         item.state = match item.erasure {
             Some(_) => PlanState::Erased,
-            None if item.fields.is_empty() && !item.refused => PlanState::NoData,
+            None if item.fields.is_empty() && !item.refused && !is_marked => PlanState::NoData,
             None => PlanState::Erasable,
         };
         let target = Target::new(item.asset_id.unwrap_or(id), id);

@@ -318,3 +318,27 @@ fn plan_and_admission_say_who_can_erase_what() {
     world.work();
     assert_eq!(world.eraser.query.transaction(&plain.id).unwrap().found, Some(plain.bytes));
 }
+
+#[test]
+fn an_erasure_that_a_restore_has_abandoned_can_be_repeated() {
+    let mut world = World::new("repeated", &json!({"by": ["issuer"]}));
+    let ann = world.order("Ann Lee");
+    let mut marked = Block::clone(&world.commit(&ann.bytes));
+    let lost = Mark { erasure: TransactionId([9; 32]), height: Height(99), time_ms: 99_000 };
+    marked.erase(0, lost).unwrap();
+    world.put(&marked);
+    fs::write(world.data.join("later-erasures"), format!("{} 2\n", lost.erasure)).unwrap();
+    world.restart();
+    let (transactions, signers) = (vec![ann.id], vec![key(1).public()]);
+    let request = PlanRequest { transactions, signers, ..PlanRequest::default() };
+    let planned = || {
+        world.work();
+        let plan = world.eraser.plan(&request, world.eraser.query.height()).unwrap();
+        (plan.items[0].state, plan.declarations.len())
+    };
+    assert_eq!(planned(), (PlanState::Erasable, 1));
+    let mark = world.erase(Ground::Issuer, ann.id);
+    assert_eq!(planned(), (PlanState::Erased, 0));
+    let block = world.eraser.store.block(Height(2)).unwrap().unwrap();
+    assert_eq!(Vec::from_iter(block.marks()), [(0, mark)]);
+}
