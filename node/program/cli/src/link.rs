@@ -2,6 +2,7 @@
 
 mod carry;
 mod check;
+mod classes;
 mod elect;
 pub(crate) mod moves;
 mod show;

@@ -5,7 +5,7 @@ use cairn_testing::{closed_address, stub::Stub};
 use serde_json::{Value, json};
 
 use super::{Federation, Market, text, words};
-use crate::federation::copy_directory;
+use crate::federation::{copy_directory, until};
 
 /// A market on the first of several ledgers, which are named `s0`, `s1` and so on.
 struct Ledgers {
@@ -116,6 +116,40 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     let said = String::from_utf8_lossy(&checked.stdout);
     assert!(said.contains("the shares are lost") && said.contains("exist twice"), "{checked:?}");
     assert!(!checked.status.success());
+}
+
+#[test]
+fn a_check_and_a_reopening_name_a_class_that_the_first_shard_has_taken_back() {
+    let mut ledgers = Ledgers::start("trade-lost-class", 2);
+    ledgers.link(0, 1, "--as-first-shard");
+    ledgers.link(1, 0, "--as-shard");
+    let (later, first) = (Client::new([ledgers.url(0)]).unwrap(), ledgers.url(1));
+    ledgers.market.run(&format!("class create kwh --url {first}"));
+    let node = &mut ledgers.others[0].nodes[0];
+    node.stop();
+    copy_directory(&node.data(), &node.directory.join("old"));
+    node.start_and_serve();
+    node.commits();
+    ledgers.market.run(&format!("class update kwh --add-issuer b --url {first}"));
+    until("version 2 is listed", || {
+        later.classes().items().next()?.ok().filter(|it| it.version == 2)
+    });
+    assert_eq!(ledgers.market.run("link check s1")["class_differences"], json!([]));
+
+    ledgers.as_member(0, "link freeze s1");
+    let node = &mut ledgers.others[0].nodes[0];
+    node.kill();
+    std::fs::remove_dir_all(node.data()).unwrap();
+    std::fs::rename(node.directory.join("old"), node.data()).unwrap();
+    node.start_and_serve();
+    node.commits();
+    let reopened = ledgers.market.shell.run(&words("link reopen s1 --unchanged --dry-run"));
+    let said = String::from_utf8_lossy(&reopened.stderr);
+    assert!(reopened.status.success() && said.contains("`kwh` has version 2"), "{reopened:?}");
+    ledgers.market.run(&format!("class update kwh --add-issuer c --url {first}"));
+    let checked = ledgers.market.shell.run(&words("link check s1"));
+    let said = String::from_utf8_lossy(&checked.stdout);
+    assert!(said.contains("`kwh` has another version 2"), "{checked:?}");
 }
 
 #[test]

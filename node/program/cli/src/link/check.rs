@@ -1,5 +1,5 @@
-//! `cairn link check`: whether two ledgers agree about their links and about every move. It compares the answers of
-//! one validator of each.
+//! `cairn link check`: whether two ledgers agree about their links, every move, and the classes of shards. It compares
+//! the answers of one validator of each.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -16,6 +16,7 @@ use crate::{
     console::print::{self, Printed},
     context::{Context, client::failure},
     link::{
+        classes,
         sides::{BothSides, Side},
         trust,
     },
@@ -60,6 +61,8 @@ pub(crate) fn run(
             );
         }
     }
+    let class_differences = classes::differences(&own, &other).map_err(failure)?;
+    problems.extend_from_slice(&class_differences);
     save_trust.iter().try_for_each(|path| trust::save(&other, path))?;
     let (height, other_height) = (own.state.as_of, other.state.as_of);
     let mut fields = vec![
@@ -76,7 +79,7 @@ pub(crate) fn run(
     fields.extend(problems.iter().map(|why| ("problem", why.clone())));
     let json = json!({
         "height": height, "other_height": other_height, "moves": moves.len(), "open": open,
-        "problems": problems, "differences": differences,
+        "problems": problems, "differences": differences, "class_differences": class_differences,
     });
     print::out(&Printed::fields(&fields, json).text(context.output))?;
     match problems.first() {

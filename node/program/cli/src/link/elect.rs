@@ -17,14 +17,17 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
-    console::{number, print::Printed},
+    console::{
+        number,
+        print::{Printed, harmless},
+    },
     context::{
         Context,
         client::failure,
         profile::{Connection, Signer},
     },
     link::{
-        ReadTrust,
+        ReadTrust, classes,
         show::described,
         sides::{BothSides, Side},
     },
@@ -174,7 +177,15 @@ pub(crate) fn reopen(
         Some(file) => reopened(current, &read_trust(file)?)?,
         None => unpaused(current, &own)?,
     };
-    check_current(&link, &sides.other(&own, &link)?)?;
+    let other = sides.other(&own, &link)?;
+    check_current(&link, &other)?;
+    // Only a warning, because the version that repairs a class needs an open link.
+    let warnings = classes::differences(&own, &other).unwrap_or_else(|error| {
+        vec![format!("the classes were not compared: {}", harmless(&error.to_string()))]
+    });
+    for why in warnings {
+        note!("warning: {why}");
+    }
     voter.cast(&own, link, context)
 }
 
