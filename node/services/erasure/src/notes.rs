@@ -1,7 +1,13 @@
 //! The directory `erasure/`. `notes` says which blocks a start must read again. On a node that prunes, a file
-//! for each erasure keeps it beyond its block. Each file is JSON after its SHA-256, and none has free-form data.
+//! for each erasure keeps it beyond its block, and `expiring/` does so for the ids of what is to be erased after a
+//! period. Each file is JSON after its SHA-256, and none has free-form data.
 
-use std::{collections::BTreeMap, fs, io::Write as _, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{self, Write as _},
+    path::{Path, PathBuf},
+};
 
 use cairn_ledger::{
     block::Place,
@@ -12,7 +18,13 @@ use cairn_store::{Located, Store, StoreError, replace};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
+use crate::LOG_TARGET;
+
 const NOTES: &str = "notes";
+const EXPIRING: &str = "expiring";
+
+/// A file in `expiring/` is for one period and so many heights.
+const FILE_HEIGHTS: u64 = 64;
 
 /// What the blocks up to one have.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -31,7 +43,21 @@ pub(crate) struct Notes {
     pub(crate) has_periods: bool,
     /// By a period in seconds, the blocks with data that is to be erased after it.
     pub(crate) expiring: BTreeMap<u64, Heights>,
+    /// By a period, the height up to which `expiring/` has these blocks.
+    #[serde(default)]
+    pub(crate) kept_to: BTreeMap<u64, Height>,
 }
+
+/// The transactions of one block that expire after one period.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Expiring {
+    pub(crate) time_ms: u64,
+    /// The asset and the id of each.
+    pub(crate) transactions: Vec<(TransactionId, TransactionId)>,
+}
+
+/// A file in `expiring/`, by heights.
+pub(crate) type ExpiringFile = BTreeMap<u64, Expiring>;
 
 /// A set of heights, as a bit for each.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -51,6 +77,15 @@ impl Heights {
 
     pub(crate) fn add_all(&mut self, other: &Self) {
         other.0.iter().for_each(|(at, word)| *self.0.entry(*at).or_default() |= word);
+    }
+
+    /// Those that belong to the same file in `expiring/` as a height.
+    pub(crate) fn in_file_of(&self, height: Height) -> Vec<Height> {
+        let number = height.0 / FILE_HEIGHTS;
+        let first = self.after(Height((number * FILE_HEIGHTS).saturating_sub(1)));
+        std::iter::successors(first, |it| self.after(*it))
+            .take_while(|it| it.0 / FILE_HEIGHTS == number)
+            .collect()
     }
 
     pub(crate) fn first(&self) -> Option<Height> {
@@ -130,10 +165,41 @@ impl Files {
         files.filter_map(read).collect()
     }
 
+    /// The file to which a height belongs. An absent or damaged one is empty.
+    pub(crate) fn expiring(&self, period: u64, height: Height) -> Result<ExpiringFile, StoreError> {
+        let path = self.directory.join(expiring_name(period, height));
+        match fs::read(&path) {
+Ok(bytes) => Ok(decode(&bytes).unwrap_or_else(|| {
+tracing::warn!(target: LOG_TARGET, height = height.0, "the list of what expires in a block is damaged: other validators must declare its erasure");
+ExpiringFile::new()
+})),
+Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ExpiringFile::new()),
+Err(error) => Err(failed("reading", &path, error)),
+}
+    }
+
+    pub(crate) fn save_expiring(
+        &self,
+        period: u64,
+        height: Height,
+        file: &ExpiringFile,
+    ) -> Result<(), StoreError> {
+        let path = self.directory.join(EXPIRING);
+        if !path.is_dir() {
+            fs::create_dir_all(&path)
+                .and_then(|()| fs::File::open(&self.directory)?.sync_all())
+                .map_err(|error| failed("creating", &path, error))?;
+        }
+        self.write(&expiring_name(period, height), file)
+    }
+
+    pub(crate) fn remove_expiring(&self, period: u64, height: Height) {
+        // A file that stays only takes space.
+        let _ = fs::remove_file(self.directory.join(expiring_name(period, height)));
+    }
+
     fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        let bytes = fs::read(self.directory.join(name)).ok()?;
-        let (hash, text) = bytes.split_first_chunk::<32>()?;
-        (Sha256::digest(text)[..] == hash[..]).then(|| serde_json::from_slice(text).ok())?
+        decode(&fs::read(self.directory.join(name)).ok()?)
     }
 
     fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
@@ -144,4 +210,17 @@ impl Files {
             file.write_all(&[&Sha256::digest(&text)[..], &text].concat())
         })
     }
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (hash, text) = bytes.split_first_chunk::<32>()?;
+    (Sha256::digest(text)[..] == hash[..]).then(|| serde_json::from_slice(text).ok())?
+}
+
+fn expiring_name(period: u64, height: Height) -> String {
+    format!("{EXPIRING}/{period}-{}", height.0 / FILE_HEIGHTS)
+}
+
+fn failed(doing: &'static str, path: &Path, source: io::Error) -> StoreError {
+    StoreError::Io { doing, path: path.display().to_string(), source }
 }

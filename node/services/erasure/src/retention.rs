@@ -3,8 +3,12 @@
 //! Anybody may sign such an erasure. Validators use the key whose seed is the chain's id, and cut time into
 //! the same steps, so two that act at once send the same transaction.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Erasure, Ground, Target},
@@ -19,7 +23,11 @@ use cairn_query::carried::class_versions;
 use cairn_store::StoreError;
 use memchr::memmem::Finder;
 
-use crate::{Eraser, ErasureHost, LOG_TARGET, contents::Contents};
+use crate::{
+    Eraser, ErasureHost, LOG_TARGET,
+    contents::Contents,
+    notes::{Expiring, ExpiringFile},
+};
 
 /// A step is a tenth of the period, within these bounds.
 const STEP_MS_MIN: u64 = 1000;
@@ -35,6 +43,9 @@ const DECIDED_WITHIN_MS: u64 = 5000;
 const TARGETS_MAX: usize = 10_000;
 const BLOCKS_MAX: usize = 2000;
 
+/// After this time no further file of a period is written, and pruning waits for the rest.
+const KEEP_FOR: Duration = Duration::from_millis(500);
+
 impl Eraser {
     /// Notes the periods after which transactions of a block expire.
     pub(crate) fn note_expiring(&self, block: &Block) -> Result<(), StoreError> {
@@ -44,10 +55,81 @@ impl Eraser {
             let notes = &mut self.scan.lock().notes;
             notes.has_periods = true;
             for (period, ..) in expiring {
-                notes.expiring.entry(period).or_default().insert(block.header.height);
+                let height = block.header.height;
+                notes.expiring.entry(period).or_default().insert(height);
+                // A repaired block can have more than was kept of it.
+                notes.kept_to.entry(period).and_modify(|to| to.0 = to.0.min(height.0 - 1));
             }
         }
         Ok(())
+    }
+
+    /// Saves the ids of what expires, because observers and backups have the data longer than a node that prunes.
+    /// Returns the last block up to `to` that may be dropped now.
+    pub(crate) fn keep_expiring(&self, mut to: Height) -> Height {
+        let periods: Vec<_> = self.scan.lock().notes.expiring.keys().copied().collect();
+        for period in periods {
+            let (watch, mut goes_on) = (Stopwatch::start(), true);
+            while let Some(next) = self.first_unkept(period).filter(|it| *it <= to) {
+                if goes_on {
+                    goes_on = self.keep_file(period).is_ok() && watch.elapsed() < KEEP_FOR;
+                } else {
+                    to = Height(next.0 - 1);
+                }
+            }
+        }
+        to
+    }
+
+    fn first_unkept(&self, period: u64) -> Option<Height> {
+        let (pruned_to, scan) = (self.store.pruned_to(), self.scan.lock());
+        let kept_to = scan.notes.kept_to.get(&period).copied().unwrap_or_default();
+        scan.notes.expiring.get(&period)?.after(kept_to.max(pruned_to))
+    }
+
+    /// Saves the first block that is not kept yet, and the later ones of its file.
+    fn keep_file(&self, period: u64) -> Result<(), StoreError> {
+        let files = self.files.lock();
+        let Some(first) = self.first_unkept(period) else { return Ok(()) };
+        let heights = self.scan.lock().notes.expiring[&period].in_file_of(first);
+        let (mut file, mut last) = (files.expiring(period, first)?, first);
+        for height in heights.into_iter().filter(|it| *it >= first) {
+            match self.expiring_at(height, period) {
+                Ok(expiring) => drop(file.insert(height.0, expiring)),
+                // A repair brings it here again. Pruning must not wait for one, because no peer may have the block.
+                Err(StoreError::Damaged { .. }) => {}
+                Err(error) => return Err(error),
+            }
+            last = height;
+        }
+        files.save_expiring(period, first, &file)?;
+        let mut scan = self.scan.lock();
+        scan.notes.kept_to.insert(period, last);
+        scan.next_expiring.remove(&period);
+        Ok(())
+    }
+
+    /// The file that has a pruned block, if that was kept.
+    fn kept_file(&self, height: Height, period: u64) -> Result<Arc<ExpiringFile>, StoreError> {
+        let files = self.files.lock();
+        let cached = self.scan.lock().next_expiring.get(&period).cloned();
+        if let Some(file) = cached.filter(|it| it.contains_key(&height.0)) {
+            return Ok(file);
+        }
+        let file = Arc::new(files.expiring(period, height)?);
+        self.scan.lock().next_expiring.insert(period, Arc::clone(&file));
+        Ok(file)
+    }
+
+    /// Removes a block from the notes, and with the last block of a file that file.
+    fn forget_expiring(&self, height: Height, period: u64) {
+        let (files, mut scan) = (self.files.lock(), self.scan.lock());
+        let heights = scan.notes.expiring.entry(period).or_default();
+        heights.remove(height);
+        if heights.in_file_of(height).is_empty() {
+            scan.next_expiring.remove(&period);
+            files.remove_expiring(period, height);
+        }
     }
 
     /// Submits the erasures that are due. Returns the time of the next call.
@@ -88,9 +170,7 @@ impl Eraser {
             height = next;
             match self.uncovered(height, period, before_ms) {
                 Ok(Some(found)) if !found.is_empty() => targets.extend(found),
-                Ok(Some(_)) | Err(StoreError::Pruned { .. }) => {
-                    self.scan.lock().notes.expiring.entry(period).or_default().remove(height);
-                }
+                Ok(Some(_)) => self.forget_expiring(height, period),
                 Err(StoreError::Damaged { .. }) => {}
                 Ok(None) | Err(_) => break,
             }
@@ -105,17 +185,33 @@ impl Eraser {
         period: u64,
         before_ms: u64,
     ) -> Result<Option<Vec<Target>>, StoreError> {
+        if height <= self.store.pruned_to() {
+            let file = self.kept_file(height, period)?;
+            let Some(kept) = file.get(&height.0) else { return Ok(Some(Vec::new())) };
+            return Ok((kept.time_ms < before_ms).then(|| self.uncovered_of(kept)));
+        }
         if self.query.time_of(height)? >= before_ms {
             return Ok(None);
         }
-        let block = self.query.block_to_copy(height)?;
-        let (mut expiring, catalog) = (self.expiring(&block)?, self.catalog.read());
-        expiring.retain(|(its_period, index, target)| {
-            *its_period == period
-                && Erasable::at(&block, *index)
-                    .is_ok_and(|it| catalog.cover(&[target.transaction], &it).is_none())
+        Ok(Some(self.uncovered_of(&self.expiring_at(height, period)?)))
+    }
+
+    fn uncovered_of(&self, expiring: &Expiring) -> Vec<Target> {
+        let (catalog, time_ms) = (self.catalog.read(), expiring.time_ms);
+        let open = expiring.transactions.iter().copied().filter(|&(asset, id)| {
+            catalog.cover(&[id], &Erasable::Committed { id, asset, time_ms }).is_none()
         });
-        Ok(Some(expiring.into_iter().map(|(.., target)| target).collect()))
+        open.map(|(asset, id)| Target::new(asset, id)).collect()
+    }
+
+    fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
+        let block = self.query.block_to_copy(height)?;
+        let mut all = self.expiring(&block)?;
+        all.retain(|(its_period, index, _)| {
+            *its_period == period && Erasable::at(&block, *index).is_ok()
+        });
+        let transactions = all.into_iter().map(|(.., it)| (it.asset, it.transaction)).collect();
+        Ok(Expiring { time_ms: block.header.time_ms, transactions })
     }
 
     /// The period and the index of each transaction with data whose class has a period.

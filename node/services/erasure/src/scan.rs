@@ -21,7 +21,7 @@ use crate::{
     catalog::refused,
     contents::Contents,
     marks::Claim,
-    notes::{Files, Heights, Notes},
+    notes::{ExpiringFile, Files, Heights, Notes},
 };
 
 /// After this time a round ends, and leaves the rest to the next.
@@ -56,6 +56,8 @@ pub(crate) struct Scan {
     pub(crate) distrusted: BTreeMap<Height, Vec<(TransactionId, Place)>>,
     /// Those of them with only abandoned marks, and the node's own copies.
     pub(crate) doubted: BTreeMap<Height, (Stopwatch, Arc<Block>)>,
+    /// By a period, the file with the pruned block that expires next, which each round looks at.
+    pub(crate) next_expiring: BTreeMap<u64, Arc<ExpiringFile>>,
     /// The last block in the saved notes.
     pub(crate) saved: Height,
     unsaved_bytes: usize,

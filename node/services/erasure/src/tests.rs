@@ -342,3 +342,42 @@ fn an_erasure_that_a_restore_has_abandoned_can_be_repeated() {
     let block = world.eraser.store.block(Height(2)).unwrap().unwrap();
     assert_eq!(Vec::from_iter(block.marks()), [(0, mark)]);
 }
+
+#[test]
+fn data_of_pruned_blocks_is_erased_when_its_period_has_ended() {
+    let mut world = World::new("pruned-retention", &json!({"retention_seconds": 1}));
+    let orders = ["Ann Lee", "Bob Lee"].map(|name| {
+        let order = world.order(name);
+        let header = world.commit(&order.bytes).header.clone();
+        world.commit(&world.draft(json!({"after": name})).sign().bytes);
+        world.scan();
+        assert_eq!(world.eraser.store.prune(world.eraser.scanned()).unwrap(), header.height);
+        (order.id, header.time_ms)
+    });
+    for (id, time_ms) in orders {
+        world.restart();
+        world.scan();
+        world.eraser.expire(&world.host, time_ms + 1000);
+        assert!(world.host.submitted.lock().is_empty());
+        world.eraser.expire(&world.host, time_ms + 2000);
+        let declaration = world.host.submitted.lock().pop().unwrap();
+        assert_eq!(world.commit(&declaration).erasures()[0].erasure.targets, [Target::new(id, id)]);
+        world.work();
+    }
+    world.eraser.expire(&world.host, orders[1].1 + 2000);
+    assert!(world.host.submitted.lock().is_empty());
+    assert_eq!(fs::read_dir(world.data.join("erasure/expiring")).unwrap().count(), 0);
+}
+
+#[test]
+fn pruning_waits_until_what_expires_is_saved() {
+    let world = World::new("unsaved-retention", &json!({"retention_seconds": 1}));
+    world.commit(&world.order("Ann Lee").bytes);
+    world.scan();
+    world.eraser.save_notes(0);
+    let obstacle = world.data.join("erasure/expiring");
+    fs::write(&obstacle, "").unwrap();
+    assert_eq!(world.eraser.scanned(), Height(1));
+    fs::remove_file(obstacle).unwrap();
+    assert_eq!(world.eraser.scanned(), Height(2));
+}
