@@ -99,14 +99,7 @@ impl StatusPublisher {
             recovery: Arc::clone(&self.recovery),
         };
         let first = reporter.status(&shell.status().borrow());
-        self.sender.send_modify(|old| {
-            *old = NodeStatus {
-                pruning: old.pruning.take(),
-                ledger_links: std::mem::take(&mut old.ledger_links),
-                links_problem: old.links_problem.take(),
-                ..first
-            };
-        });
+        self.sender.send_modify(|old| begin_epoch(old, first));
         tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.sender))).abort_handle()
     }
 
@@ -118,5 +111,31 @@ impl StatusPublisher {
             (status.ready, status.not_ready_because) = (false, Some(why.clone()));
             (status.voting, status.not_voting_because) = (false, Some(why));
         });
+    }
+}
+
+/// Replaces a status, apart from the fields of services that outlast an epoch.
+fn begin_epoch(old: &mut NodeStatus, first: NodeStatus) {
+    *old = NodeStatus {
+        pruning: old.pruning.take(),
+        erasure: old.erasure.take(),
+        ledger_links: std::mem::take(&mut old.ledger_links),
+        links_problem: old.links_problem.take(),
+        ..first
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_api_types::erasures::ErasureProgress;
+
+    use super::{NodeStatus, begin_epoch};
+
+    #[test]
+    fn the_progress_of_erasures_outlasts_an_epoch() {
+        let erasure = Some(ErasureProgress::default());
+        let mut status = NodeStatus { erasure, ready: true, ..NodeStatus::default() };
+        begin_epoch(&mut status, NodeStatus::default());
+        assert!(status.erasure.is_some() && !status.ready);
     }
 }
