@@ -6,10 +6,13 @@ import pytest
 
 from cairn_client import CairnError, OutcomeUnknown, Prepared, Rejected, Sent, SigningKey, Transient
 from cairn_client.effects import Call, Emit, Receive, Request, Sleep
+from cairn_client.errors import InvalidAnswer
 from cairn_client.events import stream
+from cairn_client.moves import Move, _term
 from cairn_client.response import LOST, UNREACHABLE, Response
 from cairn_client.sending import send
 from cairn_client.session import Session
+from cairn_client.transaction import voucher_id
 
 KEY = SigningKey(bytes(32))
 SIGNED = Prepared.create(None, None, [(KEY.public, 1)], [KEY.public]).sign(KEY).signed()
@@ -116,3 +119,15 @@ def test_a_stream_resumes_after_its_last_whole_event():
         "1%3A0",
         "9",
     ]
+
+
+def test_a_pruned_voucher_goes_to_the_home_that_its_id_proves():
+    chain, asset = "1" * 64, "2" * 64
+    move = Move(voucher_id(chain, asset), to_ledger="home", to=KEY.public, amount=1)
+
+    def term(claimed, *rest):
+        page = 200, {"items": [{"home": {"chain_id": chain, "asset_id": claimed}}]}
+        return play(_term(new_session(), move, chain, [KEY]), [(410, {})] * 3 + [OK, page, *rest])[0]
+
+    assert term(asset, (404, {}))["home_asset"] == asset
+    assert type(term("9" * 64)) is InvalidAnswer

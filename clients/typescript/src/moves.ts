@@ -67,7 +67,7 @@ export async function lock(
     output: 0,
     until: deadlineMs(until),
     refund: together(keys),
-    ...(await originOf(client, move.asset, chain)),
+    ...(await originOf(client, move.asset, chain, keys)),
   }
   for (let attempt = 0; attempt < TALLIES_MAX; attempt++) {
     const tally = (cap || attempt > 0) && !term.home_asset ? await nextTally(client, move, keys) : undefined
@@ -118,8 +118,13 @@ async function outcome(client: Reads, lock: string, wait_ms: number): Promise<{ 
   }
 }
 
-async function originOf(client: Reads, asset: string, to: string): Promise<Pick<MoveTerm, 'home_asset' | 'class'>> {
-  const home = await client.voucher(asset)
+async function originOf(
+  client: Reads,
+  asset: string,
+  to: string,
+  keys: PublicKey[],
+): Promise<Pick<MoveTerm, 'home_asset' | 'class'>> {
+  const home = await client.voucher(asset, keys)
   if (home && home.chain_id !== to) {
     const message = `${asset} has come from chain ${home.chain_id}, and can only move back there`
     throw new PaymentError(message, { code: 'MOVE_ASSET' })

@@ -116,9 +116,13 @@ export class Reads {
     return new Pages(this.http, 'moves', query)
   }
 
-  /** The asset for which a voucher stands, which its id proves; `undefined` for an asset of this ledger. */
-  async voucher(id: string): Promise<Api['AssetHome'] | undefined> {
-    const home = (await unlessPruned(currentIfAbsent(this, () => this.asset(id))))?.home
+  /**
+   * The asset for which a voucher stands, which its id proves; `undefined` for an asset of this ledger. If the nodes
+   * have pruned its first arrival, it is found only while one of `owners` has shares.
+   */
+  async voucher(id: string, owners: readonly PublicKey[] = []): Promise<Api['AssetHome'] | undefined> {
+    const asset = await unlessPruned(currentIfAbsent(this, () => this.asset(id)))
+    const home = (asset ?? (await anyUnspent(this, id, owners)))?.home
     if (!home || voucherId(home.chain_id, home.asset_id) === id) return home ?? undefined
     throw new InvalidAnswer(`${id} is no voucher for ${home.asset_id}`)
   }
@@ -270,4 +274,14 @@ export async function madeOutputs(client: Reads, asset: string, outputs: readonl
     found.push({ ...maker.output(output_index), terms: maker.terms, isUnproven })
   }
   return found
+}
+
+async function anyUnspent(client: Reads, asset_id: string, owners: readonly PublicKey[]) {
+  if (owners.length > 0) await client.currentHeight()
+  for (const public_key of owners) {
+    const query = { public_key, asset_id, spent: false, limit: 1 }
+    const { items } = await client.get<{ items: Api['Output'][] }>('outputs', query)
+    if (items[0]) return items[0]
+  }
+  return undefined
 }

@@ -86,6 +86,8 @@ export function withTerms(metadata: object | null | undefined, terms: Terms = {}
 
 /** The terms without those in which a repeated call can differ, or that an erasure has removed. */
 export function repeatable(terms: Terms, isErased: boolean): unknown {
-  const ignored = ['until', 'version', 'chain', 'group', 'salt', 'tally', ...(isErased ? ['files', 'request'] : [])]
+  // `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
+  const changing = ['until', 'version', 'chain', 'group', 'salt', 'tally', 'home_asset']
+  const ignored = [...changing, ...(isErased ? ['files', 'request'] : [])]
   return JSON.parse(JSON.stringify(terms, (name, value) => (ignored.includes(name) ? undefined : value)))
 }

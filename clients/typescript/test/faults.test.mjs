@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { test } from 'node:test'
-import { Client, SigningKey, Trust, Wallet } from 'cairn-client'
+import { Client, SigningKey, Trust, voucherId, Wallet } from 'cairn-client'
 import { fetchWithCa } from 'cairn-client/node'
 import { account, client, genesis, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
 
@@ -123,4 +123,13 @@ test('a private CA, an API key and Retry-After are used', async (t) => {
   await assert.rejects(new Client(url).status(), /certificate/)
   await new Client(url, { fetch: fetchWithCa(cert), apiKey: 'secret' }).status()
   assert.deepEqual(seen, ['Bearer secret', 'Bearer secret'])
+})
+
+test('a pruned voucher has the home that its id proves', async () => {
+  const home = { chain_id: '1'.repeat(64), asset_id: '2'.repeat(64) }
+  const answer = async (url) =>
+    url.includes('/assets/') ? problem(410, 'PRUNED') : Response.json({ height: 1, items: [{ home }] })
+  const pruned = new Client(urls, { fetch: answer })
+  assert.deepEqual({ ...(await pruned.voucher(voucherId(home.chain_id, home.asset_id), [newOwner()])) }, home)
+  await assert.rejects(pruned.voucher('9'.repeat(64), [newOwner()]), { name: 'InvalidAnswer' })
 })

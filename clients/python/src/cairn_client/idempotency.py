@@ -20,7 +20,8 @@ from .transaction import TERMS, Parsed
 D = TypeVar("D", bound=Draft)
 _USED = "IDEMPOTENCY_KEY_USED"
 # Terms that depend on the moment of a call, and terms that an erasure removes.
-_CHANGING = {"until", "version", "chain", "group", "salt", "tally"}
+# `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
+_CHANGING = {"until", "version", "chain", "group", "salt", "tally", "home_asset"}
 _ERASABLE = {"files", "request"}
 
 

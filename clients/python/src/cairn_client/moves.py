@@ -147,7 +147,7 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
         seal=move.seal,
         idempotency_key=move.idempotency_key,
     )
-    term = yield from _term(session, move, chain, together(keys))
+    term = yield from _term(session, move, chain, keys)
     for attempt in range(_TALLIES_MAX):
         if (has_cap or attempt) and "home_asset" not in term:
             term["tally"] = yield from _next_tally(session, move, owners)
@@ -164,13 +164,14 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
     )
 
 
-def _term(session: Session, move: Move, chain: str, refund: Condition) -> Flow[Json]:
+def _term(session: Session, move: Move, chain: str, keys: Sequence[Signer]) -> Flow[Json]:
+    refund = together(keys)
     until = int(time.time() + _DEADLINE_S) * 1000 if move.until is None else unix_ms(move.until)
     owner = (
         refund if isinstance(refund, str) else {"threshold": refund.threshold, "of": [*refund.subconditions]}
     )
     term: Json = {"to": chain, "output": 0, "until": until, "refund": owner}
-    if home := (yield from reads.voucher(session, move.asset)):
+    if home := (yield from reads.voucher(session, move.asset, [it.public for it in keys])):
         if home["chain_id"] != chain:
             message = f"{move.asset} has come from chain {home['chain_id']}, and can only move back there"
             raise PaymentError(message, "MOVE_ASSET")

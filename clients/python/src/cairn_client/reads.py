@@ -1,5 +1,6 @@
 """Reads. Each is the word of one validator; `query` has the parameters of its route."""
 
+from collections.abc import Sequence
 from typing import Any, cast
 from urllib.parse import quote
 
@@ -101,17 +102,31 @@ def listed_class(session: Session, name: str) -> Flow[Json]:
         return {**listed["definition"], "version": listed["version"]}
 
 
-def voucher(session: Session, id: str) -> Flow[models.AssetHome | None]:
-    """The asset for which a voucher stands, which its id proves. `None` for an asset of this ledger."""
+def voucher(session: Session, id: str, owners: Sequence[str] = ()) -> Flow[models.AssetHome | None]:
+    """The asset for which a voucher stands, which its id proves. `None` for an asset of this ledger.
+
+    If the nodes have pruned its first arrival, it is found only while one of `owners` has shares.
+    """
     try:
         found = yield from current_if_absent(session, f"assets/{checked_id(id)}")
     except Pruned:
-        return None
+        found = yield from _any_unspent(session, id, owners)
     with answer_of(session.url):
         home: models.AssetHome | None = found.get("home")
         if home and voucher_id(home["chain_id"], home["asset_id"]) != id:
             raise ValueError(f"{id} is no voucher for {home['asset_id']}")
     return home
+
+
+def _any_unspent(session: Session, asset: str, owners: Sequence[str]) -> Flow[Json]:
+    if owners:
+        yield from session.current_height()
+    for owner in owners:
+        page = yield from session.read("outputs", public_key=owner, asset_id=asset, spent=False, limit=1)
+        with answer_of(session.url):
+            if page["items"]:
+                return {**page["items"][0]}
+    return {}
 
 
 def creation(session: Session, asset: str) -> Flow[Parsed | None]:

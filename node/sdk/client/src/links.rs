@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cairn_api_types::{
-    AssetHome,
+    AssetHome, Page,
     links::{Carried, LedgerLink, LedgerLinks, LinkVotes, MoveReport, NoticePage, NoticeRequest},
 };
 use cairn_ledger::{
@@ -13,12 +13,29 @@ use cairn_ledger::{
 use serde::Deserialize;
 
 use crate::{
-    Client, Error, Fault, Height, MoveError, Notice, Pages, Query, Result, ShardError,
+    Client, Error, Fault, Height, MoveError, Notice, Pages, PublicKey, Query, Result, ShardError,
     TransactionId,
     http::{BodyKind, Request, Response},
 };
 
 const LINKS: &str = "/api/v2/links";
+
+/// An asset or an output.
+#[derive(Deserialize)]
+struct OnlyHome {
+    home: Option<AssetHome>,
+}
+
+impl OnlyHome {
+    fn proven(&self, id: &TransactionId, answer: &Response) -> Result<Option<AssetHome>> {
+        match self.home {
+            Some(home) if voucher_id(home.chain_id, home.asset_id) != *id => {
+                Err(answer.invalid(Fault::OtherName(*id)))
+            }
+            home => Ok(home),
+        }
+    }
+}
 
 impl Client {
     /// The links to other ledgers.
@@ -86,19 +103,28 @@ impl Client {
 
     /// The asset for which a voucher stands; `None` for any other id. The id of a voucher proves the answer.
     pub fn voucher(&self, id: &TransactionId) -> Result<Option<AssetHome>> {
-        #[derive(Deserialize)]
-        struct OnlyHome {
-            home: Option<AssetHome>,
-        }
         let Some(answer) = self.read_found(&format!("/api/v2/assets/{id}"), Height(0))? else {
             return Ok(None);
         };
-        match answer.json::<OnlyHome>()?.home {
-            Some(home) if voucher_id(home.chain_id, home.asset_id) != *id => {
-                Err(answer.invalid(Fault::OtherName(*id)))
+        answer.json::<OnlyHome>()?.proven(id, &answer)
+    }
+
+    /// The same from an unspent output of these keys, which a node has also after pruning. If a node hides the
+    /// home, the ledger refuses the move.
+    pub(crate) fn voucher_from_state(
+        &self,
+        id: &TransactionId,
+        owners: &[PublicKey],
+    ) -> Result<Option<AssetHome>> {
+        let height = self.current_height()?;
+        for owner in owners {
+            let query = Query::new().owner(owner).asset(id).spent(false).page_size(1);
+            let answer = self.read("/api/v2/outputs", query, height)?.success()?;
+            if let Some(output) = answer.json::<Page<OnlyHome>>()?.items.first() {
+                return output.proven(id, &answer);
             }
-            home => Ok(home),
         }
+        Ok(None)
     }
 
     /// The id that the other calls of this client take for an asset: that of its voucher, if it has come from

@@ -6,7 +6,7 @@ use cairn_api_types::links::MoveStage;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_ledger::{
     class::Class,
-    ids::Hash,
+    ids::{ChainId, Hash},
     link::{Direction, Link, MoveTerm},
     terms::ClassReference,
 };
@@ -145,7 +145,8 @@ impl Client {
         let owners = public_keys(keys)?;
         self.chain_for_terms()?;
         let link = self.confirmed_link(&wanted.to_ledger)?;
-        let (mut term, mut transfer) = (self.move_term(wanted, &link, &owners)?, wanted.transfer());
+        let (mut term, mut transfer) =
+            (self.move_term(wanted, link.chain, &owners)?, wanted.transfer());
         let mut counts_itself = link.cap.is_some() && term.home_asset.is_none();
         for _ in 0..TALLIES_MAX {
             if counts_itself {
@@ -231,19 +232,20 @@ impl Client {
         })
     }
 
-    fn move_term(&self, wanted: &Move, link: &Link, owners: &[PublicKey]) -> Result<MoveTerm> {
+    fn move_term(&self, wanted: &Move, to: ChainId, owners: &[PublicKey]) -> Result<MoveTerm> {
         let (class, home) = match self.origin(&wanted.asset) {
             Ok(origin) => (origin.class, origin.home),
             Err(error) if error.needs_state() => {
-                (self.class_from_state(&wanted.asset)?.as_ref().map(Class::reference), None)
+                let class = self.class_from_state(&wanted.asset)?.as_ref().map(Class::reference);
+                (class, self.voucher_from_state(&wanted.asset, owners)?)
             }
             Err(error) => return Err(error),
         };
-        if let Some(home) = home.filter(|home| home.chain_id != link.chain) {
+        if let Some(home) = home.filter(|home| home.chain_id != to) {
             return Err(MoveError::OnlyHome(home.chain_id).into());
         }
         Ok(MoveTerm {
-            to: link.chain,
+            to,
             output: 0,
             until: wanted.until.unwrap_or_else(|| clock::unix_ms() + DEADLINE_MS),
             refund: together(owners),
@@ -285,6 +287,7 @@ pub(crate) fn together(owners: &[PublicKey]) -> Condition {
 
 #[cfg(test)]
 mod tests {
+    use cairn_ledger::link::voucher_id;
     use cairn_testing::stub::Stub;
     use serde_json::json;
 
@@ -311,5 +314,40 @@ mod tests {
             assert_eq!(found.ok().and_then(|it| it.0), wanted, "{states:?}");
             assert!(stubs[1].asked()[0].contains("min_height=1"));
         }
+    }
+
+    #[test]
+    fn a_pruned_voucher_goes_to_the_home_that_its_id_proves() {
+        let (chain, asset) = (ChainId([1; 32]), TransactionId([2; 32]));
+        let owners = [3, 4].map(|it| SigningKey::from_seed([it; 32]).public());
+        let wanted = Move::of(voucher_id(chain, asset), "home", owners[0]);
+        let term = |claimed: TransactionId| {
+            let home = json!({"chain_id": chain, "asset_id": claimed});
+            let page = json!({"as_of": 1, "items": [{"home": home}]}).to_string();
+            // The origin, the class, the check of the URL after a 404, the height, and the outputs of each owner.
+            let stub = Stub::start(vec![
+                (410, r#"{"status":410,"code":"PRUNED"}"#),
+                (404, r#"{"status":404,"code":"NOT_FOUND"}"#),
+                (200, r#"{"chain_id":"here"}"#),
+                (200, "{}"),
+                (200, r#"{"as_of":1,"items":[]}"#),
+                (200, page.as_str()),
+            ]);
+            client_of(&[&stub]).move_term(&wanted, chain, &owners)
+        };
+        assert_eq!(term(asset).unwrap().home_asset, Some(asset));
+        assert!(matches!(term(TransactionId([9; 32])), Err(Error::InvalidAnswer(_))));
+    }
+
+    #[test]
+    fn a_repeated_move_need_not_know_the_home() {
+        let compared = |term: serde_json::Value| {
+            let text = json!({"$cairn": {"move": term}}).to_string();
+            let metadata = crate::terms::value_of("metadata", &text).unwrap();
+            crate::terms::repeatable(&metadata, false)
+        };
+        let first = compared(json!({"to": "a", "home_asset": "b"}));
+        assert_eq!(first, compared(json!({"to": "a"})));
+        assert_ne!(first, compared(json!({"to": "c"})));
     }
 }

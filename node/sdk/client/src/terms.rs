@@ -102,6 +102,8 @@ pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
         members.retain(|(name, _)| !is_erased || name == "$cairn");
         for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {
             strip(terms, &["until", "version", "chain", "group", "salt", "tally"]);
+            // It follows from the asset. A node that prunes names it only while the payer has shares.
+            strip(terms, &["home_asset"]);
             strip(terms, if is_erased { &["files", "request"] } else { &[] });
         }
     }
