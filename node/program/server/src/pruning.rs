@@ -93,7 +93,7 @@ pub(crate) async fn run(
                 history: &history,
                 ranges,
                 all_answered,
-                holds: &|| holds(&node, &sinks),
+                holds: &|to| holds(&node, &sinks, to),
             })
         });
         scarce = if is_next_scarce { scarce + 1 } else { 0 };
@@ -122,8 +122,8 @@ async fn ask(source: &dyn BlockSource, peer: Peer, tip: Height) -> Option<(Peer,
 }
 
 /// The blocks that the eraser, the links and the node's own sinks still need.
-fn holds(node: &Node, sinks: &[SinkStatus]) -> Vec<Hold> {
-    let scanned = node.eraser.scanned();
+fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
+    let scanned = node.eraser.scanned(wanted);
     let mut holds = vec![(scanned, format!("erasures are known only up to block {scanned}"))];
     let indexed = node.linker.prunable_to();
     holds.extend(indexed.map(|to| (to, format!("open moves are recorded only up to block {to}"))));

@@ -120,7 +120,7 @@ impl Files {
         Self { directory, keeps_erasures }
     }
 
-    /// The notes, if they are intact and of the blocks in the store.
+    /// The notes, if they are intact and of the blocks in the store. New ones name only what `expiring/` has.
     pub(crate) fn notes(&self, store: &dyn Store) -> Notes {
         let is_stored = |(height, id)| {
             height <= store.pruned_to()
@@ -131,8 +131,24 @@ impl Files {
         self.read(NOTES).filter(fits).unwrap_or_else(|| {
             // They would fit again after blocks that a peer sends, and hide the marks in these.
             let _ = fs::remove_file(self.directory.join(NOTES));
-            Notes::default()
+            Notes { expiring: self.kept_heights(), ..Notes::default() }
         })
+    }
+
+    /// By a period, the blocks in `expiring/`. They may be of an abandoned branch.
+    fn kept_heights(&self) -> BTreeMap<u64, Heights> {
+        let files = fs::read_dir(self.directory.join(EXPIRING)).into_iter().flatten().flatten();
+        let read = |file: fs::DirEntry| -> Option<(u64, ExpiringFile)> {
+            let name = file.file_name().into_string().ok()?;
+            Some((name.split_once('-')?.0.parse().ok()?, self.read(&format!("{EXPIRING}/{name}"))?))
+        };
+        let mut kept = BTreeMap::<u64, Heights>::new();
+        for (period, file) in files.filter_map(read) {
+            for height in file.into_keys() {
+                kept.entry(period).or_default().insert(Height(height));
+            }
+        }
+        kept
     }
 
     pub(crate) fn save(&self, notes: &Notes) -> Result<(), StoreError> {
@@ -169,13 +185,13 @@ impl Files {
     pub(crate) fn expiring(&self, period: u64, height: Height) -> Result<ExpiringFile, StoreError> {
         let path = self.directory.join(expiring_name(period, height));
         match fs::read(&path) {
-Ok(bytes) => Ok(decode(&bytes).unwrap_or_else(|| {
-tracing::warn!(target: LOG_TARGET, height = height.0, "the list of what expires in a block is damaged: other validators must declare its erasure");
-ExpiringFile::new()
-})),
-Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ExpiringFile::new()),
-Err(error) => Err(failed("reading", &path, error)),
-}
+            Ok(bytes) => Ok(decode(&bytes).unwrap_or_else(|| {
+                tracing::warn!(target: LOG_TARGET, height = height.0, "the list of what expires in a block is damaged: other validators must declare its erasure");
+                ExpiringFile::new()
+            })),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ExpiringFile::new()),
+            Err(error) => Err(failed("reading", &path, error)),
+        }
     }
 
     pub(crate) fn save_expiring(

@@ -38,16 +38,16 @@ pub struct Selection {
 }
 
 impl Eraser {
-    /// The last block that the eraser does not need any more, also after a kill. For that it saves the notes,
-    /// and the ids of what expires.
-    pub fn scanned(&self) -> Height {
+    /// The last block up to `to` that the eraser does not need any more, also after a kill. For that it saves the
+    /// notes, and the ids of what expires.
+    pub fn scanned(&self, to: Height) -> Height {
         let joined_at =
             self.store.snapshot_height().map_or(Height(0), |it| Height(it.0.saturating_sub(1)));
         self.save_notes(1);
         let scan = self.scan.lock();
         let read = scan.unread.first().map_or(scan.saved, |it| scan.saved.min(Height(it.0 - 1)));
         drop(scan);
-        self.keep_expiring(read).max(joined_at)
+        self.keep_expiring(read.max(joined_at).min(to))
     }
 
     /// Waits until all erasures up to a stored block are known, with their copies.

@@ -92,21 +92,32 @@ impl Eraser {
         let files = self.files.lock();
         let Some(first) = self.first_unkept(period) else { return Ok(()) };
         let heights = self.scan.lock().notes.expiring[&period].in_file_of(first);
-        let (mut file, mut last) = (files.expiring(period, first)?, first);
-        for height in heights.into_iter().filter(|it| *it >= first) {
+        let (mut found, mut last, tip) = (ExpiringFile::new(), first, self.query.height());
+        for height in heights.into_iter().filter(|it| (first..=tip).contains(it)) {
             match self.expiring_at(height, period) {
-                Ok(expiring) => drop(file.insert(height.0, expiring)),
+                Ok(expiring) => drop(found.insert(height.0, expiring)),
                 // A repair brings it here again. Pruning must not wait for one, because no peer may have the block.
                 Err(StoreError::Damaged { .. }) => {}
+                Err(StoreError::Unreachable(_)) if self.may_be_absent(height) => {}
                 Err(error) => return Err(error),
             }
             last = height;
         }
-        files.save_expiring(period, first, &file)?;
+        if !found.is_empty() {
+            let mut file = files.expiring(period, first)?;
+            file.append(&mut found);
+            files.save_expiring(period, first, &file)?;
+        }
         let mut scan = self.scan.lock();
         scan.notes.kept_to.insert(period, last);
         scan.next_expiring.remove(&period);
         Ok(())
+    }
+
+    /// Whether a snapshot, and no outage, explains that a block cannot be reached.
+    fn may_be_absent(&self, height: Height) -> bool {
+        self.store.snapshot_height().is_some_and(|it| height < it)
+            && self.store.unavailable_because().is_none()
     }
 
     /// The file that has a pruned block, if that was kept.
@@ -188,12 +199,29 @@ impl Eraser {
         if height <= self.store.pruned_to() {
             let file = self.kept_file(height, period)?;
             let Some(kept) = file.get(&height.0) else { return Ok(Some(Vec::new())) };
-            return Ok((kept.time_ms < before_ms).then(|| self.uncovered_of(kept)));
+            let due = (kept.time_ms < before_ms).then(|| self.uncovered_of(kept));
+            return due.map(|targets| self.committed_in(height, targets)).transpose();
         }
         if self.query.time_of(height)? >= before_ms {
             return Ok(None);
         }
         Ok(Some(self.uncovered_of(&self.expiring_at(height, period)?)))
+    }
+
+    /// The targets that this chain has committed in a block. A kept file may be of an abandoned branch.
+    fn committed_in(
+        &self,
+        height: Height,
+        targets: Vec<Target>,
+    ) -> Result<Vec<Target>, StoreError> {
+        let mut found = Vec::new();
+        for target in targets {
+            let place = self.query.committed_at(&target.transaction, height)?;
+            if place.is_some_and(|it| it.height == height) {
+                found.push(target);
+            }
+        }
+        Ok(found)
     }
 
     fn uncovered_of(&self, expiring: &Expiring) -> Vec<Target> {

@@ -225,8 +225,9 @@ impl Eraser {
         if height > scan.notes.scanned {
             (scan.notes.scanned, scan.notes.last) =
                 (height, Some((height, block.certificate.block)));
-            scan.unsaved_bytes += BLOCK_BYTES + block.body.iter().map(|it| it.len()).sum::<usize>();
         }
+        // A repaired block can change the notes too.
+        scan.unsaved_bytes += BLOCK_BYTES + block.body.iter().map(|it| it.len()).sum::<usize>();
         Ok(())
     }
 

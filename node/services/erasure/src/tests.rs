@@ -19,6 +19,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
+const ALL: Height = Height(u64::MAX);
+
 #[derive(Default)]
 struct Host {
     obstacle: Mutex<Option<String>>,
@@ -189,7 +191,10 @@ async fn an_erasure_is_confirmed_only_while_no_copy_exists() {
                     world.eraser.entry(&mark.erasure).unwrap().unwrap().heights,
                     [2, 3, 6].map(Height)
                 );
-                assert_eq!(world.eraser.store.prune(world.eraser.scanned()).unwrap(), mark.height);
+                assert_eq!(
+                    world.eraser.store.prune(world.eraser.scanned(ALL)).unwrap(),
+                    mark.height
+                );
                 world.restart();
                 world.commit(&ann.bytes);
             }
@@ -351,7 +356,7 @@ fn data_of_pruned_blocks_is_erased_when_its_period_has_ended() {
         let header = world.commit(&order.bytes).header.clone();
         world.commit(&world.draft(json!({"after": name})).sign().bytes);
         world.scan();
-        assert_eq!(world.eraser.store.prune(world.eraser.scanned()).unwrap(), header.height);
+        assert_eq!(world.eraser.store.prune(world.eraser.scanned(ALL)).unwrap(), header.height);
         (order.id, header.time_ms)
     });
     for (id, time_ms) in orders {
@@ -377,7 +382,63 @@ fn pruning_waits_until_what_expires_is_saved() {
     world.eraser.save_notes(0);
     let obstacle = world.data.join("erasure/expiring");
     fs::write(&obstacle, "").unwrap();
-    assert_eq!(world.eraser.scanned(), Height(1));
+    assert_eq!(world.eraser.scanned(ALL), Height(1));
     fs::remove_file(obstacle).unwrap();
-    assert_eq!(world.eraser.scanned(), Height(2));
+    assert_eq!(world.eraser.scanned(ALL), Height(2));
+}
+
+#[test]
+fn kept_ids_outlive_the_notes_and_count_only_on_their_branch() {
+    let mut world = World::new("lost-notes", &json!({"retention_seconds": 1}));
+    let [ann, bob, abandoned] = ["Ann Lee", "Bob Lee", "Cy Lee"].map(|it| world.order(it));
+    let time_ms = world.commit(&ann.bytes).header.time_ms;
+    world.commit(&bob.bytes);
+    world.scan();
+    assert_eq!(world.eraser.store.prune(world.eraser.scanned(ALL)).unwrap(), Height(2));
+    let files = Files::new(world.data.join("erasure"), true);
+    let mut file = files.expiring(1, Height(2)).unwrap();
+    file.get_mut(&2).unwrap().transactions.extend([bob.id, abandoned.id].map(|id| (id, id)));
+    files.save_expiring(1, Height(2), &file).unwrap();
+    fs::write(world.data.join("erasure/notes"), "damaged").unwrap();
+    world.eraser = eraser_on(world.eraser.store.clone(), &world.federation, world.data.clone());
+    world.scan();
+    world.eraser.expire(&world.host, time_ms + 2000);
+    let declaration = world.host.submitted.lock().pop().unwrap();
+    assert_eq!(
+        world.commit(&declaration).erasures()[0].erasure.targets,
+        [Target::new(ann.id, ann.id)]
+    );
+}
+
+#[test]
+fn ids_are_saved_only_when_their_block_is_to_be_pruned() {
+    let world = World::new("early-retention", &json!({"retention_seconds": 1}));
+    world.commit(&world.order("Ann Lee").bytes);
+    world.scan();
+    for (to, is_saved) in [(Height(1), false), (Height(2), true)] {
+        assert_eq!(world.eraser.scanned(to), to);
+        assert_eq!(world.data.join("erasure/expiring").exists(), is_saved);
+    }
+}
+
+#[test]
+fn a_node_that_takes_a_snapshot_saves_its_own_blocks_and_passes_over_absent_ones() {
+    let [source, world] =
+        ["ahead", "returning"].map(|it| World::new(it, &json!({"retention_seconds": 1})));
+    let orders = ["Ann Lee", "Bob Lee", "Cy Lee", "Di Lee"].map(|it| source.order(it));
+    world.commit(&orders[0].bytes);
+    world.scan();
+    let [.., last, next] = orders.map(|it| source.commit(&it.bytes));
+    let [from, to] = [&source, &world].map(|it| it.eraser.store.snapshots().unwrap());
+    let mut parts = cairn_store::snapshot_parts(from, last.header.height).map(Result::unwrap);
+    to.install(&last, next.header.state_root, &mut parts).unwrap();
+    world.eraser.scan.lock().notes.expiring.entry(1).or_default().insert(Height(3));
+    let obstacle = world.data.join("erasure/expiring");
+    world.eraser.save_notes(0);
+    fs::write(&obstacle, "").unwrap();
+    assert_eq!(world.eraser.scanned(ALL), Height(1));
+    fs::remove_file(obstacle).unwrap();
+    assert_eq!(world.eraser.scanned(ALL), Height(3));
+    let file = world.eraser.files.lock().expiring(1, Height(2)).unwrap();
+    assert_eq!(file.into_keys().collect::<Vec<_>>(), [2]);
 }

@@ -45,8 +45,9 @@ pub struct Facts<'a> {
     pub ranges: Vec<(Peer, StoredRange)>,
     /// Whether every other validator has answered.
     pub all_answered: bool,
-    /// The holds of the readers of blocks inside the node. It is called only if there is something to drop.
-    pub holds: &'a dyn Fn() -> Vec<Hold>,
+    /// The holds of the readers of blocks inside the node. It is called only if there is something to drop,
+    /// with the last block that would be dropped without them.
+    pub holds: &'a dyn Fn(Height) -> Vec<Hold>,
 }
 
 /// The result of a round.
@@ -183,7 +184,7 @@ impl Pruner {
         if !facts.history.rules().has_erasure() {
             holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];
         } else if wanted > pruned_to {
-            holds.extend((facts.holds)());
+            holds.extend((facts.holds)(wanted.min(copies.lasting())));
         }
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
         let to = wanted.min(limit).max(pruned_to);
