@@ -450,11 +450,6 @@ impl StatusReporter {
         behind: u64,
         unavailable_because: Option<&str>,
     ) -> Option<String> {
-        let is_alone = self.set.validators().len() == 1;
-        // With a new volume it passes through earlier epochs, in which too few peers may connect to prove a height.
-        let may_lag = matches!(self.role, Role::WithoutKey(_)) && chain.best_peer == Height(0);
-        let is_at_start = chain.tip.height <= self.history.tip().changed();
-        let may_lack_copies = may_lag && is_at_start && self.history.prunes();
         if let Some(why) = unavailable_because {
             Some(format!("the store cannot be reached: {why}"))
         } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
@@ -475,13 +470,27 @@ impl StatusReporter {
             Some(why.to_owned())
         } else if self.is_unknown_to_all() {
             Some("no validator has connected: an election has to propose this one".to_owned())
-        } else if !is_alone
-            && (may_lag || self.mesh.connected().is_empty())
-            && waits_for_peers(self.since.elapsed(), may_lack_copies)
-        {
+        } else if self.start_facts(chain).waits_for_peers() {
             Some("no peer has answered yet".to_owned())
         } else {
             None
+        }
+    }
+
+    fn start_facts(&self, chain: &ChainStatus) -> StartFacts {
+        StartFacts {
+            role: self.role,
+            validators: self.set.validators().len(),
+            best_peer: chain.best_peer,
+            reported: self
+                .mesh
+                .connected()
+                .into_iter()
+                .map(|it| self.reports.height_of(it))
+                .collect(),
+            is_at_start: chain.tip.height <= self.history.tip().changed(),
+            prunes: self.history.prunes(),
+            waited: self.since.elapsed(),
         }
     }
 
@@ -512,10 +521,37 @@ impl StatusReporter {
     }
 }
 
-/// Whether a validator that does not know the height of the chain is still not ready. Where validators prune, a new
-/// volume waits without a limit: once it is ready the next one may be replaced, with the last copy of some blocks.
-fn waits_for_peers(waited: Duration, may_lack_copies: bool) -> bool {
-    may_lack_copies || waited < PEERS_WITHIN
+/// What a validator knows of the height of the chain.
+struct StartFacts {
+    role: Role,
+    validators: usize,
+    best_peer: Height,
+    /// For each connected peer, the height that it has reported.
+    reported: Vec<Option<Height>>,
+    /// Whether it has no block of this epoch.
+    is_at_start: bool,
+    prunes: bool,
+    waited: Duration,
+}
+
+impl StartFacts {
+    /// Whether it knows too little to be ready. Where validators prune, a new volume waits without a limit: once it
+    /// is ready the next one may be replaced, with the last copy of some blocks.
+    fn waits_for_peers(&self) -> bool {
+        // With a new volume it passes through earlier epochs, in which too few peers may connect to prove a height.
+        let is_unproven = self.best_peer == Height(0);
+        let may_lack_copies = is_unproven && self.is_at_start && self.prunes;
+        let is_early = self.waited < PEERS_WITHIN;
+        match self.role {
+            // An elected member is a guest in the epochs before its election.
+            Role::Guest => may_lack_copies && self.reported.iter().any(|it| *it != Some(Height(0))),
+            _ if self.validators == 1 => false,
+            Role::WithoutKey(_) if is_unproven => may_lack_copies || is_early,
+            Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed => {
+                is_early && self.reported.is_empty()
+            }
+        }
+    }
 }
 
 /// Updates the metrics of damage in the store and the search index, and returns their sums.
@@ -532,12 +568,51 @@ pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts
 
 #[cfg(test)]
 mod tests {
+    use cairn_consensus::ValidatorIndex;
+    use cairn_store::testing::Federation;
+
     use super::*;
+
+    fn first() -> ValidatorIndex {
+        ValidatorIndex::of_peer(Federation::new(4).genesis.set(), 0).unwrap()
+    }
+
+    fn empty(role: Role) -> StartFacts {
+        StartFacts {
+            role,
+            validators: 4,
+            best_peer: Height(0),
+            reported: vec![Some(Height(90))],
+            is_at_start: true,
+            prunes: true,
+            waited: Duration::MAX,
+        }
+    }
 
     #[test]
     fn time_alone_makes_no_new_volume_of_a_pruning_validator_ready() {
-        assert!(waits_for_peers(Duration::MAX, true));
-        assert!(waits_for_peers(Duration::ZERO, false));
-        assert!(!waits_for_peers(PEERS_WITHIN, false));
+        for role in [Role::WithoutKey(first()), Role::Guest] {
+            assert!(empty(role).waits_for_peers());
+            assert!(StartFacts { reported: vec![None], ..empty(role) }.waits_for_peers());
+            assert!(!StartFacts { best_peer: Height(90), ..empty(role) }.waits_for_peers());
+            assert!(!StartFacts { is_at_start: false, ..empty(role) }.waits_for_peers());
+            assert!(!StartFacts { prunes: false, ..empty(role) }.waits_for_peers());
+            let with_one_founder = StartFacts { validators: 1, ..empty(role) };
+            assert_eq!(with_one_founder.waits_for_peers(), role == Role::Guest);
+        }
+    }
+
+    #[test]
+    fn a_guest_of_a_chain_without_blocks_does_not_wait() {
+        let reported = vec![Some(Height(0))];
+        assert!(!StartFacts { reported, ..empty(Role::Guest) }.waits_for_peers());
+    }
+
+    #[test]
+    fn a_voter_without_peers_waits_only_briefly() {
+        let after =
+            |waited| StartFacts { waited, reported: Vec::new(), ..empty(Role::Voter(first(), ())) };
+        assert!(after(Duration::ZERO).waits_for_peers());
+        assert!(!after(PEERS_WITHIN).waits_for_peers());
     }
 }
