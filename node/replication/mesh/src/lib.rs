@@ -379,11 +379,6 @@ impl Mesh {
         tokio::time::timeout(within, answer).await.ok()?.ok()
     }
 
-    /// The first address of a peer, if one is known.
-    pub fn address(&self, peer: Peer) -> Option<&str> {
-        self.addresses(peer).first().map(String::as_str)
-    }
-
     /// All addresses at which a peer is tried.
     pub fn addresses(&self, peer: Peer) -> &[String] {
         self.connections.addresses.get(&peer).map(Vec::as_slice).unwrap_or_default()

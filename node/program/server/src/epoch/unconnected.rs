@@ -80,7 +80,7 @@ impl UnconnectedCatchUp {
     /// The addresses that have proved to have the next block, unless connections can provide it.
     async fn sources(&self) -> Vec<String> {
         let refusing = self.mesh.refusals().into_keys().filter(|_| self.has_registered_key);
-        let refusing: Vec<_> = refusing.filter_map(|peer| self.mesh.address(peer)).collect();
+        let refusing: Vec<_> = refusing.flat_map(|peer| self.addresses(peer)).collect();
         let mut sources: Vec<_> = self.ahead(refusing).await.into_iter().map(|it| it.0).collect();
         if self.status.borrow().quorum {
             return sources;
@@ -88,9 +88,11 @@ impl UnconnectedCatchUp {
         let listed = self.listed();
         let (connected, mut addresses) = (self.mesh.connected(), BTreeSet::new());
         addresses.extend(self.configured.iter().chain(&listed).map(String::as_str));
-        addresses.extend(self.validators().filter_map(|(peer, _)| self.mesh.address(peer)));
-        for address in connected.iter().filter_map(|peer| self.mesh.address(*peer)) {
+        for address in connected.iter().flat_map(|peer| self.addresses(*peer)) {
             addresses.remove(address);
+        }
+        for (peer, _) in self.validators().filter(|(peer, _)| !connected.contains(peer)) {
+            addresses.extend(self.addresses(peer));
         }
         let (ahead, tip) = (self.ahead(addresses).await, self.query.height());
         let will_serve = self.validators().filter(|(peer, key)| {
@@ -103,6 +105,10 @@ impl UnconnectedCatchUp {
             sources.extend(ahead.into_iter().filter(|it| is_unknown(&it.1)).map(|it| it.0));
         }
         sources
+    }
+
+    fn addresses(&self, peer: Peer) -> impl Iterator<Item = &str> {
+        self.mesh.addresses(peer).iter().map(String::as_str)
     }
 
     fn listed(&self) -> Vec<String> {

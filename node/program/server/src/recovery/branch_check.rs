@@ -93,7 +93,7 @@ impl BranchCheck {
             return None;
         }
         let request = Request::CertifiedHeader(at_most).encode();
-        let answer = self.mesh.ask(peer, Channel::Blocks, request.clone(), ANSWER_WITHIN).await;
+        let answer = self.mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
         let theirs = match answer {
             Ok(bytes) => CertifiedHeader::decode(&bytes),
             // Earlier programs send whole blocks only.
@@ -106,11 +106,29 @@ impl BranchCheck {
                     .map(CertifiedHeader::of)
             }
             Err(AskError::Disconnected(_) | AskError::Silent(_)) => {
-                let answer = self.mesh.inquire(self.mesh.address(peer)?, request, ANSWER_WITHIN);
-                CertifiedHeader::decode(&answer.await?.bytes)
+                self.inquire(peer, at_most).await
             }
         };
         theirs.filter(|it| (Height(1)..=at_most).contains(&it.header.height))
+    }
+
+    /// Asks at all addresses of a peer. Its own member key has precedence, because another validator may listen at
+    /// a former address. On another branch the peer may have another key.
+    async fn inquire(&self, peer: Peer, at_most: Height) -> Option<CertifiedHeader> {
+        let key = self.history.epoch().set.validators().get(usize::from(peer))?.member_key;
+        let (mut asked, mut other) = (FuturesUnordered::new(), None);
+        for address in self.mesh.addresses(peer) {
+            let request = Request::CertifiedHeader(at_most).encode();
+            asked.push(self.mesh.inquire(address, request, ANSWER_WITHIN));
+        }
+        while let Some(answer) = asked.next().await {
+            let Some(answer) = answer else { continue };
+            match CertifiedHeader::decode(&answer.bytes) {
+                Some(theirs) if answer.member_key == key => return Some(theirs),
+                theirs => other = other.or(theirs),
+            }
+        }
+        other
     }
 }
 
