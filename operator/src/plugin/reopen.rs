@@ -71,6 +71,9 @@ struct Comparison {
     moves: u64,
     problems: Vec<String>,
     differences: Vec<IgnoredAny>,
+    /// They are among the problems too. Earlier programs do not compare classes.
+    #[serde(default)]
+    class_differences: Vec<String>,
 }
 
 /// The output of `cairn link reopen`.
@@ -198,7 +201,7 @@ impl Shard {
 impl<'a> ComparedLink<'a> {
     fn of(from: &'a Shard, to: &'a Shard) -> Result<Self, String> {
         let trust_file = ScratchFile::new("trust");
-        let Comparison { moves, problems, differences } =
+        let Comparison { moves, problems, differences, class_differences } =
             output_of(from.command_for_both("check", to).arg("--save-trust").arg(&trust_file.0))?;
         let LedgerLink { link, .. } = output_of(&mut from.link_command("show", to))?;
         println!(
@@ -209,8 +212,8 @@ impl<'a> ComparedLink<'a> {
             differences.len()
         );
         let has_differences = !differences.is_empty();
-        if has_differences {
-            problems.iter().for_each(|problem| println!("  {problem}"));
+        for problem in if has_differences { problems } else { class_differences } {
+            println!("  {problem}");
         }
         let text =
             fs::read_to_string(&trust_file.0).map_err(|error| trust_file.describe(&error))?;
