@@ -249,7 +249,7 @@ impl Linker {
     }
 
     fn save(&self) -> Result<(), StoreError> {
-        // A node that prunes never fetches the blocks before its snapshot.
+        // A node that prunes may do without the blocks before its snapshot, so these hold nothing back.
         let fetched_from = self.node.store.snapshot_height().unwrap_or_default().next();
         let index = self.index.lock();
         let unread = index.first_unread(fetched_from.max(index.needed_from.unwrap_or_default()));
