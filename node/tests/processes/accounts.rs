@@ -71,7 +71,9 @@ fn issuer(shell: &Shell, line: &str) -> serde_json::Value {
 
 #[test]
 fn a_statement_has_what_the_books_have_until_it_is_erased() {
-    let federation = Federation::start("books", 1);
+    let mut federation = Federation::found_changing("books", 1, 1);
+    federation.start_all();
+    federation.nodes[0].commits();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let [alice, bob] = ["a.key", "b.key"].map(|name| shell.key(name));
     let shown = shell.value(&["key", "show", "b.key"]);
@@ -119,7 +121,9 @@ fn a_statement_has_what_the_books_have_until_it_is_erased() {
 
 #[test]
 fn neither_a_flag_nor_a_retirement_is_lost_in_a_list() {
-    let federation = Federation::start("flags", 1);
+    let mut federation = Federation::found_changing("flags", 1, 1);
+    federation.start_all();
+    federation.nodes[0].commits();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let alice = shell.key("a.key");
     let made = issuer(&shell, r#"asset create --amount 2 --data {"stone":1}"#);

@@ -100,7 +100,8 @@ fn a_class_is_declared_once_and_changed_by_enough_administrators() {
         r#"class create stone --schema {"items":{"pattern":"x"}}"#,
         "unsupported keyword `pattern`",
     );
-    market.refuses("class create stone --schema stone.json --unique Serial", "no such property");
+    market
+        .refuses("class create stone --schema stone.json --unique Serial", "`data_schema` allows");
     market.twice("class create Stone --schema stone.json --unique serial --unique report --administrator a,b,c --threshold 2");
     market.refuses("class create stone", "CLASS_EXISTS");
     let first =
