@@ -1,6 +1,6 @@
 //! Three PDs of which one is silent, TLS, and keyspaces.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 use cairn_testing::{Scratch, tikv::Servers};
 use cairn_tikv::{CallError, Client, Inserted, Settings, TlsFiles};
@@ -8,8 +8,14 @@ use cairn_tikv::{CallError, Client, Inserted, Settings, TlsFiles};
 use super::common::{key, until};
 
 async fn writes(client: &Client, key: Vec<u8>, when: &str) {
-    let inserted = until(when, async || client.insert(key.clone(), vec![1]).await.ok()).await;
-    assert_eq!(inserted, Inserted::Yes);
+    let insert = async || {
+        client
+            .insert(key.clone(), vec![1])
+            .await
+            .inspect_err(|error| println!("{when}: {error}"))
+            .ok()
+    };
+    assert_eq!(until(when, insert).await, Inserted::Yes);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,7 +24,15 @@ async fn each_of_three_pds_may_be_silent() {
     let servers = Servers::with_one_store(&scratch.0, &["--pds", "3"]);
     let open = || Client::open(Settings::of(servers.endpoints())).unwrap();
     let running = open();
-    for silent in ["pd", "pd-2", "pd-3"] {
+    let names = ["pd", "pd-2", "pd-3"];
+    // Unistore keeps reporting to a silent PD, so the next leader knows only the regions that it has copied.
+    until("both followers copy the regions", async || {
+        let logs =
+            names.map(|it| fs::read_to_string(scratch.0.join(it).with_extension("log")).unwrap());
+        logs.concat().matches("establish sync region stream").nth(1).map(drop)
+    })
+    .await;
+    for silent in names {
         writes(&running, key(silent, 0), "a client writes while all answer").await;
         servers.pause(silent);
         writes(&running, key(silent, 1), &format!("a client goes on without {silent}")).await;
