@@ -57,8 +57,14 @@ pub(super) fn change(
     validators: &Value,
 ) -> anyhow::Result<()> {
     federation.patch(scenario, json!({ "validators": validators }))?;
-    let reason = federation.wait_for(scenario, "MembershipChangePending", "False")?;
-    ensure!(reason == "AsElected", "MembershipChangePending is False: {reason}");
+    // Each validator that joins or leaves needs an election of its own.
+    let elections = u32::try_from(names.len().abs_diff(federation.validators.len()).max(1))?;
+    let ended = scenario.within(TIMEOUT * elections, "MembershipChangePending is False", || {
+        let found = federation.condition(scenario, "MembershipChangePending")?;
+        ensure!(found["status"] == "False", "{found}");
+        Ok(found)
+    })?;
+    ensure!(ended["reason"] == "AsElected", "{ended}");
     federation.validators = names.iter().map(|name| (*name).to_owned()).collect();
     for name in names {
         scenario.until(&format!("{name} votes"), || federation.votes(scenario, name))?;
