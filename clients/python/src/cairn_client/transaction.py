@@ -263,7 +263,7 @@ def _input(condition: Condition, fulfills: Json | None) -> Json:
 
 
 def _fields(inputs: list[Json], shares: Sequence[Share], metadata: Json | None) -> Json:
-    # Change can return to a threshold of the ledger, whose keys nobody has typed.
+    # A change output copies its threshold from the ledger, where a bare key may look like a cut address.
     checked = (
         (it if isinstance(it, conditions.Threshold) else conditions.checked_condition(it), amount)
         for it, amount in shares

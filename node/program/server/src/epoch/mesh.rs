@@ -31,8 +31,8 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// An address that a block has set is tried before a configured one. That one is needed after a restore at
-    /// other addresses, when there is no quorum to elect them.
+    /// A peer's elected address is tried first, then its configured address. The configured address is needed after
+    /// a restore on other machines, when there is no quorum to elect new addresses.
     ///
     /// # Errors
     /// When a validator's address is not known, and no block can set it.

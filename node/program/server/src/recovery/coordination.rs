@@ -326,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pruning_is_named_if_nobody_has_the_next_block_of_a_validator() {
+    fn the_advice_names_pruning_if_all_peers_have_pruned_the_next_block() {
         let advice = |carol| {
             let stored = [("alice", 4, 20), ("bob", 0, 0), ("carol", 0, carol)];
             pruning_advice(&stored.map(|(name, to, last)| (name, Height(to), Height(last))))
