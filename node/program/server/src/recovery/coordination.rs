@@ -317,7 +317,7 @@ fn pruning_advice(stored: &[(&str, Height, Height)]) -> Option<String> {
     let ahead = stored.iter().copied().filter(|it| it.2 > least);
     let (name, to, _) = ahead.min_by_key(|it| it.1).filter(|it| it.1 > least)?;
     Some(format!(
-        "{name} reports that it has pruned up to block {to}, so {behind} needs a snapshot, which validators with more than a third of the voting power must offer. If too few have the chain, stop {behind} and run `cairn backup restore` there, with a backup that has block {to}. Without one, and if you trust {name}, stop both and copy the data directory of {name} to {behind}, without `consensus.key` and `journal`"
+        "{name} reports that it has pruned up to block {to}, so {behind} needs a snapshot, which validators with more than a third of the voting power must offer. If too few have the chain, stop {behind} and run `cairn backup restore` there, with a backup that has block {to}. Without one, and if you trust {name}, stop both and copy the data directory of {name} to {behind}, without `member.key`, `consensus.key` and `journal`"
     ))
 }
 
@@ -334,6 +334,7 @@ mod tests {
         let text = advice(0).unwrap();
         assert!(text.contains("pruned up to block 4, so bob"), "{text}");
         assert!(text.contains("cairn backup restore"), "{text}");
+        assert!(text.contains("without `member.key`, `consensus.key`"), "{text}");
         assert_eq!(advice(20), None);
     }
 }
