@@ -16,6 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{error::ApiError, pages::Pages, server::PeerAddress};
 use cairn_base::clock::Stopwatch;
+use cairn_mempool::ClientId;
 
 mod address;
 mod issuer;
@@ -176,6 +177,16 @@ pub(super) fn charge(head: &axum::http::Extensions, transactions: usize) -> Resu
         Some(admitted) => admitted.charge(transactions),
         None => Ok(()),
     }
+}
+
+/// The client in whose turn the transactions of a request wait: its key or token, or else its address. A request
+/// without a socket comes from this process.
+pub(super) fn client_of(request: &Request) -> ClientId {
+    let Some(AdmittedClient { address, client, .. }) = request.extensions().get() else {
+        return ClientId::Node;
+    };
+    let credential = client.bucket().map(|hash| ClientId::of_credential(&hash));
+    credential.unwrap_or_else(|| ClientId::Network(network_of(*address)))
 }
 
 impl Access {

@@ -3,10 +3,11 @@
 //!
 //! Verifying one signature alone costs three times as much as verifying it in a batch of hundreds.
 //! So all requests that arrive during one check are checked together in the next. Under load some
-//! also wait shortly for others: see [`gathering`].
+//! also wait shortly for others: see [`gathering`]. Clients take turns: see [`queue`].
 
 mod examination;
 mod gathering;
+mod queue;
 mod undecided;
 
 use std::{fmt, sync::Arc, time::Duration};
@@ -18,18 +19,16 @@ use cairn_ledger::{
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use self::{examination::examine, gathering::gather};
+use self::{
+    examination::examine,
+    gathering::gather,
+    queue::{ListPlaces, QUEUE_MAX, RequestQueue},
+};
 use super::{QuorumHeight, error::ApiError, submit::Wait};
 use cairn_base::clock::Stopwatch;
-use cairn_mempool::{Mempool, Prerequisite};
+use cairn_mempool::{ClientId, Mempool, Prerequisite};
 use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
-
-/// Maximum number of queued requests.
-const QUEUE_MAX: usize = 8192;
-
-/// Maximum number of concurrent requests with more than one transaction.
-const BATCHES_MAX: usize = 64;
 
 /// Maximum number of requests that wait until this validator has reached the quorum's height.
 const CATCH_UP_MAX: usize = 1024;
@@ -161,6 +160,7 @@ impl Items {
 }
 
 struct AdmissionRequest {
+    client: ClientId,
     items: Items,
     /// Whether the check may wait for further requests.
     may_wait: bool,
@@ -174,7 +174,7 @@ pub(super) struct Admission {
     requests: mpsc::Sender<AdmissionRequest>,
     query: Arc<Query>,
     metrics: Arc<Metrics>,
-    batches: Semaphore,
+    lists: ListPlaces,
     catching_up: Semaphore,
     quorum_height: Arc<dyn QuorumHeight>,
     /// Maximum time to wait until this validator has reached the quorum's height.
@@ -192,9 +192,9 @@ impl Admission {
     ) -> Self {
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let checker = Checker { query: Arc::clone(&query), mempool, metrics: Arc::clone(&metrics) };
-        tokio::spawn(check_queued(queue, checker));
-        let (batches, catching_up) = (Semaphore::new(BATCHES_MAX), Semaphore::new(CATCH_UP_MAX));
-        Self { requests, query, metrics, batches, catching_up, quorum_height, input_timeout }
+        tokio::spawn(check_queued(RequestQueue::new(queue), checker));
+        let (lists, catching_up) = (ListPlaces::default(), Semaphore::new(CATCH_UP_MAX));
+        Self { requests, query, metrics, lists, catching_up, quorum_height, input_timeout }
     }
 
     /// Checks one transaction.
@@ -206,12 +206,13 @@ impl Admission {
     /// refusal.
     pub(super) async fn one(
         &self,
+        client: ClientId,
         bytes: Arc<[u8]>,
         wait: Wait,
     ) -> Result<AdmissionResult, ApiError> {
         let looked_at = self.query.height();
         let ask = async |bytes, may_wait| {
-            let mut answers = self.ask(Items::One(bytes), may_wait).await?;
+            let mut answers = self.ask(client, Items::One(bytes), may_wait).await?;
             Ok::<_, ApiError>(answers.pop().expect("an answer for each item"))
         };
         let mut answer = ask(Arc::clone(&bytes), wait != Wait::Accepted).await?;
@@ -226,10 +227,15 @@ impl Admission {
         Ok(answer)
     }
 
-    async fn ask(&self, items: Items, may_wait: bool) -> Result<Vec<AdmissionResult>, ApiError> {
+    async fn ask(
+        &self,
+        client: ClientId,
+        items: Items,
+        may_wait: bool,
+    ) -> Result<Vec<AdmissionResult>, ApiError> {
         let (reply, answers) = oneshot::channel();
         self.requests
-            .try_send(AdmissionRequest { items, may_wait, reply })
+            .try_send(AdmissionRequest { client, items, may_wait, reply })
             .map_err(|_| ApiError::Overloaded)?;
         answers.await.map_err(|_| ApiError::Stopping)?
     }
@@ -247,17 +253,18 @@ impl Admission {
     /// Checks many transactions together; returns the results in the given order.
     pub(super) async fn many(
         &self,
+        client: ClientId,
         items: Vec<Arc<[u8]>>,
     ) -> Result<Vec<AdmissionResult>, ApiError> {
-        let Ok(_place) = self.batches.try_acquire() else { return Err(ApiError::Overloaded) };
+        let _place = self.lists.take(client).ok_or(ApiError::Overloaded)?;
         let looked_at = self.query.height();
-        let mut answers = self.ask(Items::List(items.clone()), false).await?;
+        let mut answers = self.ask(client, Items::List(items.clone()), false).await?;
         let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
             match self.catch_up().await? {
                 Ok(()) if self.query.height() > looked_at => {
                     // All are checked, because each may spend what stands before it.
-                    let again = self.ask(Items::List(items), false).await?;
+                    let again = self.ask(client, Items::List(items), false).await?;
                     catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
                 }
                 Ok(()) => (),
@@ -282,12 +289,12 @@ impl Admission {
 }
 
 /// Combines queued requests whenever a thread is free, until all senders are dropped.
-async fn check_queued(mut queue: mpsc::Receiver<AdmissionRequest>, checker: Checker) {
+async fn check_queued(mut queue: RequestQueue, checker: Checker) {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = Arc::new(Semaphore::new(cores));
     loop {
         let Ok(thread) = Arc::clone(&threads).acquire_owned().await else { return };
-        let Some(first) = queue.recv().await else { return };
+        let Some(first) = queue.next().await else { return };
         let requests = gather(first, &mut queue, checker.mempool.load()).await;
         tokio::spawn(checker.clone().serve(requests, thread));
     }

@@ -7,17 +7,20 @@
 
 use std::sync::Arc;
 
-use axum::http::HeaderMap;
+use axum::extract::Request;
 use cairn_ledger::ids::{Height, TransactionId};
 use tokio::sync::oneshot;
 
 use super::{
     Api,
-    access::log::{Current, current},
+    access::{
+        client_of,
+        log::{Current, current},
+    },
     error::ApiError,
 };
 use cairn_base::clock::Stopwatch;
-use cairn_mempool::SubmitOutcome;
+use cairn_mempool::{ClientId, SubmitOutcome};
 use cairn_telemetry::traces::{TraceStage, TransactionTrace};
 
 /// The target of the two lines at level debug, so that they can be enabled separately.
@@ -25,6 +28,8 @@ const TARGET: &str = "cairn::requests";
 
 /// A request that submits transactions.
 pub(super) struct SubmissionTrace {
+    /// The client that has sent it.
+    pub(super) client: ClientId,
     request: Arc<Current>,
     trace: Option<Arc<TransactionTrace>>,
 }
@@ -40,13 +45,14 @@ struct OutcomeSummary {
 
 impl SubmissionTrace {
     /// For the request that is being answered.
-    pub(super) fn begin(api: &Api, headers: &HeaderMap) -> Self {
+    pub(super) fn begin(api: &Api, http: &Request) -> Self {
         let request = current();
-        let trace = api.traces.begin(headers, request.since(), request.route(), &request.id());
+        let trace =
+            api.traces.begin(http.headers(), request.since(), request.route(), &request.id());
         if let Some(trace) = &trace {
             request.is_followed(trace);
         }
-        Self { request, trace }
+        Self { client: client_of(http), request, trace }
     }
 
     /// The trace of the request's first transaction, if it is sampled.

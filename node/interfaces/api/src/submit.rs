@@ -11,7 +11,7 @@ use tokio::{
 
 use super::{Api, NodeStatus, error::ApiError, submission_trace::SubmissionTrace};
 use cairn_base::clock;
-use cairn_mempool::{AdmissionMode, SubmitOutcome};
+use cairn_mempool::{AdmissionMode, ClientId, SubmitOutcome};
 
 /// When the client gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,14 +44,16 @@ pub(super) async fn submit(
     check_open(api)?;
     let count = admitted.len();
     submission.set_transactions(first, count);
-    let trace = submission.transaction_trace();
+    let (client, trace) = (submission.client, submission.transaction_trace());
     let waiting = match admitted.as_slice() {
-        [member] if can_wait_for_group(member) => vec![hold(api, Arc::clone(member)).await?],
+        [member] if can_wait_for_group(member) => {
+            vec![hold(api, client, Arc::clone(member)).await?]
+        }
         _ if wait == Wait::Accepted && !submission.logs_decision() => {
-            api.mempool.submit_all(admitted, trace).map_err(ApiError::Busy)?;
+            api.mempool.submit_all(client, admitted, trace).map_err(ApiError::Busy)?;
             return Ok(Vec::new());
         }
-        _ => api.mempool.submit_each(admitted, trace).map_err(ApiError::Busy)?,
+        _ => api.mempool.submit_each(client, admitted, trace).map_err(ApiError::Busy)?,
     };
     submission.log_admitted(first, count);
     let Wait::Committed(commit_timeout) = wait else {
@@ -94,10 +96,11 @@ fn can_wait_for_group(transaction: &Admitted) -> bool {
 
 async fn hold(
     api: &Api,
+    client: ClientId,
     member: Arc<Admitted>,
 ) -> Result<oneshot::Receiver<SubmitOutcome>, ApiError> {
     let (mempool, validators) = (Arc::clone(&api.mempool), validators(api));
-    let held = tokio::task::spawn_blocking(move || mempool.hold(&member, validators));
+    let held = tokio::task::spawn_blocking(move || mempool.hold(client, &member, validators));
     held.await.map_err(|_| ApiError::Stopping)?.map_err(ApiError::Group)
 }
 

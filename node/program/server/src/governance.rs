@@ -22,7 +22,7 @@ pub(crate) use self::{
     registration::Registration,
     upgrade::{ConsentSigner, Upgrader},
 };
-use cairn_mempool::Mempool;
+use cairn_mempool::{ClientId, Mempool};
 
 /// The interval between two attempts.
 const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
@@ -66,5 +66,9 @@ pub(super) async fn run(
 pub(crate) fn submit(bytes: impl Into<Arc<[u8]>>, mempool: &Mempool) {
     let parsed = transaction::parse(bytes.into(), Strictness::Strict);
     let admitted = transaction::admit(vec![parsed.expect("this validator built it")]);
-    let _ = mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);
+    let _ = mempool.submit_all(
+        ClientId::Node,
+        admitted.into_iter().flatten().map(Arc::new).collect(),
+        None,
+    );
 }

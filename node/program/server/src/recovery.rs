@@ -28,7 +28,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
     vote::is_quorum,
 };
-use cairn_mempool::Mempool;
+use cairn_mempool::{ClientId, Mempool};
 use cairn_mesh::{Mesh, Peer};
 use cairn_query::Query;
 use cairn_store::Store;
@@ -118,8 +118,11 @@ impl ChainRecovery {
             let discarded = block_in_place(|| self.promise.discarded_transactions(height));
             let parsed = transaction::parse_all(&discarded, cairn_ledger::json::Strictness::Strict);
             let admitted = transaction::admit(parsed.into_iter().flatten().collect());
-            let _ =
-                mempool.submit_all(admitted.into_iter().flatten().map(Arc::new).collect(), None);
+            let _ = mempool.submit_all(
+                ClientId::Node,
+                admitted.into_iter().flatten().map(Arc::new).collect(),
+                None,
+            );
         }
     }
 

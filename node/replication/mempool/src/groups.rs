@@ -14,7 +14,7 @@ use cairn_ledger::{
 use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
-    Busy, Mempool, SubmitOutcome,
+    Busy, ClientId, Mempool, SubmitOutcome,
     state::{Waiters, add_waiters, answer},
 };
 
@@ -74,6 +74,7 @@ impl Mempool {
     /// When the transaction is no member of a group.
     pub fn hold(
         &self,
+        client: ClientId,
         member: &Arc<Admitted>,
         validators: usize,
     ) -> Result<oneshot::Receiver<SubmitOutcome>, GroupError> {
@@ -81,7 +82,7 @@ impl Mempool {
         let claimants = self.state.lock().hold(member, waiter, Instant::now())?;
         if let Some(group) = whole(&claimants)? {
             check_group_size(&group, validators)?;
-            self.submit_all(group.to_vec(), None)?;
+            self.submit_all(client, group.to_vec(), None)?;
         }
         Ok(outcome)
     }

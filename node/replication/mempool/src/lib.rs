@@ -9,6 +9,8 @@
 //! batches to the ordered log and expire old transactions. From protocol 3 on the mempool has no log, and
 //! the direct path takes its batches (`outgoing`).
 //!
+//! Clients take turns in the queue, and the longest queue is refused first (`fairness`).
+//!
 //! A group leaves only as a whole, in one batch. `groups` holds the members that arrive one by one.
 
 use std::{sync::Arc, time::Duration};
@@ -32,6 +34,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
+mod fairness;
 mod groups;
 mod outgoing;
 mod prerequisites;
@@ -40,6 +43,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use fairness::{ClientId, FairQueue, Turn, has_room};
 pub use groups::{GroupError, check_group_size};
 pub use outgoing::Outgoing;
 pub use prerequisites::Prerequisite;
@@ -58,7 +62,7 @@ const APPEND_DELAY_MAX: Duration = Duration::from_millis(50);
 /// The pauses after failed appends.
 const BACKOFF: Backoff = Backoff::from_millis(50, 1000);
 
-/// Limits of the mempool.
+/// Limits of the mempool. Clients with short queues may exceed those on number and size by a quarter.
 #[derive(Clone, Copy, Debug)]
 pub struct MempoolLimits {
     /// Maximum number of pending transactions.
@@ -184,7 +188,7 @@ impl Mempool {
         transaction: Arc<Admitted>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<oneshot::Receiver<SubmitOutcome>, Busy> {
-        let mut receivers = self.submit_each(vec![transaction], trace)?;
+        let mut receivers = self.submit_each(ClientId::Node, vec![transaction], trace)?;
         Ok(receivers.pop().expect("one transaction, one receiver"))
     }
 
@@ -194,10 +198,11 @@ impl Mempool {
     /// one.
     pub fn submit_each(
         &self,
+        client: ClientId,
         transactions: Vec<Arc<Admitted>>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
-        self.submit_as(Priority::Normal, transactions, trace)
+        self.submit_as(Priority::Normal(client), transactions, trace)
     }
 
     fn submit_as(
@@ -208,17 +213,19 @@ impl Mempool {
     ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
         let (senders, receivers): (Vec<_>, Vec<_>) =
             transactions.iter().map(|_| oneshot::channel()).unzip();
-        self.enter_as(priority, entries(transactions, senders.into_iter().map(Some), trace))?;
+        self.enter(priority, entries(transactions, senders.into_iter().map(Some), trace))?;
         Ok(receivers)
     }
 
     /// Like [`Mempool::submit_each`], without outcomes.
     pub fn submit_all(
         &self,
+        client: ClientId,
         transactions: Vec<Arc<Admitted>>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<(), Busy> {
-        self.enter(entries(transactions, std::iter::repeat_with(|| None), trace))
+        let entries = entries(transactions, std::iter::repeat_with(|| None), trace);
+        self.enter(Priority::Normal(client), entries)
     }
 
     /// Like [`Mempool::submit_each`], for the proofs that this node carries from other ledgers. They leave before the
@@ -234,12 +241,14 @@ impl Mempool {
     /// a duplicate is its refusal.
     pub fn certify(
         &self,
+        client: ClientId,
         transaction: Arc<Admitted>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<oneshot::Receiver<SubmitOutcome>, Busy> {
         let (sender, receiver) = oneshot::channel();
         let certifier = Some(sender);
-        self.enter(vec![Insertion { transaction, group: None, waiter: None, certifier, trace }])?;
+        let entry = Insertion { transaction, group: None, waiter: None, certifier, trace };
+        self.enter(Priority::Normal(client), vec![entry])?;
         Ok(receiver)
     }
 
@@ -371,11 +380,7 @@ impl Mempool {
         let _all = self.appends.acquire_many(all).await;
     }
 
-    fn enter(&self, entries: Vec<Insertion>) -> Result<(), Busy> {
-        self.enter_as(Priority::Normal, entries)
-    }
-
-    fn enter_as(&self, priority: Priority, entries: Vec<Insertion>) -> Result<(), Busy> {
+    fn enter(&self, priority: Priority, entries: Vec<Insertion>) -> Result<(), Busy> {
         // Hashed without the lock, because a batch has up to a megabyte.
         let fingerprints = self.state.lock().fingerprints();
         let hashed =

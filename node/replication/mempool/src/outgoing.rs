@@ -18,7 +18,7 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// The transactions, in the order of their arrival.
+    /// The transactions. Those of one client are in the order of their arrival.
     pub fn transactions(&self) -> &[Arc<Admitted>] {
         &self.transactions
     }

@@ -19,6 +19,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Busy, GroupError, Load, MempoolLimits, Prerequisite, SubmitOutcome,
+    fairness::{ClientId, FairQueue, Turn, has_room, with_overflow},
     groups::{Claimants, Group, HeldMembers},
 };
 use cairn_order::Batch;
@@ -35,15 +36,32 @@ const LOAD_LIFETIME_MAX: Duration = Duration::from_secs(1);
 const BATCH_HEAD_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 4;
 
-/// The transactions and bytes beyond the limits that only [`Priority::First`] can use.
-const RESERVE: (usize, usize) = (16_384, 32 << 20);
+/// The room beyond that of all clients, which only [`Priority::First`] can use.
+const RESERVE: Usage = Usage { transactions: 16_384, bytes: 32 << 20 };
 
 /// Where transactions enter the queue.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Priority {
-    Normal,
+    /// In the turn of this client.
+    Normal(ClientId),
     /// Before all normal ones.
     First,
+}
+
+impl Priority {
+    fn client(self) -> ClientId {
+        match self {
+            Self::Normal(client) => client,
+            Self::First => ClientId::Node,
+        }
+    }
+}
+
+/// What pending transactions take of the limits.
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    transactions: usize,
+    bytes: usize,
 }
 
 /// A transaction that is submitted to the mempool.
@@ -102,6 +120,10 @@ struct Pending {
     is_checked: bool,
     /// What it takes of the limit on bytes.
     bytes: usize,
+    /// The client that sent it first.
+    client: ClientId,
+    /// Its last place in the queue.
+    turn: Turn,
     fingerprint: u64,
     /// Distinguishes entries with the same id.
     serial: u64,
@@ -173,9 +195,9 @@ pub(super) struct MempoolState {
     declaring: HashMap<Prerequisite, TransactionId>,
     pub(super) held: HeldMembers,
     /// Entries that wait to be appended to the log.
-    queue: VecDeque<EntryId>,
-    /// So many at the front of the queue have [`Priority::First`].
-    queued_first: usize,
+    queue: FairQueue<EntryId>,
+    /// The usage of each client that has a pending transaction.
+    clients: HashMap<ClientId, Usage>,
     /// Entries in the log that no block has decided yet, by position.
     in_log: BTreeMap<Position, Vec<EntryId>>,
     /// Entries that blocks have passed without a decision, by serial. Concurrent appends can reach
@@ -202,8 +224,8 @@ impl MempoolState {
             spending: HashMap::new(),
             declaring: HashMap::new(),
             held: HeldMembers::default(),
-            queue: VecDeque::new(),
-            queued_first: 0,
+            queue: FairQueue::default(),
+            clients: HashMap::new(),
             in_log: BTreeMap::new(),
             deferred: BTreeMap::new(),
             by_age: VecDeque::new(),
@@ -287,25 +309,44 @@ impl MempoolState {
             return Ok(());
         }
         let sizes = self.sizes_of(&entries);
-        let (count, bytes) =
-            (sizes.iter().flatten().count(), sizes.iter().flatten().sum::<usize>());
-        let reserve = if priority == Priority::First { RESERVE } else { (0, 0) };
-        if self.pending.len() + count > self.limits.transactions.saturating_add(reserve.0)
-            || self.bytes + bytes > self.limits.bytes.saturating_add(reserve.1)
-        {
+        let new = || sizes.iter().flatten();
+        if !self.has_room(priority, Usage { transactions: new().count(), bytes: new().sum() }) {
             return Err(Busy { waiting: self.pending.len(), retry_after_s: 1 });
         }
-        let queued = self.queue.len();
         for ((entry, fingerprint), size) in entries.into_iter().zip(fingerprints).zip(sizes) {
-            self.enter_one(entry, fingerprint, size.unwrap_or(0), now);
-        }
-        if priority == Priority::First {
-            for entry_id in self.queue.split_off(queued) {
-                self.queue.insert(self.queued_first, entry_id);
-                self.queued_first += 1;
+            let added = self.add(entry, priority.client(), (fingerprint, size.unwrap_or(0)), now);
+            match (added, priority) {
+                (None, _) => {}
+                (Some(entry_id), Priority::Normal(_)) => self.enqueue(entry_id),
+                (Some(entry_id), Priority::First) => self.queue.push_first(entry_id),
             }
         }
         Ok(())
+    }
+
+    fn has_room(&self, priority: Priority, wanted: Usage) -> bool {
+        let own = self.clients.get(&priority.client()).copied().unwrap_or_default();
+        let total = Usage { transactions: self.pending.len(), bytes: self.bytes };
+        let fits = |limit, of: fn(Usage) -> usize| match priority {
+            Priority::Normal(_) => has_room(limit, of(total), of(own), of(wanted)),
+            Priority::First => {
+                of(total) + of(wanted) <= with_overflow(limit).saturating_add(of(RESERVE))
+            }
+        };
+        fits(self.limits.transactions, |it| it.transactions)
+            && fits(self.limits.bytes, |it| it.bytes)
+    }
+
+    /// Queues an entry in the turn of its client, and after its prerequisites from other clients.
+    fn enqueue(&mut self, entry_id: EntryId) {
+        let pending = &self.pending[&entry_id.0];
+        let after = match self.queue.ends_with(pending.client) {
+            true => None,
+            false => self.pending_prerequisites(pending).map(|id| self.pending[&id].turn).max(),
+        };
+        let pending = self.pending.get_mut(&entry_id.0).expect("it was found above");
+        pending.turn =
+            self.queue.push(pending.client, pending.bytes, after.unwrap_or_default(), entry_id);
     }
 
     /// What each entry takes of the limit on bytes; `None` if it is pending already. A group has its own copy
@@ -340,7 +381,14 @@ impl MempoolState {
         Ok(Claimants::new())
     }
 
-    fn enter_one(&mut self, entry: Insertion, fingerprint: u64, bytes: usize, now: Instant) {
+    /// Returns the new entry, which the caller queues. A transaction that is pending only gets the receivers.
+    fn add(
+        &mut self,
+        entry: Insertion,
+        client: ClientId,
+        (fingerprint, bytes): (u64, usize),
+        now: Instant,
+    ) -> Option<EntryId> {
         let Insertion { transaction, group, waiter, certifier, trace } = entry;
         if let Some(trace) = &trace {
             trace.reach(TraceStage::Admitted);
@@ -354,11 +402,14 @@ impl MempoolState {
             if let Some(trace) = trace {
                 trace.joined();
             }
-            return;
+            return None;
         }
         self.serial += 1;
         let entry_id = (id, self.serial);
         self.bytes += bytes;
+        let usage = self.clients.entry(client).or_default();
+        usage.transactions += 1;
+        usage.bytes += bytes;
         self.by_fingerprint.insert(fingerprint, id);
         if is_checked {
             for output in transaction.inputs().iter().filter_map(|input| input.spends) {
@@ -368,7 +419,6 @@ impl MempoolState {
                 self.declaring.entry(class).or_insert(id);
             }
         }
-        self.queue.push_back(entry_id);
         self.by_age.push_back((now, entry_id));
         let mut waiters = self.held.remove(&id);
         waiters.extend(waiter);
@@ -382,6 +432,8 @@ impl MempoolState {
             certifiers,
             is_checked,
             bytes,
+            client,
+            turn: Turn::default(),
             fingerprint,
             serial,
             appends,
@@ -389,6 +441,7 @@ impl MempoolState {
             trace,
         };
         self.pending.insert(id, pending);
+        Some(entry_id)
     }
 
     fn pending_entry(&self, (id, serial): &EntryId) -> Option<&Pending> {
@@ -432,8 +485,7 @@ impl MempoolState {
                 }
                 entry_ids.push(entry_id);
             }
-            self.queue.pop_front();
-            self.queued_first = self.queued_first.saturating_sub(1);
+            self.queue.pop();
         }
         TakenBatch { batch, entry_ids }
     }
@@ -502,7 +554,7 @@ impl MempoolState {
         let left = std::mem::take(&mut self.in_log).into_values().flatten();
         let left: Vec<EntryId> = left.filter(|entry_id| self.is_current(entry_id)).collect();
         let again = left.len() as u64;
-        self.queue.extend(left);
+        left.into_iter().for_each(|entry_id| self.enqueue(entry_id));
         again
     }
 
@@ -584,7 +636,7 @@ impl MempoolState {
             } else if pending.appends >= APPENDS_MAX {
                 self.resolve(&id, &SubmitOutcome::Unknown);
             } else {
-                self.queue.push_back((id, serial));
+                self.enqueue((id, serial));
                 queued.insert(id);
             }
         }
@@ -600,6 +652,12 @@ impl MempoolState {
     fn remove(&mut self, id: &TransactionId, outcome: &SubmitOutcome) -> Waiters {
         let Some(mut pending) = self.pending.remove(id) else { return Waiters::new() };
         self.bytes -= pending.bytes;
+        let usage = self.clients.get_mut(&pending.client).expect("it has this transaction");
+        usage.transactions -= 1;
+        usage.bytes -= pending.bytes;
+        if usage.transactions == 0 {
+            self.clients.remove(&pending.client);
+        }
         if self.by_fingerprint.get(&pending.fingerprint) == Some(id) {
             self.by_fingerprint.remove(&pending.fingerprint);
         }
@@ -653,7 +711,7 @@ impl MempoolState {
         for id in &ids {
             self.resolve(id, &SubmitOutcome::Unknown);
         }
-        self.queue.clear();
+        self.queue = FairQueue::default();
         self.in_log.clear();
         self.deferred.clear();
         self.by_age.clear();

@@ -15,6 +15,11 @@ use cairn_store::testing::{Federation, create, key, transfer};
 
 use super::*;
 
+mod fairness;
+
+/// The client of tests that have only one. [`Mempool::submit`] uses it too.
+const CLIENT: ClientId = ClientId::Node;
+
 fn log_with_latency(latency: Duration) -> Arc<ScriptedLog> {
     ScriptedLog::new(Script { latency: Some(latency), ..Script::default() })
 }
@@ -103,7 +108,7 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
 #[tokio::test(start_paused = true)]
 async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
     let (mempool, first, latency) = (open(&hanging_log()), one("a"), Duration::from_millis(30));
-    mempool.submit_all(vec![Arc::clone(&first), one("b")], None).unwrap();
+    mempool.submit_all(CLIENT, vec![Arc::clone(&first), one("b")], None).unwrap();
     sleep(latency).await;
     let block = block(1, 1, &[committed(&first)]);
     mempool.decided(&block, &[Some(first.id())], &DecisionTimes::default());
@@ -120,7 +125,9 @@ async fn transactions_that_are_submitted_at_once_leave_in_one_batch() {
     let taken = tokio::spawn(async move {
         for transaction in ["a", "b", "c"].map(one) {
             let mempool = Arc::clone(&mempool);
-            tokio::spawn(async move { mempool.submit_all(vec![transaction], None).unwrap() });
+            tokio::spawn(
+                async move { mempool.submit_all(CLIENT, vec![transaction], None).unwrap() },
+            );
         }
         mempool.next_batch(100, BATCH_BYTES_MAX).await.transactions().len()
     });
@@ -132,9 +139,9 @@ async fn carried_proofs_enter_a_full_mempool_and_leave_first_in_their_order() {
     let limits = MempoolLimits { transactions: 1, ..MempoolLimits::default() };
     let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
     let ids = |batch: &Outgoing| batch.transactions().iter().map(|it| it.id()).collect::<Vec<_>>();
-    mempool.submit_all(vec![one("client")], None).unwrap();
+    mempool.submit_all(CLIENT, vec![one("client")], None).unwrap();
     mempool.submit_first(vec![one("a"), one("b")]).unwrap();
-    assert!(mempool.submit_all(vec![one("late")], None).is_err());
+    assert!(mempool.submit_all(CLIENT, vec![one("late")], None).is_err());
     let first = mempool.next_batch(1, BATCH_BYTES_MAX).await;
     mempool.submit_first(vec![one("c")]).unwrap();
     let rest = mempool.next_batch(9, BATCH_BYTES_MAX).await;
@@ -310,7 +317,7 @@ async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_o
         let mempool = open(&log);
         log.script.lock().delays.push_back(Duration::from_secs(10));
         for transaction in &chain {
-            mempool.submit_all(vec![Arc::clone(transaction)], None).unwrap();
+            mempool.submit_all(CLIENT, vec![Arc::clone(transaction)], None).unwrap();
             sleep(2 * APPEND_DELAY_MAX).await;
         }
         let unknown = Refusal::InputUnknown(asset.id());
@@ -344,7 +351,7 @@ async fn what_is_held_is_appended_later() {
     let log = working_log();
     let mempool = open(&log);
     mempool.set_admission_mode(AdmissionMode::Held);
-    mempool.submit_all(vec![one("a")], None).unwrap();
+    mempool.submit_all(CLIENT, vec![one("a")], None).unwrap();
     sleep(Duration::from_secs(10)).await;
     assert_eq!((mempool.waiting(), log.batches().len()), (1, 0));
     mempool.set_admission_mode(AdmissionMode::Closed);
@@ -356,7 +363,7 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
     let log = hanging_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
-    mempool.submit_all(many, None).unwrap();
+    mempool.submit_all(CLIENT, many, None).unwrap();
     // Appends that never return hold all permits, so the rest stays queued.
     tokio::task::yield_now().await;
     assert_eq!(mempool.waiting(), 2500);
@@ -366,7 +373,7 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
     let log = working_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..2500).map(|at| one(&format!("{at}"))).collect();
-    mempool.submit_all(many.clone(), None).unwrap();
+    mempool.submit_all(CLIENT, many.clone(), None).unwrap();
     let batches = log.reaches(3).await;
     let mut sent: Vec<_> = batches.iter().flat_map(|b| b.transactions.clone()).collect();
     let mut wanted: Vec<_> = many.iter().map(|t| Arc::clone(t.bytes())).collect();
@@ -383,7 +390,7 @@ async fn transactions_that_arrive_during_an_append_are_batched() {
         let log = log_with_latency(Duration::from_millis(takes_ms));
         let (mempool, start) = (open(&log), Instant::now());
         for (note, next_after_ms) in [("a", 10), ("b", 1), ("c", 49), ("d", 0)] {
-            mempool.submit_all(vec![one(note)], None).unwrap();
+            mempool.submit_all(CLIENT, vec![one(note)], None).unwrap();
             sleep(Duration::from_millis(next_after_ms)).await;
         }
         let batches = log.reaches(3).await;
@@ -399,7 +406,7 @@ async fn batches_are_limited_in_bytes() {
     let log = working_log();
     let mempool = open(&log);
     let many: Vec<_> = (0..40).map(|at| one(&format!("{at}{}", "x".repeat(50_000)))).collect();
-    mempool.submit_all(many, None).unwrap();
+    mempool.submit_all(CLIENT, many, None).unwrap();
     // `append` asserts that each batch is within the limits.
     let batches = log.reaches(2).await;
     assert_eq!(batches.iter().map(|b| b.transactions.len()).sum::<usize>(), 40);
@@ -412,15 +419,15 @@ async fn transactions_are_accepted_all_or_none() {
     let _a = mempool.submit(one("a"), None).unwrap();
     let three = vec![one("b"), one("c"), one("d")];
     let busy = Busy { waiting: 1, retry_after_s: 1 };
-    assert_eq!(mempool.submit_all(three, None), Err(busy));
+    assert_eq!(mempool.submit_all(CLIENT, three, None), Err(busy));
     assert_eq!(mempool.waiting(), 1, "none of them came in");
-    mempool.submit_all(vec![one("b"), one("c")], None).unwrap();
+    mempool.submit_all(CLIENT, vec![one("b"), one("c")], None).unwrap();
     assert!(mempool.submit(one("d"), None).is_err());
     assert!(mempool.submit(one("a"), None).is_ok(), "what is in already takes no room");
 
     let limits = MempoolLimits { bytes: 2 * one("a").bytes().len(), ..MempoolLimits::default() };
     let mempool = limited(&hanging_log(), limits);
-    mempool.submit_all(vec![one("a"), one("b")], None).unwrap();
+    mempool.submit_all(CLIENT, vec![one("a"), one("b")], None).unwrap();
     assert!(mempool.submit(one("c"), None).is_err(), "their bytes are bounded too");
 }
 
@@ -448,7 +455,7 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
     let mempool = open(&hanging_log());
     let transaction = one("a");
     assert!(mempool.admitted(transaction.bytes()).is_none());
-    mempool.submit_all(vec![Arc::clone(&transaction)], None).unwrap();
+    mempool.submit_all(CLIENT, vec![Arc::clone(&transaction)], None).unwrap();
     let found = mempool.admitted(transaction.bytes()).unwrap();
     assert_eq!(found.id(), transaction.id());
     let mut spelled_otherwise = transaction.bytes().to_vec();
@@ -462,9 +469,9 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
 async fn nothing_builds_on_a_transaction_that_is_only_certified() {
     let (mempool, transaction) = (open(&hanging_log()), one("expired"));
     let wanted = Prerequisite::Transaction(transaction.id());
-    let _outcome = mempool.certify(Arc::clone(&transaction), None).unwrap();
+    let _outcome = mempool.certify(CLIENT, Arc::clone(&transaction), None).unwrap();
     assert!(mempool.prerequisite(wanted).is_none());
-    mempool.submit_all(vec![transaction], None).unwrap();
+    mempool.submit_all(CLIENT, vec![transaction], None).unwrap();
     assert!(mempool.prerequisite(wanted).is_some());
 }
 
@@ -480,10 +487,12 @@ async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
         member.sign(&[&key(1).with_entropy([entropy; 32])]);
         admitted_bytes(&member.signed().unwrap())
     };
-    mempool.submit_all(vec![signed(0, 0), signed(1, 0)], None).unwrap();
+    mempool.submit_all(CLIENT, vec![signed(0, 0), signed(1, 0)], None).unwrap();
     let once = mempool.waiting_bytes();
-    mempool.submit_all(vec![signed(0, 0), signed(1, 1)], None).unwrap();
+    mempool.submit_all(CLIENT, vec![signed(0, 0), signed(1, 1)], None).unwrap();
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (3, 2 * once));
-    mempool.submit_all(vec![signed(0, 2), signed(1, 2), signed(0, 2), signed(1, 3)], None).unwrap();
+    mempool
+        .submit_all(CLIENT, vec![signed(0, 2), signed(1, 2), signed(0, 2), signed(1, 3)], None)
+        .unwrap();
     assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (6, 4 * once));
 }

@@ -12,7 +12,7 @@ use cairn_ledger::{
     federation::Observer,
     ids::{Height, PublicKey},
 };
-use cairn_mempool::AdmissionMode;
+use cairn_mempool::{AdmissionMode, ClientId};
 use cairn_mesh::{ObserverConnection, ObserverRefusal, ObserverService, Peer, Service};
 use parking_lot::Mutex;
 use tokio::{
@@ -168,7 +168,7 @@ impl ObserverPort {
             }
             Request::Addresses => Ok(self.addresses.clone()),
             Request::Forward(body) if self.takes_writes(&key) => {
-                from.work(move || self.submit(&body)).await.map(|()| Bytes::new())
+                from.work(move || self.submit(&key, &body)).await.map(|()| Bytes::new())
             }
             Request::Forward(_) => Err("it takes no transactions of this observer".to_owned()),
             Request::SignRead(request) => {
@@ -232,7 +232,7 @@ impl ObserverPort {
     }
 
     /// The state is not checked: the observer has done that, and only a block can answer its client.
-    fn submit(&self, body: &Body) -> Result<(), String> {
+    fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), String> {
         let LocalLedger { query, mempool, .. } = &self.ledger;
         let (tip, next) = (query.history().tip(), query.height().next());
         let mut admitted = Vec::with_capacity(body.len());
@@ -243,7 +243,9 @@ impl ObserverPort {
             }
         }
         admitted.retain(|transaction| tip.record().admits(next, transaction).is_ok());
-        mempool.submit_all(admitted, None).map_err(|busy| busy.to_string())
+        mempool
+            .submit_all(ClientId::of_credential(&observer.0), admitted, None)
+            .map_err(|busy| busy.to_string())
     }
 }
 

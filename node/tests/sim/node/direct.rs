@@ -154,6 +154,8 @@ impl Node {
                     }
                 }
             }
+            // The clients of the simulation never fill a window.
+            Action::Window(_) => {}
             Action::EmptyBatch => scene.network.at(0, Event::EmptyBatch { node: from, life }),
         }
     }

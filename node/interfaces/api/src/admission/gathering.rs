@@ -7,12 +7,9 @@
 use std::time::Duration;
 
 use cairn_mempool::Load;
-use tokio::{
-    sync::mpsc::Receiver,
-    time::{Instant, timeout_at},
-};
+use tokio::time::{Instant, timeout_at};
 
-use super::AdmissionRequest;
+use super::{AdmissionRequest, queue::RequestQueue};
 
 /// Requests are combined until they have this many transactions. Larger batches are not verified
 /// faster, and delay the first request.
@@ -26,10 +23,10 @@ const PART_OF_PENDING: usize = 4;
 const PART_OF_LATENCY: u32 = 4;
 const WAIT_MAX: Duration = Duration::from_millis(10);
 
-/// The requests for one check, in the order of their arrival.
+/// The requests for one check. Those of one client are in the order of their arrival.
 pub(super) async fn gather(
     first: AdmissionRequest,
-    queue: &mut Receiver<AdmissionRequest>,
+    queue: &mut RequestQueue,
     load: Load,
 ) -> Vec<AdmissionRequest> {
     let until = Instant::now() + (load.latency / PART_OF_LATENCY).min(WAIT_MAX);
@@ -42,8 +39,8 @@ pub(super) async fn gather(
         requests.push(request);
         next = match may_wait {
             _ if transactions >= TRANSACTIONS_MAX => None,
-            true => timeout_at(until, queue.recv()).await.ok().flatten(),
-            false => queue.try_recv().ok(),
+            true => timeout_at(until, queue.next()).await.ok().flatten(),
+            false => queue.try_next(),
         };
     }
     requests
@@ -51,6 +48,7 @@ pub(super) async fn gather(
 
 #[cfg(test)]
 mod tests {
+    use cairn_mempool::ClientId;
     use tokio::sync::{mpsc, oneshot};
 
     use super::{super::Items, *};
@@ -70,14 +68,16 @@ mod tests {
             (9000,  20, &[true; 600],         512,  0, "a full check"),
         ];
         for (pending, latency_ms, requests, count, waited_ms, why) in table {
-            let (sender, mut queue) = mpsc::channel(requests.len());
+            let (sender, channel) = mpsc::channel(requests.len());
+            let mut queue = RequestQueue::new(channel);
             for &may_wait in requests {
                 let (items, reply) = (Items::One([0].into()), oneshot::channel().0);
-                assert!(sender.try_send(AdmissionRequest { items, may_wait, reply }).is_ok());
+                let request = AdmissionRequest { client: ClientId::Node, items, may_wait, reply };
+                assert!(sender.try_send(request).is_ok());
             }
             let load = Load { pending, latency: Duration::from_millis(latency_ms) };
             let began = Instant::now();
-            let gathered = gather(queue.try_recv().unwrap(), &mut queue, load).await;
+            let gathered = gather(queue.try_next().unwrap(), &mut queue, load).await;
             assert_eq!((gathered.len(), began.elapsed().as_millis()), (count, waited_ms), "{why}");
         }
     }

@@ -289,3 +289,26 @@ async fn the_access_log_contains_no_secrets() {
         assert!(!text.contains(secret), "{secret} is in {text}");
     }
 }
+
+#[tokio::test]
+async fn a_full_mempool_refuses_only_the_client_that_has_filled_it() {
+    let file = KeyFile::new("fairness");
+    let access =
+        Access::open(AccessSettings { anonymous: Rights::ALL, ..file.settings() }).unwrap();
+    let limits = MempoolLimits { transactions: 16, ..MempoolLimits::default() };
+    let world = World::of(limits, ApiSettings { access, ..ApiSettings::default() });
+    world.order.script.lock().has_no_leader = true;
+    let post = async |from: &str, key: Option<&str>, note: &str| {
+        let mut headers = vec![("content-type", "application/json")];
+        headers.extend(key.map(|key| ("cairn-key", key)));
+        let request = request(from, "POST", "/api/v2/transactions", &headers);
+        let request = request.map(|_| Body::from(asset(note).bytes.to_vec()));
+        ask(&world.router, request).await.status.as_u16()
+    };
+    for at in 0..16 {
+        assert_eq!(post(HERE, None, &at.to_string()).await, 202);
+    }
+    assert_eq!(post("192.0.2.1:9", None, "another port").await, 503);
+    assert_eq!(post("192.0.2.2:9", None, "another address").await, 202);
+    assert_eq!(post(HERE, Some(&file.writer), "a key at the same address").await, 202);
+}

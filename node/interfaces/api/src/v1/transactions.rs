@@ -37,7 +37,7 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `POST /api/v1/transactions`: the response is 202 with the request's body.
 pub(super) async fn post(State(api): ApiState, request: Request) -> Response {
-    let submission = SubmissionTrace::begin(&api, request.headers());
+    let submission = SubmissionTrace::begin(&api, &request);
     respond(submission.finish(take(&api, request, &submission).await))
 }
 
@@ -61,7 +61,7 @@ async fn take(
             (Wait::Committed(timeout), awaited)
         }
     };
-    let answer = api.admission.one(Arc::clone(&bytes), wait).await?;
+    let answer = api.admission.one(submission.client, Arc::clone(&bytes), wait).await?;
     submission.reach(TraceStage::Checked);
     let admitted = answer.map_err(|rejected| failure(rejected, bytes))?;
     let id = admitted.id();

@@ -115,7 +115,7 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
     ),
 )]
 pub async fn post(State(api): ApiState, request: Request) -> Response {
-    let submission = SubmissionTrace::begin(&api, request.headers());
+    let submission = SubmissionTrace::begin(&api, &request);
     respond(submission.finish(take(&api, request, &submission).await))
 }
 
@@ -196,7 +196,7 @@ async fn take_one(
     wait: Wait,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
-    let answer = api.admission.one(bytes, wait).await?;
+    let answer = api.admission.one(submission.client, bytes, wait).await?;
     submission.reach(TraceStage::Checked);
     let admitted = match answer {
         Ok(admitted) => admitted,
@@ -248,7 +248,7 @@ async fn take_many(
     submission: &SubmissionTrace,
 ) -> Result<Vec<Report>, ApiError> {
     let height = api.query.height();
-    let answers = for_mempool(api, api.admission.many(items).await?);
+    let answers = for_mempool(api, api.admission.many(submission.client, items).await?);
     submission.reach(TraceStage::Checked);
     let admitted: Vec<Arc<Admitted>> = answers.iter().filter_map(Item::admitted).collect();
     let ids = admitted.iter().map(|admitted| admitted.id());

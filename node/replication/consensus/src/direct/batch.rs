@@ -70,10 +70,23 @@ impl Limits {
         }
     }
 
+    /// The window of an origin after a block in which the other origins had this load: twice the room that they left.
+    /// A transaction waits behind the whole window, so it would wait for many blocks behind a larger one.
+    pub fn window_beside(&self, others: usize) -> usize {
+        let batches = (BLOCK_BYTES_MAX.saturating_sub(others) + self.batch / 2) / self.batch;
+        (2 * batches.max(1) * self.batch).min(self.window)
+    }
+
     /// The number of transactions in a batch.
     pub fn transactions(&self) -> usize {
         self.batch / TRANSACTION_LOAD
     }
+}
+
+/// The room that transactions take in a block, which limits both their size and their number.
+pub(super) fn load_of(transactions: &Body) -> usize {
+    let size: usize = transactions.iter().map(|it| it.len()).sum();
+    size.max(transactions.len() * TRANSACTION_LOAD)
 }
 
 /// Who made a batch, and when.
@@ -144,8 +157,7 @@ impl SignedBatch {
     }
 
     fn new(id: BatchId, origin: Origin, transactions: Body, bytes: Bytes) -> Self {
-        let size: usize = transactions.iter().map(|bytes| bytes.len()).sum();
-        let load = size.max(transactions.len() * TRANSACTION_LOAD).max(Limits::LOAD_MIN);
+        let load = load_of(&transactions).max(Limits::LOAD_MIN);
         Self { id, origin, fingerprints: fingerprints(&transactions), transactions, load, bytes }
     }
 

@@ -12,7 +12,8 @@ use cairn_ledger::{
 
 use crate::{
     direct::{
-        BatchId, Ended, Ending, Note, Selection, SignedBatch,
+        BatchId, Ended, Ending, Limits, Note, Selection, SignedBatch,
+        batch::load_of,
         contents::{Contents, Progress},
         pool::{Offered, Pool},
         relays::Relays,
@@ -70,6 +71,8 @@ pub enum Action {
     CheckFirst(BatchId),
     /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
     Ended(BatchId),
+    /// From now on, keep the load of the own batches that are in no block yet within this limit.
+    Window(usize),
     /// Make a batch without transactions. A height has begun for which the others may have no batch, because
     /// they have crashed since, and only a block ends it.
     EmptyBatch,
@@ -79,6 +82,9 @@ pub enum Action {
 pub struct DirectPath {
     me: Peer,
     validators: Peer,
+    limits: Limits,
+    /// The limit of the last [`Action::Window`].
+    window: usize,
     pool: Pool,
     contents: Contents,
     relays: Relays,
@@ -95,7 +101,10 @@ pub struct DirectPath {
 impl DirectPath {
     /// A path without batches or peers.
     pub fn new(start: &Start) -> Self {
+        let limits = Limits::of(&start.set);
         Self {
+            limits,
+            window: limits.window,
             me: start.me,
             validators: Peer::try_from(start.set.validators().len()).expect("at most 128"),
             pool: Pool::new(start),
@@ -329,8 +338,15 @@ impl DirectPath {
         self.wanted.clear();
         self.empty_ticks = 0;
         let ended = self.pool.decided(height, body, now);
-        let own = ended.iter().filter(|it| it.batch.origin().validator == self.me);
-        self.actions.extend(own.map(|it| Action::Ended(it.batch.id())));
+        let own = || ended.iter().filter(|it| it.batch.origin().validator == self.me);
+        self.actions.extend(own().map(|it| Action::Ended(it.batch.id())));
+        // By the body, because a liar's copies of other batches end with a block in which they take no room.
+        let decided = own().filter(|it| it.ending != Ending::Expired).map(|it| it.batch.load());
+        let window = self.limits.window_beside(load_of(body).saturating_sub(decided.sum()));
+        if std::mem::replace(&mut self.window, window) != window {
+            // First, so that no batch is made under the old limit.
+            self.actions.insert(0, Action::Window(window));
+        }
         ended.into_iter().map(|Ended { ending, .. }| ending).collect()
     }
 

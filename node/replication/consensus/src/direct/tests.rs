@@ -315,3 +315,43 @@ fn a_peer_gets_a_batch_once_in_a_tick_however_often_it_asks() {
     });
     assert_eq!(copies, [1, 0, 1, 1]);
 }
+
+#[test]
+fn the_window_has_two_blocks_of_the_room_that_the_others_leave() {
+    let mut validator = Validator::new(false);
+    let mut height = Height(10);
+    let mut window_after = |origins: &[Peer], transactions: usize| {
+        let mut decided = Body::new();
+        for &at in origins {
+            let texts =
+                (0..transactions).map(|it| format!("{height} {at} {it}").into_bytes().into());
+            let origin = Origin { validator: at, height, sequence: height.0, previous: None };
+            let batch = validator.sign(origin, texts.collect());
+            validator.receive(&batch, 0);
+            decided.extend_from_slice(batch.transactions());
+        }
+        height = height.next();
+        validator.path.decided(height, &decided, ms(0));
+        let window =
+            |action| if let Action::Window(load) = action { Some(load >> 20) } else { None };
+        validator.path.take_actions().into_iter().find_map(window)
+    };
+    assert_eq!(window_after(&[1, 2, 3], 9), None, "a light load changes nothing");
+    assert_eq!(window_after(&[1, 2, 3], 1000), Some(2), "two batches, in MiB");
+    assert_eq!(window_after(&[1], 1000), Some(6));
+    assert_eq!(window_after(&[], 0), Some(8));
+}
+
+#[test]
+fn copies_of_the_own_batch_do_not_shrink_the_window() {
+    let mut validator = Validator::new(false);
+    let texts: Vec<_> = (0..1000).map(|it| it.to_string()).collect();
+    let texts: Vec<_> = texts.iter().map(String::as_str).collect();
+    let own = validator.batch(0, 1, &texts);
+    validator.path.own(&own, candidates(own.transactions(), |_| None), ms(0));
+    for origin in 1..4 {
+        validator.receive(&validator.batch(origin, 1, &texts), 0);
+    }
+    assert_eq!(validator.path.decided(Height(11), &body(&texts), ms(0)).len(), 4);
+    assert!(!validator.path.take_actions().iter().any(|it| matches!(it, Action::Window(_))));
+}

@@ -36,13 +36,15 @@ struct WindowState {
     sent: Vec<Sent>,
     /// The time that the last batch took.
     took: Duration,
+    /// The limit on their load; [`Limits::window`] until a block changes it.
+    load_max: Option<usize>,
 }
 
 /// The own batches that are in no block yet.
 #[derive(Default)]
 pub(super) struct Window {
     state: Mutex<WindowState>,
-    shrunk: Notify,
+    changed: Notify,
     wants_empty_batch: Notify,
 }
 
@@ -51,16 +53,21 @@ impl Window {
         let mut state = self.state.lock();
         let Some(at) = state.sent.iter().position(|sent| sent.id == id) else { return };
         state.took = state.sent.remove(at).since.elapsed();
-        self.shrunk.notify_one();
+        self.changed.notify_one();
+    }
+
+    pub(super) fn resize(&self, load: usize) {
+        self.state.lock().load_max = Some(load);
+        self.changed.notify_one();
     }
 
     pub(super) fn ask_for_empty_batch(&self) {
         self.wants_empty_batch.notify_one();
     }
 
-    async fn until(&self, holds: impl Fn(&[Sent]) -> bool) {
-        while !holds(&self.state.lock().sent) {
-            self.shrunk.notified().await;
+    async fn until(&self, holds: impl Fn(&WindowState) -> bool) {
+        while !holds(&self.state.lock()) {
+            self.changed.notified().await;
         }
     }
 }
@@ -84,9 +91,10 @@ impl Sender {
     /// Runs until it is aborted.
     pub(super) async fn run(self) {
         let limits = Limits::of(&self.set);
-        let has_room = |sent: &[Sent]| {
+        let has_room = |WindowState { sent, load_max, .. }: &WindowState| {
             sent.len() < Limits::WINDOW_BATCHES
-                && sent.iter().map(|sent| sent.load).sum::<usize>() + limits.batch <= limits.window
+                && sent.iter().map(|sent| sent.load).sum::<usize>() + limits.batch
+                    <= load_max.unwrap_or(limits.window)
         };
         // By the clock, so that the batches of an earlier process come first.
         for sequence in clock::unix_ms().saturating_mul(1000).. {
@@ -99,7 +107,8 @@ impl Sender {
             };
             if 2 * self.send(sequence, outgoing) < limits.batch {
                 let gather = (self.window.state.lock().took / 8).clamp(GATHER_MIN, GATHER_MAX);
-                let _ = tokio::time::timeout(gather, self.window.until(<[Sent]>::is_empty)).await;
+                let _ =
+                    tokio::time::timeout(gather, self.window.until(|it| it.sent.is_empty())).await;
             }
         }
     }

@@ -1,0 +1,171 @@
+//! Fairness among clients: the order in which they are served, and which of them is refused first.
+//!
+//! [`FairQueue`] is self-clocked fair queueing. An item's [`Turn`] is the work that its client has queued up to and
+//! including it, counted from the turn that was served last. So the first item of a client passes any long queue.
+//!
+//! [`has_room`] is a dynamic threshold. It needs no eviction, so a transaction that was accepted stays.
+
+use std::collections::{BTreeMap, HashMap};
+
+/// A limit may be exceeded by one part in so many, by clients with short queues.
+const OVERFLOW_PART: usize = 4;
+
+/// The sender of transactions, as far as a node can tell senders apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ClientId {
+    /// This process, with its votes and erasures.
+    Node,
+    /// An IPv4 address, or an IPv6 network of 64 bits.
+    Network(u128),
+    /// The beginning of an observer's key, or of the hash of an API key's name or a token's subject.
+    Credential(u128),
+}
+
+impl ClientId {
+    /// The client with this key or hash.
+    pub fn of_credential(bytes: &[u8; 32]) -> Self {
+        Self::Credential(u128::from_be_bytes(*bytes.first_chunk().expect("it has 32 bytes")))
+    }
+}
+
+/// The most that all clients together can hold under a limit.
+pub(crate) fn with_overflow(limit: usize) -> usize {
+    limit.saturating_add(limit / OVERFLOW_PART)
+}
+
+/// Whether a client that holds `own` of `total` units may take `wanted` more.
+///
+/// Up to the limit every client may. Beyond it a client may hold at most as much as stays free, so the longest
+/// queue is refused first, and a single client never gets more than the limit.
+pub fn has_room(limit: usize, total: usize, own: usize, wanted: usize) -> bool {
+    let free = with_overflow(limit).saturating_sub(total + wanted);
+    wanted == 0 || total + wanted <= limit || own + wanted <= free
+}
+
+/// The place of an item in a [`FairQueue`]. Lower turns are served first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Turn(u64);
+
+/// A queue in which clients take turns. The items of one client keep their order, unless one has to wait for an
+/// item of another client.
+#[derive(Debug)]
+pub struct FairQueue<T> {
+    /// By turn, and then by arrival.
+    items: BTreeMap<(Turn, u64), (ClientId, T)>,
+    /// The turn up to which each client that waits has queued work.
+    last: HashMap<ClientId, Turn>,
+    served: Turn,
+    arrivals: u64,
+}
+
+impl<T> Default for FairQueue<T> {
+    fn default() -> Self {
+        Self { items: BTreeMap::new(), last: HashMap::new(), served: Turn(0), arrivals: 0 }
+    }
+}
+
+impl<T> FairQueue<T> {
+    /// Adds an item that takes `cost` units of work. It is served after the item with the turn `after`, which delays
+    /// no other item of its client. With a cost of 0 and the same `after`, it directly follows the client's last item.
+    pub fn push(&mut self, client: ClientId, cost: usize, after: Turn, item: T) -> Turn {
+        let last = self.last.entry(client).or_default();
+        *last = Turn(self.served.max(*last).0 + cost as u64);
+        let turn = after.max(*last);
+        self.insert(turn, client, item);
+        turn
+    }
+
+    /// Adds an item that is served before all that [`Self::push`] has added.
+    pub fn push_first(&mut self, item: T) {
+        self.insert(Turn(0), ClientId::Node, item);
+    }
+
+    /// The item that is served next.
+    pub fn front(&self) -> Option<&T> {
+        self.items.first_key_value().map(|(_, (_, item))| item)
+    }
+
+    /// Removes the item that is served next.
+    pub fn pop(&mut self) -> Option<T> {
+        let ((turn, _), (client, item)) = self.items.pop_first()?;
+        self.served = self.served.max(turn);
+        if self.last.get(&client).is_some_and(|last| *last <= turn) {
+            self.last.remove(&client);
+        }
+        Some(item)
+    }
+
+    /// Whether a further item of this client would come after all items that wait.
+    pub fn ends_with(&self, client: ClientId) -> bool {
+        self.items
+            .last_key_value()
+            .is_none_or(|((turn, _), _)| self.last.get(&client) == Some(turn))
+    }
+
+    /// The number of items.
+    pub fn len(&self) -> usize {
+        self.items.len()
+    }
+
+    /// Whether there is no item.
+    pub fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    fn insert(&mut self, turn: Turn, client: ClientId, item: T) {
+        self.arrivals += 1;
+        self.items.insert((turn, self.arrivals), (client, item));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each item is the letter of its client, and its cost. A `-` serves one item.
+    fn served(script: &[(char, usize)]) -> String {
+        let (mut queue, mut order) = (FairQueue::default(), String::new());
+        for &(client, cost) in script {
+            match client {
+                '-' => order.extend(queue.pop()),
+                _ => _ = queue.push(ClientId::Network(client.into()), cost, Turn(0), client),
+            }
+        }
+        order.extend(std::iter::from_fn(|| queue.pop()));
+        assert!(queue.last.is_empty(), "clients that do not wait take no memory");
+        order
+    }
+
+    #[test]
+    fn clients_get_equal_work() {
+        let (a, b, serve) = (('a', 1), ('b', 1), ('-', 0));
+        #[rustfmt::skip]
+        let table: [(&[_], _, _); _] = [
+            (&[a, a, a, b, b],                     "ababa",  "they take turns"),
+            (&[('a', 3), ('a', 3), b, b, b, b],    "bbabba", "large items count for more"),
+            (&[a, a, a, a, serve, serve, b, b],    "aaabab", "a pause earns no credit"),
+            (&[a, ('a', 0), ('a', 0), a, b],       "aaaba",  "a group stays together"),
+        ];
+        for (script, expected, why) in table {
+            assert_eq!(served(script), expected, "{why}");
+        }
+    }
+
+    #[test]
+    fn the_longest_queue_is_refused_first() {
+        #[rustfmt::skip]
+        let table = [
+            // total, own, wanted
+            (( 99,  99, 1), true,  "one client gets the whole limit"),
+            ((100, 100, 1), false, "and no more"),
+            ((100,   0, 9), true,  "another one still gets in"),
+            ((110,  30, 1), false, "a long queue"),
+            ((110,   5, 1), true,  "a short queue beside it"),
+            ((124,   0, 1), false, "the overflow has its own limit"),
+            ((124, 100, 0), true,  "what is pending already needs no room"),
+        ];
+        for ((total, own, wanted), expected, why) in table {
+            assert_eq!(has_room(100, total, own, wanted), expected, "{why}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! A polite client beside a greedy one.
+
+use super::*;
+
+const GREEDY: ClientId = ClientId::Network(1);
+const POLITE: ClientId = ClientId::Network(2);
+
+/// A mempool without a log, which the greedy client has filled with these transactions.
+fn filled_with(transactions: &[Arc<Admitted>]) -> Arc<Mempool> {
+    let limits = MempoolLimits { transactions: transactions.len(), ..MempoolLimits::default() };
+    let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
+    mempool.submit_all(GREEDY, transactions.to_vec(), None).unwrap();
+    mempool
+}
+
+fn many(count: usize) -> Vec<Arc<Admitted>> {
+    (0..count).map(|at| one(&format!("{at:02}"))).collect()
+}
+
+fn position(batch: &Outgoing, transaction: &Admitted) -> usize {
+    batch.transactions().iter().position(|it| it.id() == transaction.id()).unwrap()
+}
+
+#[tokio::test]
+async fn a_polite_client_enters_a_full_mempool_and_leaves_in_the_next_batch() {
+    let (mempool, polite) = (filled_with(&many(40)), one("pp"));
+    let _sent = mempool.next_batch(4, BATCH_BYTES_MAX).await;
+    assert!(mempool.submit_all(GREEDY, vec![one("more")], None).is_err());
+    mempool.submit_all(POLITE, vec![Arc::clone(&polite)], None).unwrap();
+    assert_eq!(position(&mempool.next_batch(4, BATCH_BYTES_MAX).await, &polite), 1);
+}
+
+#[tokio::test]
+async fn a_transfer_does_not_overtake_its_input_in_the_queue_of_another_client() {
+    let [input, transfer] = &chain_of(2)[..] else { unreachable!() };
+    let mempool = filled_with(&[many(20), vec![Arc::clone(input)]].concat());
+    let unrelated = one("pp");
+    mempool.submit_all(POLITE, vec![Arc::clone(transfer), Arc::clone(&unrelated)], None).unwrap();
+    let batch = mempool.next_batch(99, BATCH_BYTES_MAX).await;
+    assert_eq!([position(&batch, input), position(&batch, transfer)], [21, 22]);
+    assert!(position(&batch, &unrelated) < 5, "it does not wait with the transfer");
+}
+
+#[tokio::test]
+async fn a_client_gets_its_room_back_when_its_transactions_are_decided() {
+    let mempool = filled_with(&many(8));
+    for note in ["a", "b", "c"] {
+        let transaction = one(note);
+        mempool.submit_all(POLITE, vec![Arc::clone(&transaction)], None).unwrap();
+        assert!(mempool.submit_all(POLITE, vec![one("second")], None).is_err());
+        decide(&mempool, &block(1, 0, &[committed(&transaction)]), transaction.id());
+    }
+}
