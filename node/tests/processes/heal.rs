@@ -191,6 +191,10 @@ fn the_doctor_repairs_a_stopped_validator_and_says_what_it_did() {
         assert_eq!(again["blocks_to_fetch"], said["blocks_to_fetch"], "{kind}");
     }
     copy_directory(&whole, &data);
+    fs::remove_dir_all(data.join("raft")).unwrap();
+    let (_, said) = doctor(&federation.nodes[0]);
+    assert!(said["findings"].to_string().contains("RAFT_LOG_MISSING"), "{said}");
+    copy_directory(&whole, &data);
     harm(&data.join("blocks/00000000.seg"), HARMS[0]);
     let (_, said) = doctor(&federation.nodes[0]);
     assert_eq!(said["blocks_to_fetch"].as_array().map(Vec::len), Some(1), "{said}");

@@ -64,9 +64,7 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
     let reaches_blocks = last.map_or(0, |last| last.index) >= config.blocks.unwrap_or_default().0;
     let is_whole = why.is_none() && !is_missing && had.is_none() && reaches_blocks;
     let loss = why
-        .or_else(|| {
-            is_missing.then(|| format!("RAFT_LOG_MISSING: {} is empty", directory.display()))
-        })
+        .or_else(|| is_missing.then(|| missing(directory)))
         .or_else(|| had.map(|had| gone_back(had, last)));
     prepare(config, &log, recorded, had).map_err(failed)?;
     let has_record = recorded.is_some() || !was_member || is_whole || config.blocks.is_none();
@@ -74,9 +72,12 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
 }
 
 /// Checks the log of a member that does not run. One that cannot be read is set aside, so that the
-/// next start fetches it from the other members. Returns what was done.
+/// next start fetches it from the other members. Returns what was wrong, also for a log that is gone.
 pub(super) fn repair(directory: &Path, chain: ChainId) -> Result<Option<String>, OrderOpenError> {
-    if !is_there(directory) {
+    let was_member = high_water::read(&high_water::path(directory), &chain).is_some();
+    if was_member && !may_be_there(&directory.join("vote")) {
+        return Ok(Some(missing(directory)));
+    } else if !is_there(directory) {
         return Ok(None);
     }
     let Err(error) = open_files(directory, chain, Sizes::default()) else { return Ok(None) };
@@ -111,6 +112,10 @@ pub(super) fn damage(directory: &Path, log: &Log) -> Option<String> {
 pub(super) fn gone_back(had: LogId, last: Option<LogId>) -> String {
     let last = last.map_or(0, |last| last.index);
     format!("the log ends at entry {last} and had entry {}", had.index)
+}
+
+fn missing(directory: &Path) -> String {
+    format!("RAFT_LOG_MISSING: {} is empty", directory.display())
 }
 
 fn is_there(path: &Path) -> bool {

@@ -29,9 +29,16 @@ pub(super) struct Damage {
 }
 
 impl Damage {
-    /// Starts with the blocks that were damaged, and absent, when the store was opened.
-    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>) -> Self {
-        Self { found: heights.len() as u64, heights, absent, ..Self::default() }
+    /// Starts with the blocks that were damaged, and absent, when the store was opened, and the number of files that
+    /// were repaired then.
+    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>, repaired: u64) -> Self {
+        Self {
+            found: heights.len() as u64 + repaired,
+            repaired,
+            heights,
+            absent,
+            ..Self::default()
+        }
     }
 
     /// Whether a block has to come from a peer.

@@ -173,6 +173,7 @@ impl Parts {
             Err(error) if is_damage(&error) => return Err(irreplaceable(&snapshots, &error)),
             Err(error) => return Err(io_error("reading", &snapshots)(error)),
         };
+        let deltas = saved.cut_off_damaged(findings);
         let index = Some(index);
         let mut opening = Opening {
             genesis,
@@ -195,13 +196,15 @@ impl Parts {
             Log::open(&blocks, &chain, options.segment_bytes, known, damaged, findings)?;
         let (replayed, writer) = opening.replay(&blocks, &log)?;
         findings.mark_repaired(Problem::UnusableSnapshot);
+        findings.mark_repaired(Problem::DamagedSnapshotFile);
         let Replayed { tip, header, state: hash, outputs, pending, damaged } = replayed;
         let missing = missing.into_iter().filter(|it| (pruned_to.next()..=tip.height).contains(it));
         let partial_to = opening.partial_to();
         let (absent, damaged) =
             damaged.into_iter().chain(missing).partition(|height| Some(*height) < partial_to);
         let Opening { genesis, index, .. } = opening;
-        let blocks = BlockFiles::new(genesis, log, Damage::of(damaged, absent), findings.clone());
+        let blocks =
+            BlockFiles::new(genesis, log, Damage::of(damaged, absent, deltas), findings.clone());
         blocks.set_pruned(pruned_to)?;
         let state = State { tip, header, hash, outputs, pending };
         Ok(Self { blocks, index, state, writer })

@@ -67,6 +67,8 @@ pub(super) struct SavedState {
     parts: Vec<Part>,
     /// The number of bytes of the deltas.
     delta_bytes: u64,
+    /// The intact beginnings of the files with a damaged delta.
+    damaged: Vec<Part>,
 }
 
 /// A file with a part of the state. Its sections end at `bytes`.
@@ -98,7 +100,19 @@ impl SavedState {
         let (height, block, state) = (Height(0), BlockId(chain.0), StateHash::default());
         let end = End { height, block, state, header: None };
         let (spans, parts) = (Vec::new(), Vec::new());
-        Self { outputs: Outputs::new(seed), end, spans, parts, delta_bytes: 0 }
+        Self { outputs: Outputs::new(seed), end, spans, parts, delta_bytes: 0, damaged: Vec::new() }
+    }
+
+    /// Reports the damaged deltas, and removes them from their files. Returns the number of these files.
+    pub(super) fn cut_off_damaged(&self, findings: &Findings) -> u64 {
+        let why = "a checksum does not match";
+        for Part { path, bytes } in &self.damaged {
+            tracing::warn!(target: "cairn_node::store::embedded::scrub", path = %path.display(), why, "a file is damaged or missing: it is made again");
+            findings.add(Problem::DamagedSnapshotFile, path, why);
+            // Ignore errors: the next start only reports it again.
+            let _ = File::options().write(true).open(path).and_then(|file| file.set_len(*bytes));
+        }
+        self.damaged.len() as u64
     }
 }
 
@@ -244,12 +258,21 @@ fn read_deltas(
     for path in delta_paths(directory)? {
         let file = File::open(&path)?;
         let mut sections = Sections { chain, file: &file, number: 0, at: 0 };
-        if sections.next()?.is_none_or(|bytes| bytes != HEAD) {
+        let mut next = |sections: &mut Sections<'_>| {
+            let bytes = sections.at;
+            let Some(place) = sections.skip()? else { return Ok(None) };
+            let section = place.read(&file, chain)?;
+            // A power failure can leave zeros at the end of a file.
+            let is_damaged = section.is_none() && place.length > 0;
+            saved.damaged.extend(is_damaged.then(|| Part { path: path.clone(), bytes }));
+            io::Result::Ok(section)
+        };
+        if next(&mut sections)?.is_none_or(|bytes| bytes != HEAD) {
             continue;
         }
         let mut end = None;
-        // An incomplete delta is the last one. Its blocks are replayed.
-        while let Some(bytes) = sections.next()? {
+        // An incomplete or damaged delta is the last one that counts. Its blocks are replayed.
+        while let Some(bytes) = next(&mut sections)? {
             let delta = Delta::decode(&bytes).map_err(malformed)?;
             let height = delta.end.height;
             if height <= reached {

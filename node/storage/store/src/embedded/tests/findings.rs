@@ -64,3 +64,26 @@ fn findings_outlast_an_opening_that_fails() {
     let snapshot = "snapshot/outputs.snapshot.damaged".to_owned();
     assert_eq!(found, [(Problem::UnusableSnapshot, snapshot, false)]);
 }
+
+#[test]
+fn a_damaged_delta_is_reported_once_and_a_torn_one_never() {
+    let (whole, federation) = (Scratch::in_memory(), Federation::new(4));
+    let (genesis, options) =
+        (Arc::clone(&federation.genesis), Options { delta_bytes: u64::MAX, ..OPTIONS });
+    let store = open_with(&whole.0, genesis, DamagedBlocks::Refuse, options).unwrap();
+    let scenario = Scenario::run(federation, &store);
+    store.stop();
+    drop(store);
+    let name = format!("snapshot/{:020}.delta", 0);
+    let mut bytes = fs::read(whole.0.join(&name)).unwrap();
+
+    let torn = Scratch::copy_of(&whole.0);
+    fs::write(torn.0.join(&name), &bytes[..bytes.len() - 1]).unwrap();
+    assert_eq!(examine(&torn.0, &scenario, DamagedBlocks::Fetch), []);
+
+    *bytes.last_mut().unwrap() ^= 1;
+    fs::write(whole.0.join(&name), bytes).unwrap();
+    let found = examine(&whole.0, &scenario, DamagedBlocks::Fetch);
+    assert_eq!(found, [(Problem::DamagedSnapshotFile, name, true)]);
+    assert_eq!(examine(&whole.0, &scenario, DamagedBlocks::Fetch), []);
+}
