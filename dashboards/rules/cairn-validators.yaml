@@ -318,6 +318,8 @@ groups:
     expr: |-
       min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes / cairn_data_size_bytes) < 0.1
       and on (namespace, cairndb_io_cluster, cairndb_io_validator) min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes) < 20e9
+      or min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes / cairn_data_size_bytes)
+      and on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_reads_only) == 1
     for: 5m
     labels:
       severity: critical

@@ -3,11 +3,11 @@
 
 use std::{
     path::Path,
-    process::{Command, Stdio},
+    process::{Command, ExitStatus, Stdio},
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use serde_json::Value;
 
 use crate::{
@@ -171,6 +171,16 @@ impl<'a> Scenario<'a> {
 #[error("{0}")]
 pub(crate) struct Unsupported(pub(crate) String);
 
+/// A program has ended with an error.
+#[derive(Debug, thiserror::Error)]
+#[error("{command}: {status}: {stderr}")]
+pub(crate) struct ProgramFailed {
+    command: String,
+    pub(crate) status: ExitStatus,
+    pub(crate) stdout: String,
+    stderr: String,
+}
+
 /// Runs a program. Returns its output, or an error with what it printed to stderr.
 pub(crate) fn run_program(program: &mut Command, input: Option<&str>) -> anyhow::Result<String> {
     use std::io::Write;
@@ -184,7 +194,9 @@ pub(crate) fn run_program(program: &mut Command, input: Option<&str>) -> anyhow:
     }
     let done = child.wait_with_output()?;
     if !done.status.success() {
-        bail!("{shown}: {}: {}", done.status, String::from_utf8_lossy(&done.stderr).trim());
+        let [stdout, stderr] =
+            [done.stdout, done.stderr].map(|it| String::from_utf8_lossy(&it).trim().to_owned());
+        return Err(ProgramFailed { command: shown, status: done.status, stdout, stderr }.into());
     }
     Ok(String::from_utf8(done.stdout)?)
 }

@@ -6,7 +6,14 @@ use anyhow::{Context, bail, ensure};
 use cairn_ledger::ids::TransactionId;
 use serde_json::Value;
 
-use crate::{federation::Federation, nodes, scenario::Scenario};
+use crate::{
+    federation::Federation,
+    nodes,
+    scenario::{ProgramFailed, Scenario},
+};
+
+/// The exit code of `cairn status` for a node that is ready, and needs a person.
+const NEEDS_ATTENTION: i32 = 3;
 
 /// What must stay the same when a validator's pod is replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +36,14 @@ impl Federation {
     /// The status that a validator reports, read in its own container.
     pub(crate) fn status(&self, scenario: &Scenario, validator: &str) -> anyhow::Result<Value> {
         let pod = self.pod(validator);
-        let text =
-            scenario.kubectl_quiet(&["exec", &pod, "--", "cairn", "status", "--output", "json"])?;
+        let line = ["exec", &pod, "--", "cairn", "status", "--output", "json"];
+        let text = scenario.kubectl_quiet(&line).or_else(|error| match error.downcast() {
+            Ok(ProgramFailed { status, stdout, .. }) if status.code() == Some(NEEDS_ATTENTION) => {
+                Ok(stdout)
+            }
+            Ok(failed) => Err(failed.into()),
+            Err(error) => Err(error),
+        })?;
         Ok(serde_json::from_str(&text)?)
     }
 

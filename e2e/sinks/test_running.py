@@ -102,7 +102,9 @@ def test_sinks_in_a_node_need_no_key_never_stop_it_and_rewind_when_told(
         node.until(
             lambda: sinks(admin)["postgres"]["height"] == lost and sinks(admin)["webhook.shop"]["error"]
         )
-        shown = cairn("status", "--url", url, "--ca", ca, "--api-key", key["key"]).stdout
+        status = cairn("status", "--url", url, "--ca", ca, "--api-key", key["key"], check=False)
+        assert status.returncode == 3 and "CairnSinkStopped" in status.stderr
+        shown = status.stdout
         assert f"sink postgres is running at block {lost}" in shown
         assert "sink webhook.shop is stopped" in shown
         assert "missing" in sinks(admin)["webhook.shop"]["error"] and "missing" not in shown

@@ -317,6 +317,8 @@ groups:
     expr: |-
       min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes{namespace="ledgers",cairndb_io_cluster="demo"} / cairn_data_size_bytes{namespace="ledgers",cairndb_io_cluster="demo"}) < 0.1
       and on (namespace, cairndb_io_cluster, cairndb_io_validator) min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes{namespace="ledgers",cairndb_io_cluster="demo"}) < 20e9
+      or min by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_data_free_bytes{namespace="ledgers",cairndb_io_cluster="demo"} / cairn_data_size_bytes{namespace="ledgers",cairndb_io_cluster="demo"})
+      and on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_reads_only{namespace="ledgers",cairndb_io_cluster="demo"}) == 1
     for: 5m
     labels:
       severity: critical

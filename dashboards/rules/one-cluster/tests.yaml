@@ -817,6 +817,27 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"critical"}
       exp_annotations: {"description":"A validator with a full volume takes no transactions and serves reads. While others write it can end (exit code 14), and its voting power is missing until there is space. Volumes of the same size fill at the same time: then clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDiskAlmostFull.md","summary":"The volume of alice of ledgers/demo has 5% left"}
+- name: "CairnDiskAlmostFull: a small volume on which the validator takes no transactions"
+  interval: 1m
+  input_series:
+  - series: 'cairn_data_free_bytes{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '60e6+0x20'
+  - series: 'cairn_data_free_bytes{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '60e6+0x20'
+  - series: 'cairn_data_size_bytes{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '300e6+0x20'
+  - series: 'cairn_data_size_bytes{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '300e6+0x20'
+  - series: 'cairn_reads_only{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="alice",job="ledgers/demo",instance="alice"}'
+    values: '1+0x20'
+  - series: 'cairn_reads_only{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="alice",job="ledgers/other",instance="alice"}'
+    values: '1+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnDiskAlmostFull
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","cairndb_io_validator":"alice","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"A validator with a full volume takes no transactions and serves reads. While others write it can end (exit code 14), and its voting power is missing until there is space. Volumes of the same size fill at the same time: then clients cannot write.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnDiskAlmostFull.md","summary":"The volume of alice of ledgers/demo has 20% left"}
 - name: "CairnStoreRepaired: detected at a start"
   interval: 1m
   input_series:

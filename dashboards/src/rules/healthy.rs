@@ -33,6 +33,7 @@ const ALWAYS: &[Values] = &[
             "cairn_duplicate_identity",
             "cairn_order_absent",
             "cairn_search_off",
+            "cairn_reads_only",
             "cairn_clock_offset_seconds",
         ],
     ),

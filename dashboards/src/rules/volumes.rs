@@ -106,6 +106,8 @@ const DISK_ALMOST_FULL: Alert = Alert {
     expression: "
         min by (VALIDATOR) (cairn_data_free_bytes{SCOPE} / cairn_data_size_bytes{SCOPE}) < 0.1
         and on (VALIDATOR) min by (VALIDATOR) (cairn_data_free_bytes{SCOPE}) < 20e9
+        or min by (VALIDATOR) (cairn_data_free_bytes{SCOPE} / cairn_data_size_bytes{SCOPE})
+        and on (VALIDATOR) max by (VALIDATOR) (cairn_reads_only{SCOPE}) == 1
     ",
     cluster_expression: None,
     summary: "The volume of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has {{ $value | humanizePercentage }} left",
@@ -117,6 +119,13 @@ const DISK_ALMOST_FULL: Alert = Alert {
                 ("cairn_data_size_bytes{alice}", "100e9+0x20"),
             ])
             .fires_at("10m", &[alice("5%")]),
+        AlertTest::new("a small volume on which the validator takes no transactions")
+            .series(&[
+                ("cairn_data_free_bytes{alice}", "60e6+0x20"),
+                ("cairn_data_size_bytes{alice}", "300e6+0x20"),
+                ("cairn_reads_only{alice}", "1+0x20"),
+            ])
+            .fires_at("10m", &[alice("20%")]),
         AlertTest::new("400 of 5000 gigabytes")
             .series(&[
                 ("cairn_data_free_bytes{alice}", "400e9+0x20"),

@@ -13,6 +13,7 @@ use cairn_ledger::{ids::TransactionId, signature::SigningKey};
 
 use super::{
     client::{Client, asset, asset_and_transfer, id_of},
+    commands::Shell,
     federation::{Federation, Node, Scratch, until},
 };
 
@@ -108,6 +109,13 @@ fn serve_reads_only(federation: &mut Federation, acknowledged: &[TransactionId])
         let [create, _] = asset_and_transfer(0);
         let (code, text) = Client::new().commit(node.api, &create).unwrap();
         assert!(code == 507 && text.contains("full"), "{code}: {text}");
+        let admin = format!("127.0.0.1:{}", node.admin);
+        let shell = Shell::at(&federation.scratch.0, node.api);
+        assert!(shell.fails(3, &["status"]).contains("CairnDiskAlmostFull"));
+        until("`cairn top` reports it", || {
+            (shell.run(&["top", "--once", "--admin", &admin]).status.code() == Some(3))
+                .then_some(())
+        });
         assert!(node.is_running());
     }
 }

@@ -238,7 +238,7 @@ impl State for Untouched {
 
 #[test]
 fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
-    let (home, away) = (Ledger::start("carried-home", 1), Ledger::start("carried-away", 1));
+    let (mut home, away) = (Ledger::start("carried-home", 1), Ledger::start("carried-away", 1));
     home.lists(0, &away, &[]);
     let (link, asset) = (home.link(), home.create());
     let unanswered = home.lock(asset, 1, SHORT_MS);
@@ -282,9 +282,23 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     let said = Shell::at(&home.federation.scratch.0, home.node().api)
         .fails(1, &["link", "reopen", "other", "--unchanged", "--dry-run"]);
     assert!(said.contains("have not frozen this link"), "{said}");
+    status_and_doctor_report_a_frozen_link(&mut home.federation);
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
+}
+
+fn status_and_doctor_report_a_frozen_link(federation: &mut Federation) {
+    let node = &mut federation.nodes[0];
+    let shell = Shell::at(&federation.scratch.0, node.api);
+    until("the status has the frozen link", || {
+        (node.status()?["ledger_links"][0]["state"] == "frozen").then_some(())
+    });
+    assert!(shell.fails(3, &["status"]).contains("CairnLinkFrozen"));
+    assert!(node.stop().success());
+    let found = shell.value(&["doctor", "--config", node.config().to_str().unwrap()]);
+    assert_eq!(found["needs_attention"][0]["cause"], "LinkFrozen", "{found}");
+    node.start_and_serve();
 }
 
 #[test]

@@ -100,7 +100,7 @@ fn connections_batches_votes_and_restarts_need_no_signer() {
     has_metric(node, "\ncairn_signer_failing 1");
     committed.push(node.commits());
     until("the status says it", || node.status()?["signer_problem"].as_str().map(drop));
-    let status = Shell::at(&shell.home, node.api).says(&["status"]);
+    let status = Shell::at(&shell.home, node.api).fails(3, &["status"]);
     assert!(status.contains("the signer of the member key failed"), "{status}");
     assert!(node.logged().contains("the signer of the member key fails"));
     shell.fails(18, &["federation", "propose", "power", "validator-1", "2", "--key", KEY]);

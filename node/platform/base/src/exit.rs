@@ -14,6 +14,8 @@ pub enum ExitCode {
     Failed = 1,
     /// Invalid command line; clap uses the same code.
     Usage = 2,
+    /// The nodes are ready, and one of them needs a person.
+    NeedsAttention = 3,
     /// Invalid configuration or profile.
     Config = 10,
     /// Invalid genesis.
@@ -42,10 +44,11 @@ pub enum ExitCode {
 
 impl ExitCode {
     /// All codes, in ascending order.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Ok,
         Self::Failed,
         Self::Usage,
+        Self::NeedsAttention,
         Self::Config,
         Self::Genesis,
         Self::DataDirectory,
@@ -78,6 +81,9 @@ impl ExitCode {
             Self::Usage => (
                 "The command line is invalid",
                 "See `cairn COMMAND --help`"),
+            Self::NeedsAttention => (
+                "`cairn status` and `cairn top --once`: the nodes serve, and one of them [needs a person](../guides/monitoring.md#what-needs-a-person)",
+                "Follow the runbook that stderr names"),
             Self::Config => (
                 "The configuration or the profile cannot be read, or one of its fields is invalid",
                 "Correct the field that stderr names"),

@@ -27,7 +27,8 @@ It reads all files and compares them with their checksums. Indexes and snapshots
 blocks. Damaged blocks and logs are marked or set aside, and the next start fetches them from the other
 validators. A running validator does all of this by itself: /status says what it found.
 
-The exit code is 0 if the validator can start; otherwise it is that of the start.
+The exit code is 0 if the validator can start; otherwise it is that of the start. A full disk and a frozen
+link are listed, and do not prevent a start.
 
 Example:
   cairn doctor --config /etc/cairn/cairn.toml")]
@@ -60,12 +61,16 @@ fn printed(findings: &[Finding<Problem>], examined: Option<&Examined>) -> Printe
     let mut rows: Vec<_> = findings.iter().map(row).collect();
     let findings: Vec<_> = findings.iter().map(Wording::of).collect();
     let mut json = json!({ "can_start": examined.is_some(), "findings": findings });
-    if let Some(Examined { height, damaged, absent, not_voting_because }) = examined {
+    if let Some(Examined { height, damaged, absent, not_voting_because, needs_attention }) =
+        examined
+    {
         let votes =
             not_voting_because.as_ref().map_or("yes".to_owned(), |why| format!("no: {why}"));
         rows.push(("height", height.to_string()));
         rows.push(("blocks to fetch", (damaged.len() + absent).to_string()));
         rows.push(("votes", votes));
+        rows.extend(needs_attention.iter().map(|it| ("needs a person", it.to_string())));
+        json["needs_attention"] = json!(needs_attention);
         json["height"] = json!(height);
         json["blocks_to_fetch"] = json!(damaged);
         json["blocks_before_snapshot_to_fetch"] = json!(absent);

@@ -1,7 +1,7 @@
 //! `cairn status`: shows height and readiness of validators.
 
-use cairn_api_types::SinkStatus;
-use cairn_base::exit::Failure;
+use cairn_api_types::{NodeStatus, SinkStatus, Status, attention::Attention};
+use cairn_base::exit::{ExitCode, Failure};
 use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::{Value, json};
@@ -17,13 +17,15 @@ use crate::{
     top::Admin,
 };
 
-/// Show height and readiness of validators; exit code 1 if one is not ready.
+/// Show height and readiness of validators; exit code 1 if one is not ready, 3 if one needs a person.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cairn status\n  \
     cairn status --url http://127.0.0.1:9984 --url http://127.0.0.1:9994\n  \
     cairn status --output json | jq .height        one JSON value a line, one for each URL\n\n\
     All URLs of the profile are asked when no flag names any.\n\n\
+    A node needs a person for history at risk, a full disk, a frozen link, a stopped sink and a failing signer.\n\
+    In JSON, needs_attention lists these.\n\n\
     lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\
     spare: how many voting validators may fail before the quorum is lost.\n\
     clock: how far its clock is ahead of those of its peers.")]
@@ -49,7 +51,7 @@ const HEAD: [&str; 11] = [
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let all = context.profile.settings_by_shard(&arguments.connection)?;
     let mut rows = Rows::new(context.output, &HEAD);
-    let mut not_ready = Vec::new();
+    let (mut not_ready, mut in_need) = (Vec::new(), Vec::new());
     for ((shard, settings), url) in
         all.iter().flat_map(|it| it.1.urls.iter().map(move |url| (it, url)))
     {
@@ -64,7 +66,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         {
             status = ask_admin_port(context).or(status);
         }
-        let status = status.unwrap_or_else(|failure| {
+        let mut status = status.unwrap_or_else(|failure| {
             let why = failure.message;
             json!({ "url": url, "ready": false, "not_ready_because": why }).into()
         });
@@ -72,16 +74,28 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             let why = status["not_ready_because"].as_str().unwrap_or("it gives no reason");
             not_ready.push(format!("{url} is not ready: {why}"));
         }
+        let attention = needs_attention(&status);
+        in_need.extend(attention.iter().map(|it| format!("{url} needs a person: {it}")));
+        status.set("needs_attention", json!(attention));
         shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
         if !rows.print(vec![Row::line(cells(&status), &status)])? {
             break;
         }
     }
-    if not_ready.is_empty() {
-        Ok(Printed::nothing())
-    } else {
-        Err(Failure::general(not_ready.join("\ncairn: ")))
-    }
+    let code = match (not_ready.is_empty(), in_need.is_empty()) {
+        (true, true) => return Ok(Printed::nothing()),
+        (true, false) => ExitCode::NeedsAttention,
+        (false, _) => ExitCode::Failed,
+    };
+    Err(Failure::new(code, [not_ready, in_need].concat().join("\ncairn: ")))
+}
+
+/// What needs a person, by the status of the API or of the admin port.
+fn needs_attention(status: &Json) -> Vec<Attention> {
+    let text = status.to_string();
+    let of_api = serde_json::from_str(&text).map(|it: Status| it.needs_attention());
+    let of_admin_port = |_| serde_json::from_str(&text).map(|it: NodeStatus| it.needs_attention());
+    of_api.or_else(of_admin_port).unwrap_or_default()
 }
 
 fn cells(status: &Json) -> Vec<String> {
@@ -216,6 +230,13 @@ mod tests {
         };
         assert_eq!(notes(true), ["(decides without the log: the log has no leader)"]);
         assert_eq!(notes(false), [""; 0]);
+    }
+
+    #[test]
+    fn the_status_of_the_admin_port_shows_what_needs_a_person() {
+        let status =
+            NodeStatus { signer_problem: Some("no answer".into()), ..NodeStatus::default() };
+        assert_eq!(needs_attention(&json!(status).into()).len(), 1);
     }
 
     #[test]

@@ -127,12 +127,18 @@ pub(super) fn admins(named: &[Admin]) -> Result<Vec<Admin>, Failure> {
     Ok(admins)
 }
 
-/// Prints a report; an error if no quorum responds.
+/// Prints a report; an error if no quorum responds, or a node needs a person.
 fn once(report: Report, context: &Context) -> Result<Printed, Failure> {
     let printed = Printed { table: report.table, json: Some(report.json.into()) };
     print::out(&printed.text(context.output))?;
     if let names @ [_, ..] = &report.not_polled[..] {
         note!("not polled: {}; --admin and CAIRN_ADMIN take several ports", names.join(", "));
     }
-    report.no_quorum.map_or(Ok(Printed::nothing()), |why| Err(Failure::general(why)))
+    match report.no_quorum {
+        Some(why) => Err(Failure::general(why)),
+        None if report.needs_attention.is_empty() => Ok(Printed::nothing()),
+        None => {
+            Err(Failure::new(ExitCode::NeedsAttention, report.needs_attention.join("\ncairn: ")))
+        }
+    }
 }

@@ -21,6 +21,8 @@ pub struct Report {
     pub not_polled: Vec<String>,
     /// Which validators are missing, if no quorum responds.
     pub no_quorum: Option<String>,
+    /// A sentence for each state of a node that needs a person.
+    pub needs_attention: Vec<String>,
 }
 
 impl Report {
@@ -30,6 +32,7 @@ impl Report {
             json: serde_json::to_value(view).map_err(Failure::general)?,
             not_polled: view.not_polled().to_vec(),
             no_quorum: (!view.has_quorum()).then(|| no_quorum(view)),
+            needs_attention: view.needs_attention(),
         })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use cairn_api_types::{NodeStatus, PeerConnection, Phase};
+use cairn_api_types::{NodeStatus, PeerConnection, Phase, attention::Attention};
 use cairn_ledger::quorum::is_quorum;
 
 use super::{
@@ -92,6 +92,7 @@ pub(super) struct ValidatorRow {
     pub(super) version: Option<String>,
     /// Why its metrics are unknown although it responds.
     pub(super) metrics_error: Option<String>,
+    pub(super) needs_attention: Vec<Attention>,
 }
 
 /// The figures of the whole federation.
@@ -165,6 +166,14 @@ impl View {
     pub(super) fn not_polled(&self) -> &[String] {
         let is_silent = |row: &ValidatorRow| row.state == ValidatorState::NotAnswering;
         if self.validators.iter().any(is_silent) { &[] } else { &self.federation.not_heard }
+    }
+
+    /// A sentence for each state of a node that needs a person.
+    pub(super) fn needs_attention(&self) -> Vec<String> {
+        let each = self.validators.iter().flat_map(|row| {
+            row.needs_attention.iter().map(|it| format!("{} needs a person: {it}", row.name()))
+        });
+        each.map(|sentence| sanitized(&sentence)).collect()
     }
 
     /// Sentences about a log without a leader, and about validators that are passed over.
@@ -272,6 +281,7 @@ fn row(
         data_size_bytes: figure(|metrics| metrics.data_size_bytes).map(to_integer),
         version: Some(status.version.clone()).filter(|version| !version.is_empty()),
         metrics_error: metrics.as_ref().err().cloned(),
+        needs_attention: status.needs_attention(),
     }
 }
 
@@ -298,6 +308,7 @@ impl ValidatorRow {
             data_size_bytes: None,
             version: None,
             metrics_error: None,
+            needs_attention: Vec::new(),
         }
     }
 

@@ -4,8 +4,10 @@
 use std::time::Duration;
 
 use cairn_api::server::Expiry;
+use cairn_api_types::attention::Attention;
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
+use cairn_query::Query;
 use cairn_search::{IndexProblem, Search};
 use cairn_store::{Finding, Findings, Snapshots, StoreError};
 
@@ -16,7 +18,10 @@ use crate::{
     start::{OpenedNode, founding},
     store_failure,
 };
-use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::{RESERVE_BYTES, Space},
+};
 
 /// The result of [`examine`].
 pub struct Examination {
@@ -35,7 +40,7 @@ pub enum Problem {
     Search(IndexProblem),
     /// The index of accounts is damaged or of another branch. It is removed, and built at its next use.
     UnusableAccounts,
-    /// The ordered log cannot be read. It is set aside, and the next start fetches it.
+    /// The ordered log is missing, or cannot be read and is set aside. The next start fetches it.
     DamagedOrderedLog,
     /// The chain has replaced the consensus key, which is set aside.
     ReplacedKey,
@@ -90,6 +95,8 @@ pub struct Examined {
     pub absent: usize,
     /// Why it will not vote, in one sentence.
     pub not_voting_because: Option<String>,
+    /// What will need a person after the start, as far as its files show that.
+    pub needs_attention: Vec<Attention>,
 }
 
 /// The findings of each part.
@@ -170,9 +177,21 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
             has_lost_state.then(|| format!("it has lost its state, and signs again once the others have decided block {next}"))
         })
     });
+    let needs_attention = needs_attention(config, &opened);
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
-    Ok(Examined { height, damaged, absent, not_voting_because })
+    Ok(Examined { height, damaged, absent, not_voting_because, needs_attention })
+}
+
+fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
+    let is_full = Space::at(&config.data).is_some_and(|it| it.free < RESERVE_BYTES);
+    let query = Query::new(opened.store.clone(), opened.genesis.clone());
+    let frozen = query.in_registry(|registry, view| {
+        let links = registry.links(view);
+        links.iter().filter_map(|it| Attention::of_link(&it.name, it.state)).collect::<Vec<_>>()
+    });
+    // The registry cannot be read while a block of it is damaged, which is a finding already.
+    is_full.then(Attention::disk_full).into_iter().chain(frozen.unwrap_or_default()).collect()
 }
 
 #[cfg(test)]

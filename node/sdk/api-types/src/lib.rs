@@ -11,6 +11,7 @@ pub mod accounts;
 pub mod address;
 mod admin;
 mod assets;
+pub mod attention;
 mod blocks;
 mod catalog;
 pub mod codes;

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
+use cairn_api_types::attention::DISK_FULL;
 use cairn_mempool::AdmissionMode;
 use cairn_observer::{ObserverReporter, Upstream};
 use cairn_telemetry::metrics::{Metrics, value_of};
@@ -11,7 +12,7 @@ use tokio::{sync::watch, time::sleep};
 use crate::{
     config::ObserverConfig,
     epoch::Node,
-    status::{LOOK, QuorumView, count_damage, volume},
+    status::{LOOK, QuorumView, count_damage},
 };
 
 /// Why an observer does not vote.
@@ -107,9 +108,7 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
         not_voting_because: Some(NO_VOTE.to_owned()),
         ready: not_ready_because.is_none(),
         not_ready_because,
-        reads_only_because: is_full
-            .then(|| volume::NO_ROOM.to_owned())
-            .or(status.reads_only_because),
+        reads_only_because: is_full.then(|| DISK_FULL.to_owned()).or(status.reads_only_because),
         quorum_margin: view.margin(),
         voting_power: set.validators().iter().map(|it| (it.name.clone(), it.power)).collect(),
         members: MemberEntry::all(record),

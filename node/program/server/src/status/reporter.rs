@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
+use cairn_api_types::attention::DISK_FULL;
 use cairn_base::clock::Stopwatch;
 use cairn_chain::{
     role::Role,
@@ -27,7 +28,6 @@ use super::{
     log,
     quorum::{self, QuorumView},
     traffic::Traffic,
-    volume,
     voting::VotingFacts,
 };
 use crate::{governance::ElectionProblem, recovery::ChainRecovery};
@@ -310,7 +310,7 @@ impl StatusReporter {
             block: chain.tip.block.to_string(),
             round: chain.round.unwrap_or(0),
             reads_only_because: (self.mempool.admission_mode() != AdmissionMode::Open)
-                .then(|| volume::NO_ROOM.to_owned()),
+                .then(|| DISK_FULL.to_owned()),
             peers: self.names(&self.mesh.connected()),
             links: self.traffic.connections(now, &self.mesh.traffic()),
             voting_power: self.voting_power(),

@@ -24,10 +24,7 @@ const LOOK_AT_SPACE: Duration = Duration::from_millis(250);
 /// merged and removed change what is free.
 const ENOUGH_BYTES: u64 = RESERVE_BYTES + RESERVE_BYTES / 4;
 
-/// Why a validator takes no transactions.
-pub(crate) const NO_ROOM: &str =
-    "the disk with its data is almost full; it takes them again with 80 MiB free";
-const _: () = assert!(ENOUGH_BYTES == 80 << 20);
+const _: () = assert!(ENOUGH_BYTES == 80 << 20, "the text `DISK_FULL` names this number");
 
 /// Keeps the size in the metrics true.
 pub(crate) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {

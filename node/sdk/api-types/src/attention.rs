@@ -1,0 +1,194 @@
+//! The states of a node that need a person. `cairn status`, `cairn top`, `cairn doctor` and the operator report
+//! them by this one list, and each has an alert.
+//!
+//! They follow from the fields of the status, so they are also found at nodes of earlier versions.
+
+use std::fmt;
+
+use cairn_ledger::link::LinkState;
+use serde::Serialize;
+
+use crate::{NodeStatus, PruningStatus, SinkState, SinkStatus, Status, links::LinkStatus};
+
+/// The value of `reads_only_because` while a disk is full. An observer has that field for other reasons too.
+pub const DISK_FULL: &str =
+    "the disk with its data is almost full; it takes them again with 80 MiB free";
+
+/// Why a node needs a person. The most severe cause is the least.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub enum Cause {
+    /// Pruned blocks have too few copies, or the node lacks blocks that no validator has.
+    HistoryAtRisk,
+    /// The node takes no transactions, because its disk is full.
+    DiskFull,
+    /// No shares move over a link until the members reopen it.
+    LinkFrozen,
+    /// A sink does not retry.
+    SinkStopped,
+    /// The signer of the member key fails.
+    SignerFailing,
+}
+
+impl Cause {
+    /// All causes, the most severe first.
+    pub const ALL: &[Self] = &[
+        Self::HistoryAtRisk,
+        Self::DiskFull,
+        Self::LinkFrozen,
+        Self::SinkStopped,
+        Self::SignerFailing,
+    ];
+
+    /// Its name in JSON, which is also the reason of the operator's condition.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::HistoryAtRisk => "HistoryAtRisk",
+            Self::DiskFull => "DiskFull",
+            Self::LinkFrozen => "LinkFrozen",
+            Self::SinkStopped => "SinkStopped",
+            Self::SignerFailing => "SignerFailing",
+        }
+    }
+
+    /// The alert that fires when it lasts. The runbook of that name has the steps.
+    pub fn alert(self) -> &'static str {
+        match self {
+            Self::HistoryAtRisk => "CairnHistoryAtRisk",
+            Self::DiskFull => "CairnDiskAlmostFull",
+            Self::LinkFrozen => "CairnLinkFrozen",
+            Self::SinkStopped => "CairnSinkStopped",
+            Self::SignerFailing => "CairnSignerFailing",
+        }
+    }
+}
+
+/// One state of a node that needs a person.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Attention {
+    /// The kind of state.
+    pub cause: Cause,
+    /// What is wrong, in one sentence.
+    pub message: String,
+    /// The name of the alert, and of its runbook.
+    pub runbook: &'static str,
+}
+
+impl Attention {
+    /// A state with this cause.
+    pub fn new(cause: Cause, message: impl Into<String>) -> Self {
+        Self { cause, message: message.into(), runbook: cause.alert() }
+    }
+
+    /// A full disk.
+    pub fn disk_full() -> Self {
+        Self::new(Cause::DiskFull, format!("it takes no transactions: {DISK_FULL}"))
+    }
+
+    /// The link of this name, if it is frozen.
+    pub fn of_link(name: &str, state: LinkState) -> Option<Self> {
+        (state == LinkState::Frozen).then(|| {
+            Self::new(
+                Cause::LinkFrozen,
+                format!("link {name} is frozen until the members reopen it"),
+            )
+        })
+    }
+}
+
+impl fmt::Display for Attention {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (runbook {})", self.message, self.runbook)
+    }
+}
+
+impl NodeStatus {
+    /// What needs a person at this node, the most severe first.
+    pub fn needs_attention(&self) -> Vec<Attention> {
+        let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
+        Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention()
+    }
+}
+
+impl Status {
+    /// What needs a person at this node, the most severe first.
+    pub fn needs_attention(&self) -> Vec<Attention> {
+        let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
+        Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention()
+    }
+}
+
+/// The fields that both forms of the status have.
+struct Facts<'a> {
+    pruning: &'a Option<PruningStatus>,
+    reads_only_because: &'a Option<String>,
+    ledger_links: &'a [LinkStatus],
+    sinks: &'a [SinkStatus],
+    signer_problem: &'a Option<String>,
+}
+
+impl Facts<'_> {
+    fn attention(&self) -> Vec<Attention> {
+        let history = self.pruning.iter().flat_map(|it| &it.at_risk_because);
+        let history = history
+            .map(|why| Attention::new(Cause::HistoryAtRisk, format!("history is at risk: {why}")));
+        let is_full = self.reads_only_because.as_deref() == Some(DISK_FULL);
+        let links =
+            self.ledger_links.iter().filter_map(|it| Attention::of_link(&it.name, it.state));
+        let stopped = self.sinks.iter().filter(|it| it.state == SinkState::Stopped).map(|it| {
+            let why = it.error.as_deref().unwrap_or("it gives no reason");
+            Attention::new(Cause::SinkStopped, format!("sink {} is stopped: {why}", it.name))
+        });
+        let signer =
+            self.signer_problem.iter().map(|why| Attention::new(Cause::SignerFailing, why));
+        let disk = is_full.then(Attention::disk_full);
+        history.chain(disk).chain(links).chain(stopped).chain(signer).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::ids::ChainId;
+
+    use super::*;
+
+    fn status(link: LinkState, sink: SinkState, reads_only_because: &str) -> NodeStatus {
+        let link = LinkStatus {
+            name: "bank".to_owned(),
+            chain: ChainId([1; 32]),
+            state: link,
+            carrying: false,
+            open_moves: 0,
+            oldest_move_seconds: 0,
+            awaits_classes: false,
+            problem: Some("the other ledger does not answer".to_owned()),
+        };
+        let held_back_because = Some("the backup is a day old".to_owned());
+        NodeStatus {
+            ledger_links: vec![link],
+            sinks: vec![SinkStatus { state: sink, ..SinkStatus::default() }],
+            reads_only_because: Some(reads_only_because.to_owned()),
+            pruning: Some(PruningStatus { held_back_because, ..PruningStatus::default() }),
+            ..NodeStatus::default()
+        }
+    }
+
+    #[test]
+    fn each_cause_is_found_and_the_most_severe_comes_first() {
+        let mut status = status(LinkState::Frozen, SinkState::Stopped, DISK_FULL);
+        status.pruning.as_mut().unwrap().at_risk_because = Some("the backup is gone".to_owned());
+        status.signer_problem = Some("no answer".to_owned());
+        let causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
+        assert!(causes == Cause::ALL && causes.is_sorted(), "{causes:?}");
+        causes.iter().for_each(|it| assert_eq!(serde_json::json!(it), it.name()));
+    }
+
+    #[test]
+    fn retries_and_chosen_states_need_no_person() {
+        for link in [LinkState::Open, LinkState::Closed] {
+            let status = status(link, SinkState::Failing, "the observer forwards no writes");
+            assert_eq!(status.needs_attention(), []);
+        }
+    }
+}
