@@ -145,7 +145,7 @@ SERVER_PROGRAMS := kubernetes tikv_federation $(TIKV_PROGRAMS)
 TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv
 # Of the program `processes`, `make test` runs only these. The others have long outages.
 QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
-  everyday:: joining:: machines:: members:: payments:: released:: tables::
+  everyday:: joining:: machines:: members:: payments:: released:: restores:: tables::
 
 PROGRAMS = $(or $(shell cargo metadata --no-deps --format-version 1 | grep -o '"kind":\["test"\][^{}]*' | \
   sed 's/.*"name":"\([^"]*\)".*/\1/'),$(error cargo metadata names no test program))

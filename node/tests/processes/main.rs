@@ -55,6 +55,7 @@ mod receipts;
 mod recovery;
 mod released;
 mod repair;
+mod restores;
 mod search_off;
 mod signers;
 mod start_errors;

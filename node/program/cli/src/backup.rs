@@ -1,6 +1,7 @@
 //! `cairn backup`: copies the blocks of a running validator to a directory or a bucket, and makes a data
 //! directory from them.
 
+mod abandoned;
 mod copy;
 mod create;
 mod delete;
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use cairn_archive::{
     backup::{self, Listing, Manifest, Place},
-    ledger::{finish_import, was_imported},
+    ledger::{finish_import, has_files, was_imported},
 };
 use cairn_base::{clock::Stopwatch, exit::Failure};
 use clap::{Args, Subcommand};
@@ -67,7 +68,8 @@ pub(super) enum Command {
     /// Create a validator's data directory from a backup
     #[command(after_help = "\
         Everything is verified as it is read. A failed restore leaves no files. A validator that starts on the\n\
-        directory fetches later blocks from its peers.\n\n\
+        directory fetches later blocks from its peers. With --to-height or --to-time the command lists what the\n\
+        later blocks of the backup have, such as erasures and revoked observers.\n\n\
         Examples:\n  \
         cairn backup restore s3://backups/bikes --genesis genesis.json --data ./data\n  \
         cairn backup restore s3://backups/bikes --genesis genesis.json --config cairn.toml\n  \
@@ -84,6 +86,12 @@ pub(super) enum Command {
         /// Do nothing if the data directory was restored before, from the same chain
         #[arg(long)]
         unless_exists: bool,
+        /// Do nothing if the data directory has any files: for a step that runs before each start of an observer
+        #[arg(long, conflicts_with = "unless_exists")]
+        if_empty: bool,
+        /// Do nothing if the place can be read and has no backup yet
+        #[arg(long)]
+        if_backup_exists: bool,
     },
     /// Try a restore, and measure how long it takes
     #[command(after_help = "\
@@ -138,11 +146,20 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Create(arguments) => create::run(arguments, context),
         Command::List { from } => list(from, context),
         Command::Verify { source, scratch, report } => verify(source, scratch, report),
-        Command::Restore { source, data, config, unless_exists } => {
+        Command::Restore { source, data, config, unless_exists, if_empty, if_backup_exists } => {
             let to = destination(config.as_deref(), data.as_deref())?;
             finish_import(to.directory()).map_err(failure)?;
             if *unless_exists && was_imported(to.directory()) {
                 return restore::keep(source, to.directory());
+            }
+            if *if_empty && has_files(to.directory()) {
+                return Ok(restore::kept(to.directory(), "is not empty"));
+            }
+            if *if_backup_exists && source.is_missing()? {
+                return Ok(restore::kept(
+                    to.directory(),
+                    "is left as it is, because the place has no backup",
+                ));
             }
             restore::run(source, &*to)
         }

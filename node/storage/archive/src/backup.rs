@@ -3,6 +3,7 @@
 //! [`create`], [`list`], [`delete`] and [`Rebuild`] maintain the backup in a [`Place`]. [`Backup`] selects
 //! [`Blocks`], to verify, restore or copy them. Several processes may use one place at a time.
 
+mod abandoned;
 mod certified;
 mod copy;
 mod create;
@@ -28,6 +29,7 @@ mod verify;
 
 pub(crate) use self::manifest::FORMAT;
 pub use self::{
+    abandoned::{Abandoned, AbandonedErasure},
     copy::{Copied, Uncopyable},
     create::create,
     damage::mark_visible,

@@ -20,7 +20,7 @@ use cairn_ledger::{
 use cairn_store::pool::AllCores;
 
 pub use self::{
-    draft::{finish_import, was_imported},
+    draft::{finish_import, has_files, was_imported},
     export::{Export, Exported},
     import::{Destination, EmbeddedDestination, import},
     records::{LedgerReader, certificates_of},

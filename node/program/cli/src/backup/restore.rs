@@ -9,7 +9,7 @@ use cairn_base::{
 };
 use serde_json::json;
 
-use super::source::Source;
+use super::{abandoned, source::Source};
 use crate::{
     archive::{Terminal, failure, read_trusted},
     console::{interrupt::Interrupt, print::Printed},
@@ -20,8 +20,12 @@ pub(super) fn run(source: &Source, to: &dyn Destination) -> Result<Printed, Fail
     let backup = source.open()?;
     let mut blocks = source.blocks(&backup)?;
     let terminal = Terminal::reading("restoring", Interrupt::listen()?);
+    // First, so that an interruption leaves no directory without this list.
+    let abandoned = blocks.abandoned(&terminal).map_err(failure)?;
     let audit = blocks.restore(to, &terminal).map_err(failure)?;
-    Ok(source.summary("restored", &blocks, &audit, watch.seconds()))
+    let mut printed = source.summary("restored", &blocks, &audit, watch.seconds());
+    abandoned::add(&abandoned, &mut printed);
+    Ok(printed)
 }
 
 /// Accepts a directory that was restored before, unless it is of another chain.
@@ -44,6 +48,10 @@ pub(super) fn keep(source: &Source, data: &Path) -> Result<Printed, Failure> {
         // A restored validator must start without its backup.
         Err(failure) => note!("{shown} was not compared with the backup: {failure}"),
     }
-    let fields = [("kept", format!("{shown} was restored before"))];
-    Ok(Printed::fields(&fields, json!({ "kept": data })))
+    Ok(kept(data, "was restored before"))
+}
+
+/// The result for a directory that is left as it is.
+pub(super) fn kept(data: &Path, why: &str) -> Printed {
+    Printed::fields(&[("kept", format!("{} {why}", data.display()))], json!({ "kept": data }))
 }

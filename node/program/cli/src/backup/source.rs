@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use cairn_archive::{
-    Trusted,
+    Error, Trusted,
     backup::{Backup, Blocks, Until},
+    error::BackupFault,
 };
 use cairn_base::exit::Failure;
 use cairn_ledger::audit::Audit;
@@ -50,6 +51,12 @@ impl Source {
 
     pub(super) fn open(&self) -> Result<Backup, Failure> {
         Backup::open(open_place(&self.from)?).map_err(failure)
+    }
+
+    /// Whether the place has neither a manifest nor blocks.
+    pub(super) fn is_missing(&self) -> Result<bool, Failure> {
+        let opened = Backup::open(open_place(&self.from)?);
+        Ok(matches!(opened, Err(Error::Backup { fault: BackupFault::Missing, .. })))
     }
 
     pub(super) fn blocks<'a>(&self, backup: &'a Backup) -> Result<Blocks<'a>, Failure> {

@@ -43,7 +43,7 @@ pub struct Blocks<'a> {
     pub(super) backup: &'a Backup,
     pub(super) reader: LedgerReader,
     pub(super) trusted: Trusted,
-    height: u64,
+    pub(super) height: u64,
     /// Where a verification or a copy keeps its state, as in [`crate::ledger::verify`].
     pub scratch: Option<PathBuf>,
 }

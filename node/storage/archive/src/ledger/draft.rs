@@ -15,6 +15,12 @@ pub fn was_imported(directory: &Path) -> bool {
     directory.join(LAST).exists() && directory.join(IMPORTED).exists()
 }
 
+/// Whether a directory has files that no import may replace. One that cannot be read has none.
+pub fn has_files(directory: &Path) -> bool {
+    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| entry.file_name() != INSIDE && entry.file_name() != LOST)
+}
+
 /// Finishes an import or a restore that was killed while it moved its complete files into place.
 pub fn finish_import(directory: &Path) -> Result<(), Error> {
     let inside = directory.join(INSIDE);
@@ -55,13 +61,10 @@ impl DraftDirectory {
         finish_import(directory)?;
         let inside = directory.join(INSIDE);
         let path = match fs::read_dir(directory) {
-            Ok(entries) => {
-                let mut names = entries.flatten().map(|entry| entry.file_name());
-                if names.any(|name| name != INSIDE && name != LOST) {
-                    return Err(DirectoryFault::NotEmpty(directory.to_owned()).into());
-                }
-                inside
+            Ok(_) if has_files(directory) => {
+                return Err(DirectoryFault::NotEmpty(directory.to_owned()).into());
             }
+            Ok(_) => inside,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let mut path = directory.as_os_str().to_owned();
                 path.push(INSIDE);

@@ -1,0 +1,79 @@
+//! Shows what a restore to an earlier block takes back, and what to do about each part.
+
+use std::fmt::Display;
+
+use cairn_archive::backup::Abandoned;
+use serde_json::{Value, json};
+
+use crate::console::print::{Printed, table};
+
+/// The number of items on a line. JSON has all of them.
+const SHOWN_MAX: usize = 5;
+
+/// Adds nothing if the restore has reached the end of the backup.
+pub(super) fn add(abandoned: &Abandoned, printed: &mut Printed) {
+    if abandoned.blocks == 0 {
+        return;
+    }
+    printed.table.push('\n');
+    printed.table.push_str(&table(&lines(abandoned)));
+    if let Some(json) = &mut printed.json {
+        json.set("abandoned", as_json(abandoned));
+    }
+}
+
+fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
+    let Abandoned { blocks, unread, transactions, erasures, classes, .. } = abandoned;
+    let left_out = format!(
+        "{blocks} later blocks of the backup, with {transactions} committed transactions; a recovery abandons them"
+    );
+    let unread = (*unread > 0).then(|| {
+        format!("{unread} of these blocks cannot be read, so this list lacks what they have")
+    });
+    let targets = erasures.iter().flat_map(|it| &it.targets);
+    let classes = classes.iter().map(|(name, version)| format!("{name} version {version}"));
+    let all = [
+        ("not restored", Some(left_out)),
+        ("unknown", unread),
+        ("erased", listed(targets, "run `cairn erase` for these transactions again")),
+        ("observers", listed(&abandoned.revoked_observers, "revoke these keys again")),
+        ("moves", listed(&abandoned.moves, "compare the ledgers with `cairn link check`")),
+        ("classes", listed(classes, "declare these versions again")),
+        (
+            "federation",
+            listed(
+                abandoned.federation_changes.iter().map(|it| format!("block {it}")),
+                "check the validators and the observers",
+            ),
+        ),
+    ];
+    all.into_iter().filter_map(|(name, line)| Some(vec![name.to_owned(), line?])).collect()
+}
+
+/// The step and its first items; `None` without items.
+fn listed(items: impl IntoIterator<Item = impl Display>, step: &str) -> Option<String> {
+    let mut items = items.into_iter();
+    let shown: Vec<_> = items.by_ref().take(SHOWN_MAX).map(|it| it.to_string()).collect();
+    let rest = match items.count() {
+        0 => String::new(),
+        more => format!(", and {more} more, which --output json lists"),
+    };
+    (!shown.is_empty()).then(|| format!("{step}: {}{rest}", shown.join(", ")))
+}
+
+fn as_json(abandoned: &Abandoned) -> Value {
+    let erasures =
+        abandoned.erasures.iter().map(|it| json!({ "id": it.id, "targets": it.targets }));
+    let classes =
+        abandoned.classes.iter().map(|(name, version)| json!({ "name": name, "version": version }));
+    json!({
+        "blocks": abandoned.blocks,
+        "unread_blocks": abandoned.unread,
+        "committed": abandoned.transactions,
+        "erasures": Value::from_iter(erasures),
+        "revoked_observers": abandoned.revoked_observers,
+        "moves": abandoned.moves,
+        "classes": Value::from_iter(classes),
+        "federation_changes": abandoned.federation_changes,
+    })
+}

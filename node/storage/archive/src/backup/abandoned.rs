@@ -1,0 +1,94 @@
+//! Finds what a restore takes back: the blocks of a backup after the last one that is restored.
+
+use cairn_ledger::{
+    block::Block,
+    chain::parse_committed,
+    federation::ObserverAction,
+    ids::{Height, PublicKey, TransactionId},
+    transaction::Declaration,
+};
+
+use super::{
+    Blocks,
+    certified::CertifiedChain,
+    reader::{content, pairs},
+};
+use crate::{Error, Monitor, monitor::check_interrupt};
+
+/// The blocks that a restore leaves out. Their files match the manifest; their certificates are not checked.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Abandoned {
+    /// The number of blocks.
+    pub blocks: u64,
+    /// The number of them that could not be read. The other fields say nothing about those.
+    pub unread: u64,
+    /// The number of committed transactions.
+    pub transactions: u64,
+    /// The erasures.
+    pub erasures: Vec<AbandonedErasure>,
+    /// The keys of the observers that were revoked.
+    pub revoked_observers: Vec<PublicKey>,
+    /// The transactions that locked shares for another ledger, or paid them out.
+    pub moves: Vec<TransactionId>,
+    /// The versions of classes, each with the name of its class.
+    pub classes: Vec<(String, u32)>,
+    /// The blocks with an election, a vote, a new key or a change of the observers.
+    pub federation_changes: Vec<Height>,
+}
+
+/// An erasure in a block that is not restored.
+#[derive(Debug, PartialEq, Eq)]
+pub struct AbandonedErasure {
+    /// Its id.
+    pub id: TransactionId,
+    /// The transactions that it erased.
+    pub targets: Vec<TransactionId>,
+}
+
+impl Blocks<'_> {
+    /// Reads the later blocks of the backup. A damaged file is no error, because it may be why they are left out.
+    pub fn abandoned(&self, monitor: &dyn Monitor) -> Result<Abandoned, Error> {
+        let (place, manifest) = (self.backup.place(), self.backup.manifest());
+        let chain = CertifiedChain::founded((**self.trusted.genesis()).clone());
+        let blocks = manifest.height - self.height;
+        let mut abandoned = Abandoned { blocks, unread: blocks, ..Abandoned::default() };
+        let later = self.height + 1..=manifest.height;
+        for file in manifest.files.iter().filter(|it| blocks > 0 && it.last > self.height) {
+            check_interrupt(monitor)?;
+            let records = content(place, file).unwrap_or_default();
+            let pairs = (file.first..).zip(pairs(&records)).filter(|it| later.contains(&it.0));
+            pairs.flat_map(|(_, pair)| chain.decode(pair)).for_each(|block| abandoned.add(&block));
+        }
+        Ok(abandoned)
+    }
+}
+
+impl Abandoned {
+    fn add(&mut self, block: &Block) {
+        self.unread -= 1;
+        let header = &block.header;
+        self.federation_changes.extend(header.changes_federation().then_some(header.height));
+        let committed = parse_committed(block);
+        self.transactions += committed.len() as u64;
+        for transaction in committed.iter().flatten() {
+            let id = transaction.id();
+            let is_move = transaction.moved().is_some() || transaction.payout().is_some();
+            self.moves.extend(is_move.then_some(id));
+            match transaction.declaration() {
+                Some(Declaration::Erasure(erasure)) => {
+                    let targets = erasure.targets.iter().map(|it| it.transaction).collect();
+                    self.erasures.push(AbandonedErasure { id, targets });
+                }
+                Some(Declaration::Observer(change))
+                    if !matches!(change.action, ObserverAction::Admit(_)) =>
+                {
+                    self.revoked_observers.push(change.key);
+                }
+                Some(Declaration::Class(class)) => {
+                    self.classes.push((class.name.clone(), class.version));
+                }
+                _ => {}
+            }
+        }
+    }
+}
