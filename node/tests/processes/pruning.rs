@@ -1,6 +1,6 @@
 //! Four validators turn `retention` on, one after the other.
 
-use std::fs;
+use std::{fs, ops::Range};
 
 use cairn_client::{Height, Subscription, api::PruningStatus};
 
@@ -125,7 +125,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     all_vote(&federation.nodes);
 
     // Two empty volumes join. The new consensus key of the validator begins an epoch.
-    observer.start();
+    restart_pruning(&mut observer);
     federation.nodes[2].kill();
     empty(&federation.nodes[2]);
     federation.nodes[2].start();
@@ -146,6 +146,8 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
 
     fs::remove_dir_all(home.join("backup")).unwrap();
     reports(&federation.nodes[1], "notices the loss", |it| it.at_risk_because.is_some());
+    let said = Shell::at(&home, federation.nodes[1].api).fails(3, &["status"]);
+    assert!(said.contains("CairnHistoryAtRisk"), "{said}");
     federation.nothing_alarming();
 }
 
@@ -195,9 +197,9 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
     }
 }
 
-#[test]
-fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
-    let mut federation = Federation::found_changing("pruned-volume", 4, 4);
+/// Four validators that have pruned what their backup has. Returns the heights of the blocks that only they have.
+fn pruned_up_to_backup(test: &str) -> (Federation, Range<u64>) {
+    let mut federation = Federation::found_changing(test, 4, 4);
     federation.nodes.iter_mut().for_each(restart_pruning);
     all_vote(&federation.nodes);
     let (home, first) = (federation.scratch.0.clone(), &federation.nodes[0]);
@@ -213,12 +215,52 @@ fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
         reports(node, "relies on the backup", |it| it.pruned_to >= 2);
     }
 
-    let node = &mut federation.nodes[3];
-    node.kill();
-    empty(node);
-    node.start();
-    until("the new volume is ready", || node.status().filter(|it| it["ready"] == true));
-    for height in backed_up + 1..last {
-        assert!(node.block(height).is_some(), "it lacks block {height}");
+    (federation, backed_up + 1..last)
+}
+
+fn is_ready_with(node: &Node, blocks: Range<u64>) {
+    until(&format!("{} is ready", node.name), || node.status().filter(|it| it["ready"] == true));
+    for height in blocks {
+        assert!(node.block(height).is_some(), "{} lacks block {height}", node.name);
     }
+}
+
+#[test]
+fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
+    let (mut federation, kept) = pruned_up_to_backup("pruned-volume");
+    for (at, has_retention) in [(3, true), (2, false)] {
+        let node = &mut federation.nodes[at];
+        node.kill();
+        empty(node);
+        if !has_retention {
+            node.edit_config(|text| text.split_once('\n').unwrap().1.to_owned());
+        }
+        node.start();
+        is_ready_with(node, kept.clone());
+        all_vote(&federation.nodes);
+    }
+}
+
+#[test]
+fn a_new_observer_is_ready_only_with_all_blocks_unless_it_prunes() {
+    let (federation, kept) = pruned_up_to_backup("pruned-observer");
+    let mut full = set_up(&federation, "full", 0);
+    admit(&federation, &full);
+    let mut pruning = replica(&federation, &full, "pruning", 0);
+    pruning.edit_config(|text| format!("retention.age = '30d'\n{text}"));
+    full.start();
+    pruning.start();
+    is_ready_with(&pruning, kept.clone());
+
+    let lacks = |it: &PruningStatus| {
+        it.at_risk_because.as_ref().is_some_and(|it| it.contains("lacks block 1,"))
+    };
+    assert_eq!(reports(&full, "names the missing block", lacks).pruned_to, 0);
+    let shell = Shell::at(&federation.scratch.0, full.api);
+    assert!(shell.fails(1, &["status"]).contains("restore a backup"));
+    full.kill();
+    fs::remove_dir_all(full.data()).unwrap();
+    run(&shell, "backup restore backup --genesis trusted.json --data full/data --if-empty");
+    full.start();
+    is_ready_with(&full, 1..kept.end);
 }

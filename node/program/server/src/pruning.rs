@@ -93,6 +93,7 @@ pub(crate) async fn run(
                 history: &history,
                 ranges,
                 all_answered,
+                is_observer: node.config.observer.is_some(),
                 holds: &|to| holds(&node, &sinks, to),
             })
         });

@@ -32,6 +32,12 @@ impl OtherCopies<'_> {
         includes_correct(self.power_of(|it| it.after >= height), self.total_power)
     }
 
+    /// If all that have answered have dropped this block, a correct one among them: the last block that none has.
+    pub(crate) fn dropped_by_all(&self, height: Height) -> Option<Height> {
+        let least = self.ranges.iter().map(|(_, it)| it.after).min();
+        least.filter(|least| *least >= height && self.have_dropped(height))
+    }
+
     /// Whether a correct validator has dropped this block, and all that offer it may be faulty.
     pub(crate) fn is_scarce(&self, height: Height) -> bool {
         self.have_dropped(height)

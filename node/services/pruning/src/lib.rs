@@ -45,6 +45,8 @@ pub struct Facts<'a> {
     pub ranges: Vec<(Peer, StoredRange)>,
     /// Whether every other validator has answered.
     pub all_answered: bool,
+    /// Whether the node is an observer. Without `retention` its purpose is the history, so it gives up no block.
+    pub is_observer: bool,
     /// The holds of the readers of blocks inside the node. It is called only if there is something to drop,
     /// with the last block that would be dropped without them.
     pub holds: &'a dyn Fn(Height) -> Vec<Hold>,
@@ -69,7 +71,22 @@ pub struct Pruner {
     retention: Option<Retention>,
     backup: Option<BackupWatch>,
     /// It is locked during a round.
-    last_step: Mutex<Option<Stopwatch>>,
+    progress: Mutex<Progress>,
+}
+
+/// What one round leaves to the next.
+#[derive(Default)]
+struct Progress {
+    last_step: Option<Stopwatch>,
+    join: Option<Join>,
+}
+
+/// A node that has taken a snapshot, and lacks earlier blocks.
+struct Join {
+    /// Whether it has blocks from before. They may be the last copies, so it gives up nothing then.
+    has_history: bool,
+    /// No validator has the blocks up to here.
+    unavailable_to: Height,
 }
 
 impl Pruner {
@@ -88,7 +105,7 @@ impl Pruner {
             .and_then(|it| it.backup.clone())
             .map(BackupWatch::start)
             .transpose()?;
-        Ok(Self { store, chain, metrics, retention, backup, last_step: Mutex::default() })
+        Ok(Self { store, chain, metrics, retention, backup, progress: Mutex::default() })
     }
 
     /// Whether the node prunes, or lacks old blocks.
@@ -100,14 +117,15 @@ impl Pruner {
 
     /// Waits for the end of a round that is under way.
     pub fn wait(&self) {
-        drop(self.last_step.lock());
+        drop(self.progress.lock());
     }
 
     /// Drops what it wants to and may. It blocks.
     pub fn round(&self, facts: &Facts<'_>) -> Round {
-        let mut last_step = self.last_step.lock();
+        let mut progress = self.progress.lock();
         let copies = self.other_copies(facts);
-        let (held, held_back_because) = match self.step(facts, &copies, &mut last_step) {
+        self.follow_join(facts, &copies, &mut progress.join);
+        let (held, held_back_because) = match self.step(facts, &copies, &mut progress) {
             Ok(held) => held.unzip(),
             Err(error) => {
                 tracing::warn!(target: LOG_TARGET, %error, "old blocks cannot be dropped");
@@ -116,11 +134,10 @@ impl Pruner {
         };
         let (pruned_to, next) = (self.store.pruned_to(), self.store.tip().0.height.next());
         let lacking = self.first_absent().unwrap_or(next);
-        let is_cut_off =
-            copies.have_dropped(lacking) && copies.ranges.iter().all(|(_, it)| it.after >= lacking);
+        let is_cut_off = copies.dropped_by_all(lacking).is_some();
         let at_risk_because = if is_cut_off && held.is_none() {
             Some(format!(
-                "this node lacks block {lacking}, which all connected validators have pruned: restore a backup here"
+                "this node lacks block {lacking}, which all connected validators have pruned: restore a backup in place of its data, or set `retention` with its backup"
             ))
         } else {
             (pruned_to > copies.existing()).then(|| copies.shortfall())
@@ -161,30 +178,25 @@ impl Pruner {
         &self,
         facts: &Facts<'_>,
         copies: &OtherCopies<'_>,
-        last_step: &mut Option<Stopwatch>,
+        Progress { last_step, join }: &mut Progress,
     ) -> Result<Option<(u64, String)>, StoreError> {
         let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
+        let unavailable_to = join.as_ref().map_or(Height(0), |it| it.unavailable_to);
         let Some(retention) = &self.retention else {
-            // It stops waiting for blocks that no validator has. It never gives up history of its own.
-            let gives_up = self.first_absent().is_some_and(|lacking| {
-                facts.all_answered
-                    && copies.have_dropped(lacking)
-                    && facts.ranges.iter().all(|(_, it)| it.after >= lacking)
-                    && has_only_changes_before(&*self.store, lacking)
-            });
-            if let Some(to) = joined_after.filter(|_| gives_up) {
-                self.store.prune(to)?;
+            if unavailable_to > Height(0) && !facts.is_observer {
+                self.store.prune(unavailable_to)?;
             }
             return Ok(None);
         };
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
         // A node that joins relies on no validator that prunes either, whose volume may be replaced next.
-        let mut holds = vec![(copies.lasting(), copies.shortfall())];
+        let droppable = copies.lasting().max(unavailable_to);
+        let mut holds = vec![(droppable, copies.shortfall())];
         // Programs without protocol 3 cannot catch up with peers that prune.
         if !facts.history.rules().has_erasure() {
             holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];
         } else if wanted > pruned_to {
-            holds.extend((facts.holds)(wanted.min(copies.lasting())));
+            holds.extend((facts.holds)(wanted.min(droppable)));
         }
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
         let to = wanted.min(limit).max(pruned_to);
@@ -198,6 +210,21 @@ impl Pruner {
             *last_step = Some(Stopwatch::start());
         }
         Ok((wanted > to).then(|| (wanted.0 - to.0, why)))
+    }
+
+    /// Notes the blocks for which a node that joins waits in vain.
+    fn follow_join(&self, facts: &Facts<'_>, copies: &OtherCopies<'_>, join: &mut Option<Join>) {
+        let Some(joined_after) = joined_after(&*self.store) else { return *join = None };
+        let Some(lacking) = self.first_absent() else { return };
+        // Only before the first step, because the store then fetches later blocks first.
+        let join = join.get_or_insert_with(|| Join {
+            has_history: !has_only_changes_before(&*self.store, lacking),
+            unavailable_to: Height(0),
+        });
+        let dropped_to = copies.dropped_by_all(lacking);
+        if let Some(to) = dropped_to.filter(|_| facts.all_answered && !join.has_history) {
+            join.unavailable_to = to.min(joined_after).max(join.unavailable_to);
+        }
     }
 
     /// The last block that is beyond a limit.
@@ -226,9 +253,9 @@ fn joined_after(store: &dyn Store) -> Option<Height> {
     store.snapshot_height().map(|it| Height(it.0.saturating_sub(1)))
 }
 
-/// Whether all blocks before a height changed the federation. Validators that prune keep and serve copies of those.
+/// Whether all kept blocks before a height changed the federation. Validators that prune keep and serve copies of those.
 fn has_only_changes_before(store: &dyn Store, height: Height) -> bool {
-    (1..height.0)
+    (store.pruned_to().next().0..height.0)
         .all(|it| matches!(store.header(Height(it)), Ok(Some(own)) if own.changes_federation()))
 }
 

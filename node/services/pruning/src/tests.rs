@@ -49,6 +49,25 @@ fn one_validator_neither_causes_nor_prevents_a_snapshot() {
 }
 
 #[test]
+fn a_liar_cannot_make_a_node_give_up_a_block_that_another_validator_has() {
+    let federation = Federation::new(4);
+    let set = federation.genesis.set();
+    for (pruned, expected) in
+        [(&[9, 7, 8][..], Some(7)), (&[99, 7, 7], Some(7)), (&[99, 7, 0], None), (&[99], None)]
+    {
+        let range = |after: &u64| StoredRange {
+            prunes: true,
+            after: Height(*after),
+            last: Height(99),
+            block: BlockId::default(),
+        };
+        let ranges = set.validators().iter().zip(pruned.iter().map(range)).collect();
+        let copies = OtherCopies { ranges, total_power: set.total_power(), backup: Ok(Height(0)) };
+        assert_eq!(copies.dropped_by_all(Height(1)), expected.map(Height), "{pruned:?}");
+    }
+}
+
+#[test]
 fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
     let federation = Federation::new(1);
     let (store, chain) = (MemoryStore::new(&federation.genesis), federation.genesis.chain());

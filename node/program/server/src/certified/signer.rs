@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::unix_ms;
@@ -32,6 +33,9 @@ const OPEN_MAX: usize = 64;
 
 /// The results of one share that are computed at a time.
 const COMPUTING_MAX: usize = 4;
+
+const PRUNED: &str =
+    "it prunes, and this read needs validators with all blocks and more than a third of the power";
 
 pub(super) struct ReadSigner {
     query: Arc<Query>,
@@ -141,6 +145,10 @@ impl ReadSigner {
         match self.claim(read).await {
             Ok(claim) => Ok(voter.key.sign(&claim.sign_bytes())),
             Err(Uncertified::Unavailable(why)) => Err(why),
+            // The route's own text would advise an observer, which cannot sign.
+            Err(Uncertified::Failed(response)) if response.status() == StatusCode::GONE => {
+                Err(PRUNED.to_owned())
+            }
             Err(Uncertified::Failed(response)) => {
                 let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
                 let problem: serde_json::Value =
