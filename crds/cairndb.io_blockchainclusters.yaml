@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 261216370e3cd75216a27cd86498aeca
+    cairndb.io/schema-hash: 5e5231e3365fce35980d6f2fa2056096
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1704,6 +1704,82 @@ spec:
                         maxProperties: 16
                         type: object
                     type: object
+                  restore:
+                    description: >-
+                      A backup from which each replica fills an empty volume. Without it, a replica
+                      that starts after the validators have pruned gets no history, and does not become
+                      ready. None by default.
+                    properties:
+                      from:
+                        description: The bucket with the backup. A port other than 443 has to be in egressPorts.
+                        properties:
+                          caConfigMap:
+                            description: >-
+                              The certificate authority of the server or the proxy, which is trusted beside
+                              the public ones. None by default.
+                            properties:
+                              key:
+                                default: ca.crt
+                                description: The key with the certificates. ca.crt by default.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the ConfigMap.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - name
+                            type: object
+                          claimName:
+                            description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          credentialsSecret:
+                            description: "A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL, GOOGLE_SERVICE_ACCOUNT_KEY, AZURE_STORAGE_ACCOUNT_KEY and so on. The credentials of the pod or node by default."
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          url:
+                            description: "A bucket and a prefix: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX."
+                            maxLength: 512
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                a url is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the
+                                address of another S3 server is AWS_ENDPOINT_URL in credentialsSecret
+                              rule: self.matches('^(s3|gs|az)://[^/ $]+(/[^ $]*)?$')
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set either url or claimName
+                          rule: has(self.url) != has(self.claimName)
+                      serviceAccountName:
+                        description: >-
+                          The ServiceAccount of the observers' pods, for the workload identity of a
+                          cloud. Their own by default.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                    required:
+                    - from
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "observers restore only from a bucket: set from.url"
+                      rule: has(self.from.url)
                   service:
                     default:
                       type: ClusterIP

@@ -10,7 +10,9 @@ pub(crate) mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_api_types::{NodeIdentity, NodeStatus, ObserverState, SinkStatus, links::LinkStatus};
+use cairn_api_types::{
+    NodeIdentity, NodeStatus, ObserverState, SinkStatus, attention::Attention, links::LinkStatus,
+};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
@@ -141,6 +143,8 @@ pub struct NodeReport {
     pub rejected_files: Vec<String>,
     /// Why the signer of its member key fails.
     pub signer_problem: Option<String>,
+    /// What needs a person, the most severe first.
+    pub attention: Vec<Attention>,
     /// Its state, if it is an observer. `member_key` is then the key that a member admits.
     pub observer: Option<ObserverState>,
     /// The sinks that an observer runs.
@@ -171,6 +175,7 @@ impl NodeReport {
         let steady =
             |link| LinkStatus { carrying: false, open_moves: 0, oldest_move_seconds: 0, ..link };
         Self {
+            attention: status.needs_attention(),
             relayed_validators,
             phase: status.phase.to_string(),
             consensus_key: identity.consensus_key.to_string(),

@@ -17,6 +17,7 @@ use crate::{
     power::Power,
 };
 
+mod attention;
 mod availability;
 mod certificates;
 mod conditions;

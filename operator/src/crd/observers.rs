@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ResourceRequirements, Toleration};
-use kube::KubeSchema;
+use kube::{KubeSchema, core::Rule};
 use serde::{Deserialize, Serialize};
 
-use super::{SecretKeyRef, ServiceSpec, SinksSpec, VolumeSpec, rules, schemas, spec::one};
+use super::{
+    BackupPlace, SecretKeyRef, ServiceSpec, SinksSpec, VolumeSpec, rules, schemas, spec::one,
+};
 
 /// The observers that this object runs.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,6 +43,10 @@ pub struct ObserversSpec {
     /// spec.storage.data by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<VolumeSpec>,
+    /// A backup from which each replica fills an empty volume. Without it, a replica that starts after the
+    /// validators have pruned gets no history, and does not become ready. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<ObserverRestore>,
     /// CPU and memory of each replica. By default spec.resources, or else requests of 100m and 384Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
@@ -68,6 +74,25 @@ pub struct ObserversSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::pod_overrides")]
     pub pod_overrides: Option<serde_json::Value>,
+}
+
+/// The backup that observers begin with.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = restores_from_a_bucket())]
+pub struct ObserverRestore {
+    /// The bucket with the backup. A port other than 443 has to be in egressPorts.
+    pub from: BackupPlace,
+    /// The ServiceAccount of the observers' pods, for the workload identity of a cloud. Their own by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub service_account_name: Option<String>,
+}
+
+/// A pod keeps its claims while it runs, so the backups could no longer be written on another node.
+fn restores_from_a_bucket() -> Rule {
+    Rule::new("has(self.from.url)").message("observers restore only from a bucket: set from.url")
 }
 
 /// A validator that observers connect to.

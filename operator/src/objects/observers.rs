@@ -30,6 +30,9 @@ use crate::{
     names::{ADDRESSES_KEY, PORT_MESH},
 };
 
+/// The port of the clouds' object stores.
+const PORT_HTTPS: u16 = 443;
+
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = claims(checked);
     let Some(observers) = &checked.spec.observers else { return manifests };
@@ -120,6 +123,7 @@ fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
         .chain([PORT_MESH])
         .chain(sinks::ports(&observers.sinks))
         .chain(network::ports_of_urls(checked, Some(&settings)))
+        .chain(observers.restore.as_ref().map(|_| PORT_HTTPS))
         .chain(observers.egress_ports.iter().copied());
     network::of_observers(checked, ports)
 }

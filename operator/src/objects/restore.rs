@@ -1,23 +1,24 @@
-//! The init containers and volumes that a validator has while its cluster is restored.
+//! The init containers that fill an empty volume from a backup: of a validator while its cluster is restored, and of
+//! an observer.
 //!
 //! Every validator reads a bucket itself. A claim may be bound to one node, and would draw all validators
 //! and their new volumes there. So only the first validator mounts it, and the others copy the blocks from
 //! its admin port, and verify them as well.
 
 use k8s_openapi::{
-    api::core::v1::{Container, PodSpec},
+    api::core::v1::{Container, PodSpec, Volume},
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
 
 use super::{
     backup_container,
-    parts::{empty_volume, mount},
+    parts::{empty_volume, mount, read_only_mount},
     pod::mounts,
 };
 use crate::{
     check::Checked,
-    crd::{BackupPlace, StoreKind, ValidatorSpec},
-    names::{CONFIG_KEY, FETCH_CONTAINER, PORT_ADMIN, RESTORE_CONTAINER},
+    crd::{BackupPlace, ObserverRestore, RestoreSpec, StoreKind, ValidatorSpec},
+    names::{CONFIG_KEY, FETCH_CONTAINER, GENESIS_KEY, PORT_ADMIN, RESTORE_CONTAINER},
 };
 
 /// The validator from which `validator` gets the backup, unless it reads the backup itself.
@@ -30,7 +31,7 @@ pub(crate) fn restores_through<'a>(
     (first.name != validator.name).then_some(&first.name)
 }
 
-/// Adds the init containers that fill an empty volume, with the image and resources of the validator.
+/// Adds the init containers of a validator.
 pub(super) fn add(
     checked: &Checked,
     validator: &ValidatorSpec,
@@ -41,8 +42,7 @@ pub(super) fn add(
     let place = backup_container::argument(&restore.from);
     let arguments = [RESTORE_CONTAINER, place, "--data", mounts::DATA, "--unless-exists"];
     let mut arguments = Vec::from(arguments.map(str::to_owned));
-    arguments.extend(restore.to_height.map(|height| format!("--to-height={height}")));
-    arguments.extend(restore.to_time.as_ref().map(|time| format!("--to-time={}", time.0)));
+    arguments.extend(last_block(restore));
     let is_into_tikv = checked.backend_of(validator).store == StoreKind::TiKV;
     arguments.extend(is_into_tikv.then(|| format!("--config={}/{CONFIG_KEY}", mounts::CONFIG)));
     let (node, data) = (&pod.containers[0], [mount("data", mounts::DATA)]);
@@ -54,17 +54,57 @@ pub(super) fn add(
         containers.insert(0, fetch_container(&restore.from, &checked.name.validator(first)));
         volumes[0] = empty_volume(&volumes[0].name, None);
     }
+    attach(&restore.from, containers, volumes, pod);
+    let account = restore.service_account_name.as_deref();
+    backup_container::set_identity(&restore.from, account, metadata, pod);
+}
+
+/// Adds the init container of an observer. It leaves a volume with any files as it is, and needs no backup then.
+/// A new ledger or shard has no backup yet, and its observers start empty.
+pub(super) fn add_to_observer(
+    checked: &Checked,
+    restore: &ObserverRestore,
+    metadata: &mut ObjectMeta,
+    pod: &mut PodSpec,
+) {
+    let ObserverRestore { from, service_account_name } = restore;
+    let place = backup_container::argument(from);
+    let arguments =
+        [RESTORE_CONTAINER, place, "--data", mounts::DATA, "--if-empty", "--if-backup-exists"];
+    let mut arguments = Vec::from(arguments.map(str::to_owned));
+    arguments.push(format!("--genesis={}/{GENESIS_KEY}", mounts::GENESIS));
+    // The later blocks of the backup from which the validators came are of an abandoned branch.
+    let of_validators = checked.spec.bootstrap.restore.iter().filter(|it| it.from.is_same(from));
+    arguments.extend(of_validators.flat_map(last_block));
+    let mounts = [mount("data", mounts::DATA), read_only_mount("genesis", mounts::GENESIS)];
+    let container = backup_container::container(from, &arguments, &mounts);
+    attach(from, vec![container], backup_container::volumes(from), pod);
+    backup_container::set_identity(from, service_account_name.as_deref(), metadata, pod);
+}
+
+/// The argument that ends a restore before the end of its backup.
+fn last_block(restore: &RestoreSpec) -> Option<String> {
+    let by_time = || Some(format!("--to-time={}", restore.to_time.as_ref()?.0));
+    restore.to_height.map(|height| format!("--to-height={height}")).or_else(by_time)
+}
+
+/// Adds init containers, with the image, the resources and the variables of the node.
+fn attach(
+    place: &BackupPlace,
+    mut containers: Vec<Container>,
+    volumes: Vec<Volume>,
+    pod: &mut PodSpec,
+) {
+    let node = &pod.containers[0];
     for container in &mut containers {
         container.image.clone_from(&node.image);
         container.image_pull_policy.clone_from(&node.image_pull_policy);
         container.resources.clone_from(&node.resources);
         container.env.clone_from(&node.env);
-        backup_container::trust_ca(&restore.from, container);
+        backup_container::trust_ca(place, container);
     }
     pod.init_containers = Some(containers);
     pod.volumes.get_or_insert_default().extend(volumes);
-    let account = restore.service_account_name.as_deref();
-    backup_container::set_identity(&restore.from, account, metadata, pod);
 }
 
 fn fetch_container(place: &BackupPlace, host: &str) -> Container {

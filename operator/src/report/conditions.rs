@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::{
-    ReportInput, availability, certificates, federation, gitops, links, membership, observers,
-    ready::ready, restorable, work,
+    ReportInput, attention, availability, certificates, federation, gitops, links, membership,
+    observers, ready::ready, restorable, work,
 };
 use crate::{
     check::Refusal, health::Health, manifest::Kind, names::ClusterName, observe::NodeReport,
@@ -69,6 +69,7 @@ pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Condition> {
         of_validators(keys_available),
         Some(certificates::valid(input)),
         of_validators(storage_healthy),
+        attention::condition(input),
         Some(monitoring(input)),
         Some(paused(input)),
         Some(suspended(input)),

@@ -1,6 +1,6 @@
 //! `status.observers`, and the conditions about observers and their sinks.
 
-use cairn_api_types::{ObserverState, SinkState, SinkStatus};
+use cairn_api_types::{ObserverState, SinkState, SinkStatus, attention::Cause};
 
 use super::{
     Outcome, ReportInput,
@@ -106,6 +106,10 @@ fn problem(input: &ReportInput<'_>, health: &Health<'_>) -> Option<Problem> {
     }
     if let Some(fault) = health.fault() {
         return Some((fault.reason, fault.message));
+    }
+    let mut attention = health.report().into_iter().flat_map(|report| &report.attention);
+    if let Some(found) = attention.find(|it| it.cause == Cause::HistoryAtRisk) {
+        return Some((found.cause.name(), one_line(&found.message)));
     }
     let reason =
         match health.report().and_then(|report| Some((report.observer?, &report.member_key))) {

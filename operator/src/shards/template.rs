@@ -72,6 +72,7 @@ fn numbered(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     number_hosts(&mut spec.api, number);
     if let Some(observers) = &mut spec.observers {
         number_sinks(&mut observers.sinks, number);
+        observers.restore.iter_mut().for_each(|it| number_place(&mut it.from, number));
     }
     let links = spec.links.get_or_insert_default();
     let own = spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone());

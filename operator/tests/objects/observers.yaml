@@ -17,6 +17,9 @@ spec:
     storage: {size: 1Gi}
     nodeSelector: {pool: reads}
     egressPorts: [25060]
+    restore:
+      from: {url: "s3://backups/demo", credentialsSecret: s3, caConfigMap: {name: s3-ca, key: ca.crt}}
+      serviceAccountName: backups
     config: {sinks: {webhook: {shop: {attempts: 9}}}}
     sinks:
       postgres:

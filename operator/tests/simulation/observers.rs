@@ -1,6 +1,9 @@
 //! Observers beside validators and without them: what is written, and the conditions.
 
-use cairn_api_types::{ObserverState, SinkState, SinkStatus};
+use cairn_api_types::{
+    ObserverState, SinkState, SinkStatus,
+    attention::{Attention, Cause},
+};
 use cairn_operator::{
     manifest::Kind,
     observe::{NodeReport, ProbeError::NoAddress},
@@ -9,7 +12,7 @@ use cairn_operator::{
 use serde_json::{Value, json};
 
 use super::{
-    serving::settled,
+    serving::{pass_with, says, settled},
     set,
     simulation::{Simulation, keys},
 };
@@ -243,4 +246,29 @@ fn the_error_of_a_sink_names_its_field_of_the_spec() {
         let (_, message) = condition(&simulation, "SinksHealthy");
         assert!(message.contains(&format!("in spec.observers.sinks.{field},")), "{message}");
     }
+}
+
+#[test]
+fn one_condition_has_all_that_needs_a_person_at_validators_and_observers() {
+    let mut simulation = with_observers(settled());
+    says(&simulation, "NodesHealthy", "True");
+    for cause in Cause::ALL {
+        report(&mut simulation, 1).attention = vec![Attention::new(*cause, "why")];
+        simulation.pass(usize::MAX);
+        let expected = (format!("False {}", cause.name()), "demo-observers-1: why".to_owned());
+        assert_eq!(condition(&simulation, "NodesHealthy"), expected);
+        says(&simulation, "Ready", "True");
+    }
+    pass_with(&mut simulation, "alice carol", |it| it.attention = vec![Attention::disk_full()]);
+    let line = says(&simulation, "NodesHealthy", "False DiskFull: alice, carol: it takes no");
+    assert!(line.ends_with("; demo-observers-1: why"), "{line}");
+}
+
+#[test]
+fn an_observer_that_lacks_pruned_blocks_is_not_reported_as_starting() {
+    let mut simulation = with_observers(settled());
+    run(&mut simulation, 1, ObserverState::Behind);
+    report(&mut simulation, 1).attention = vec![Attention::new(Cause::HistoryAtRisk, "why")];
+    simulation.pass(usize::MAX);
+    says(&simulation, "ObserversReady", "False HistoryAtRisk: demo-observers-1: why");
 }

@@ -15,7 +15,7 @@ pub(crate) fn settled() -> Simulation {
 }
 
 /// Runs a pass in which these validators report something else.
-fn pass_with(simulation: &mut Simulation, names: &str, change: fn(&mut NodeReport)) {
+pub(crate) fn pass_with(simulation: &mut Simulation, names: &str, change: fn(&mut NodeReport)) {
     let mut observed: Observed = simulation.observe();
     let reports = observed.nodes.values_mut().flatten();
     reports.filter(|it| names.contains(&it.validator)).for_each(change);

@@ -18,6 +18,7 @@ use crate::{
     objects::{
         parts::{config_map_volume, default, mount, only_key, push, secret_volume},
         pod::{self, MountedVolume, mounts},
+        restore,
     },
 };
 
@@ -32,7 +33,7 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
         ..ValidatorSpec::default()
     };
     let config = cairn_toml(checked, observers, &sinks.sections);
-    let metadata = pod::metadata(checked, name.observer_labels(), &config);
+    let mut metadata = pod::metadata(checked, name.observer_labels(), &config);
     // An autoscaler may ask for more replicas than there are nodes.
     let apart = match spec.availability.anti_affinity {
         AntiAffinity::None => AntiAffinity::None,
@@ -49,6 +50,9 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     // An autoscaler measures the use of the processor against the request.
     if !pod::sets_resources(checked, &settings, overrides) {
         pod.containers[0].resources = Some(pod::default_resources());
+    }
+    if let Some(restore) = &observers.restore {
+        restore::add_to_observer(checked, restore, &mut metadata, &mut pod);
     }
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
     pod::customized(checked, base, overrides, name.observer_labels())
