@@ -76,7 +76,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
   done
   if [ "$cluster" = own ]; then
     if is_chosen tikv || is_chosen prometheus; then "$scripts/install.sh" servers; fi
-    if is_chosen backup; then
+    if is_chosen backup || is_chosen pruning; then
       # On a line of its own, so that the script ends if it fails.
       s3=$(e2e/backup/server.sh)
       "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"

@@ -19,6 +19,7 @@ mod partition;
 mod pods;
 mod prometheus;
 mod protocol;
+mod pruning;
 mod recovery;
 mod service;
 mod shards;
@@ -104,6 +105,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "scheduled backups to S3 and a rehearsal; the namespace is deleted with its volumes, and comes back by one manifest; a restore from a claim",
         alone: false,
         run: backup::run,
+    },
+    Definition {
+        name: "pruning",
+        title: "validators that prune get new volumes, one after the other; an observer that is added afterwards has every block",
+        alone: false,
+        run: pruning::run,
     },
     Definition {
         name: "upgrade",

@@ -16,15 +16,7 @@ use crate::{
     validator::text,
 };
 
-/// The namespace of the S3 server, which outlives the scenario's.
-const STORAGE: &str = "scenario-backup-s3";
-
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
-    if !scenario.cluster.has_our_nodes() {
-        return Err(
-            Unsupported("the nodes of this cluster have no image of an S3 server".into()).into()
-        );
-    }
     let endpoint = start_server(scenario)?;
     let place = json!({ "url": "s3://backups/ledger", "credentialsSecret": "s3" });
     let validators = secrets(scenario, &endpoint)?;
@@ -72,7 +64,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     scenario.plugin(&["query", "assets", "--limit", "1"])?;
     let federation = restore_from_claim(scenario, &validators)?;
     scenario.check_record(&federation, &seen, silence)?;
-    scenario.cluster.kubectl(&["delete", "namespace", STORAGE, "--wait=false"], None).map(drop)
+    stop_server(scenario)
 }
 
 fn rehearse(scenario: &Scenario, place: &Value) -> anyhow::Result<()> {
@@ -125,7 +117,7 @@ fn restore_from_claim(scenario: &Scenario, validators: &[Value]) -> anyhow::Resu
 }
 
 /// Creates what is kept outside of a backup: credentials and member keys. Returns the spec's validators.
-fn secrets(scenario: &Scenario, endpoint: &str) -> anyhow::Result<Vec<Value>> {
+pub(super) fn secrets(scenario: &Scenario, endpoint: &str) -> anyhow::Result<Vec<Value>> {
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "s3" },
         "stringData": { "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL": endpoint },
@@ -134,13 +126,31 @@ fn secrets(scenario: &Scenario, endpoint: &str) -> anyhow::Result<Vec<Value>> {
     ["alice", "bob", "carol", "dave"].iter().map(|name| member_key(scenario, name)).collect()
 }
 
+/// The namespace of the S3 server, which outlives the scenario's.
+fn storage(scenario: &Scenario) -> String {
+    format!("{}-s3", scenario.namespace)
+}
+
+pub(super) fn stop_server(scenario: &Scenario) -> anyhow::Result<()> {
+    scenario
+        .cluster
+        .kubectl(&["delete", "namespace", &storage(scenario), "--wait=false"], None)
+        .map(drop)
+}
+
 /// Starts an S3 server with the bucket `backups`, and returns its URL.
-fn start_server(scenario: &Scenario) -> anyhow::Result<String> {
+pub(super) fn start_server(scenario: &Scenario) -> anyhow::Result<String> {
+    if !scenario.cluster.has_our_nodes() {
+        return Err(
+            Unsupported("the nodes of this cluster have no image of an S3 server".into()).into()
+        );
+    }
+    let storage = &*storage(scenario);
     let kubectl = |arguments: &[&str], input: Option<&str>| {
-        scenario.cluster.kubectl(&[&["--namespace", STORAGE], arguments].concat(), input)
+        scenario.cluster.kubectl(&[&["--namespace", storage], arguments].concat(), input)
     };
-    kubectl(&["delete", "namespace", STORAGE, "--ignore-not-found"], None)?;
-    kubectl(&["create", "namespace", STORAGE], None)?;
+    kubectl(&["delete", "namespace", storage, "--ignore-not-found"], None)?;
+    kubectl(&["create", "namespace", storage], None)?;
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "s3" },
         "spec": {

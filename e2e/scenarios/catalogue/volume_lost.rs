@@ -94,10 +94,24 @@ pub(super) fn lose(
     validator: &str,
 ) -> anyhow::Result<()> {
     let claim = federation.claim(validator);
-    let uid = scenario.object("pvc", &claim)?["metadata"]["uid"].clone();
     scenario.kubectl(&["delete", "pvc", &claim, "--wait=false"])?;
     advised(scenario, federation, "StorageHealthy", "VolumeTerminating", "keep the pod running")?;
-    scenario.kubectl(&["delete", "pod", &federation.pod(validator), "--wait=false"])?;
+    lose_pod_and_claim(scenario, &federation.pod(validator), &claim)
+}
+
+/// Deletes a claim and the pod that uses it, and waits until that claim is gone.
+pub(super) fn lose_pod_and_claim(
+    scenario: &Scenario,
+    pod: &str,
+    claim: &str,
+) -> anyhow::Result<()> {
+    let uid = scenario.object("pvc", claim)?["metadata"]["uid"].clone();
+    scenario.kubectl(&[
+        "delete",
+        &format!("pvc/{claim}"),
+        &format!("pod/{pod}"),
+        "--wait=false",
+    ])?;
     scenario.until(&format!("the claim {claim} is gone"), || {
         let listed = scenario.kubectl_quiet(&["get", "pvc", "--output", "json"])?;
         let listed: Value = serde_json::from_str(&listed)?;
