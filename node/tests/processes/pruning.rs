@@ -257,7 +257,10 @@ fn a_new_observer_is_ready_only_with_all_blocks_unless_it_prunes() {
     };
     assert_eq!(reports(&full, "names the missing block", lacks).pruned_to, 0);
     let shell = Shell::at(&federation.scratch.0, full.api);
-    assert!(shell.fails(1, &["status"]).contains("restore a backup"));
+    until("it says why it is not ready", || {
+        shell.fails(1, &["status"]).contains("is not ready: this node lacks block 1,").then_some(())
+    });
+    assert!(full.logged().contains("restore a backup"));
     full.kill();
     fs::remove_dir_all(full.data()).unwrap();
     run(&shell, "backup restore backup --genesis trusted.json --data full/data --if-empty");

@@ -82,7 +82,7 @@ pub(crate) struct Node {
     pub(crate) linker: Arc<cairn_links::Linker>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) certifier: Arc<Certifier>,
-    pub(crate) pruner: cairn_pruning::Pruner,
+    pub(crate) pruner: Arc<cairn_pruning::Pruner>,
     /// The chain of the current epoch. An observer has none.
     pub(crate) chain_inbox: parking_lot::Mutex<Option<BlockInbox>>,
     pub(crate) eraser: Arc<cairn_erasure::Eraser>,

@@ -91,6 +91,7 @@ impl StatusPublisher {
             mesh: Arc::clone(&epoch.mesh),
             order: Arc::clone(&epoch.order),
             store: Arc::clone(&node.store),
+            pruner: Arc::clone(&node.pruner),
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),
             since: Stopwatch::start(),

@@ -34,6 +34,10 @@ pub const KEPT_BLOCKS: u64 = 16;
 /// The least time between two steps, each of which may write a snapshot.
 const STEP_EVERY: Duration = Duration::from_secs(5);
 
+/// What to do about a node that lacks blocks, and can get them from no validator.
+const REMEDY: &str =
+    "move its data directory away and restore a backup, or set `retention` with its backup";
+
 /// A height above which no block may be dropped now, and the reason.
 pub type Hold = (Height, String);
 
@@ -72,6 +76,7 @@ pub struct Pruner {
     backup: Option<BackupWatch>,
     /// It is locked during a round.
     progress: Mutex<Progress>,
+    cut_off_because: Mutex<Option<String>>,
 }
 
 /// What one round leaves to the next.
@@ -79,6 +84,18 @@ pub struct Pruner {
 struct Progress {
     last_step: Option<Stopwatch>,
     join: Option<Join>,
+}
+
+impl Progress {
+    fn unavailable_to(&self) -> Height {
+        self.join.as_ref().map_or(Height(0), |it| it.unavailable_to)
+    }
+
+    /// The height up to which a node with `retention` may do without blocks. One that joins relies on no validator
+    /// that prunes either, whose volume may be replaced next.
+    fn droppable(&self, copies: &OtherCopies<'_>) -> Height {
+        copies.lasting().max(self.unavailable_to())
+    }
 }
 
 /// A node that has taken a snapshot, and lacks earlier blocks.
@@ -105,7 +122,8 @@ impl Pruner {
             .and_then(|it| it.backup.clone())
             .map(BackupWatch::start)
             .transpose()?;
-        Ok(Self { store, chain, metrics, retention, backup, progress: Mutex::default() })
+        let (progress, cut_off_because) = Default::default();
+        Ok(Self { store, chain, metrics, retention, backup, progress, cut_off_because })
     }
 
     /// Whether the node prunes, or lacks old blocks.
@@ -113,6 +131,12 @@ impl Pruner {
         self.retention.is_some()
             || self.store.pruned_to() > Height(0)
             || self.first_absent().is_some()
+    }
+
+    /// Why the store lacks earlier blocks, if it does. That no validator has them comes before the store's progress.
+    pub fn incomplete_because(&self) -> Option<String> {
+        let progress = self.store.incomplete_because()?;
+        Some(self.cut_off_because.lock().clone().unwrap_or(progress))
     }
 
     /// Waits for the end of a round that is under way.
@@ -135,13 +159,17 @@ impl Pruner {
         let (pruned_to, next) = (self.store.pruned_to(), self.store.tip().0.height.next());
         let lacking = self.first_absent().unwrap_or(next);
         let is_cut_off = copies.dropped_by_all(lacking).is_some();
-        let at_risk_because = if is_cut_off && held.is_none() {
-            Some(format!(
-                "this node lacks block {lacking}, which all connected validators have pruned: restore a backup in place of its data, or set `retention` with its backup"
-            ))
-        } else {
-            (pruned_to > copies.existing()).then(|| copies.shortfall())
-        };
+        let will_drop = self.retention.is_some() && lacking <= progress.droppable(&copies);
+        let cut_off_because = (is_cut_off && !will_drop).then(|| {
+            format!("this node lacks block {lacking}, which all connected validators have pruned: {REMEDY}")
+        });
+        let at_risk_because = cut_off_because.clone().or_else(|| {
+            (pruned_to > copies.existing()).then(|| match self.retention {
+                Some(_) => copies.shortfall(),
+                None => format!("this node lacks the blocks up to {pruned_to}, too few validators have them, and it knows no backup: {REMEDY}"),
+            })
+        });
+        self.set_cut_off(cut_off_because);
         self.metrics.pruned_height.set(value_of(pruned_to.0));
         self.metrics.pruning_held_blocks.set(value_of(held.unwrap_or(0)));
         self.metrics.history_at_risk.set(at_risk_because.is_some().into());
@@ -158,6 +186,14 @@ impl Pruner {
             is_left_behind: copies.have_dropped(next),
             is_next_scarce: copies.is_scarce(next),
         }
+    }
+
+    fn set_cut_off(&self, because: Option<String>) {
+        let mut known = self.cut_off_because.lock();
+        if let Some(why) = because.as_ref().filter(|_| known.is_none()) {
+            tracing::warn!(target: LOG_TARGET, why, "needs a block that no validator has");
+        }
+        *known = because;
     }
 
     fn other_copies<'a>(&self, facts: &Facts<'a>) -> OtherCopies<'a> {
@@ -178,10 +214,10 @@ impl Pruner {
         &self,
         facts: &Facts<'_>,
         copies: &OtherCopies<'_>,
-        Progress { last_step, join }: &mut Progress,
+        progress: &mut Progress,
     ) -> Result<Option<(u64, String)>, StoreError> {
         let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
-        let unavailable_to = join.as_ref().map_or(Height(0), |it| it.unavailable_to);
+        let (unavailable_to, droppable) = (progress.unavailable_to(), progress.droppable(copies));
         let Some(retention) = &self.retention else {
             if unavailable_to > Height(0) && !facts.is_observer {
                 self.store.prune(unavailable_to)?;
@@ -189,8 +225,6 @@ impl Pruner {
             return Ok(None);
         };
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
-        // A node that joins relies on no validator that prunes either, whose volume may be replaced next.
-        let droppable = copies.lasting().max(unavailable_to);
         let mut holds = vec![(droppable, copies.shortfall())];
         // Programs without protocol 3 cannot catch up with peers that prune.
         if !facts.history.rules().has_erasure() {
@@ -200,14 +234,15 @@ impl Pruner {
         }
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
         let to = wanted.min(limit).max(pruned_to);
-        if to > Height(0) && last_step.as_ref().is_none_or(|it| it.elapsed() >= STEP_EVERY) {
+        if to > Height(0) && progress.last_step.as_ref().is_none_or(|it| it.elapsed() >= STEP_EVERY)
+        {
             // A node that has joined got its copies with the snapshot.
             if joined_after.is_none() {
                 facts.history.copy_changes(&*self.store, to)?;
             }
             let Height(height) = self.store.prune(to)?;
             tracing::debug!(target: LOG_TARGET, height, "old blocks were dropped");
-            *last_step = Some(Stopwatch::start());
+            progress.last_step = Some(Stopwatch::start());
         }
         Ok((wanted > to).then(|| (wanted.0 - to.0, why)))
     }

@@ -82,7 +82,7 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
     let not_ready_because = unavailable
         .or(status.not_ready_because)
         .or_else(|| history.unconfirmed_because(tip.height))
-        .or_else(|| store.incomplete_because());
+        .or_else(|| node.pruner.incomplete_because());
     let is_full = node.mempool.admission_mode() != AdmissionMode::Open;
     metrics.ready.set(not_ready_because.is_none().into());
     metrics.reads_only.set(is_full.into());

@@ -86,7 +86,7 @@ impl Running {
         });
         let certifier =
             Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
-        let pruner = crate::pruning::open(&config, &genesis, &store, &metrics)?;
+        let pruner = Arc::new(crate::pruning::open(&config, &genesis, &store, &metrics)?);
         let linker = Linker::open(LinkerParts {
             store: Arc::clone(&store) as _,
             query: Arc::clone(&query),

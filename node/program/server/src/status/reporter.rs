@@ -19,6 +19,7 @@ use cairn_ledger::{
 use cairn_mempool::{AdmissionMode, Mempool};
 use cairn_mesh::{Mesh, Peer};
 use cairn_order::{Lead, Order};
+use cairn_pruning::Pruner;
 use cairn_store::{DamageCounts, Store};
 use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
 use tokio::sync::watch;
@@ -84,6 +85,7 @@ pub(super) struct StatusReporter {
     pub(super) mesh: Arc<Mesh>,
     pub(super) order: Arc<dyn Order>,
     pub(super) store: Arc<dyn Store>,
+    pub(super) pruner: Arc<Pruner>,
     pub(super) mempool: Arc<Mempool>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) traffic: Traffic,
@@ -464,7 +466,7 @@ impl StatusReporter {
             Some(format!("it has {tip} blocks of the {highest} that it had once{remedy}"))
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
-        } else if let Some(why) = self.store.incomplete_because() {
+        } else if let Some(why) = self.pruner.incomplete_because() {
             Some(why)
         } else if let Some(why) = *self.unconnected_because.borrow() {
             Some(why.to_owned())
