@@ -282,19 +282,24 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     let said = Shell::at(&home.federation.scratch.0, home.node().api)
         .fails(1, &["link", "reopen", "other", "--unchanged", "--dry-run"]);
     assert!(said.contains("have not frozen this link"), "{said}");
-    status_and_doctor_report_a_frozen_link(&mut home.federation);
+    commands_report_a_frozen_link(&mut home.federation);
     home.elect(&Link { number: 3, state: LinkState::Closed, ..link });
     home.reaches(&stranded, "refunded");
     assert_eq!((home.balance(asset), away.balance(voucher_id(home.chain, asset))), (91, 9));
 }
 
-fn status_and_doctor_report_a_frozen_link(federation: &mut Federation) {
+fn commands_report_a_frozen_link(federation: &mut Federation) {
     let node = &mut federation.nodes[0];
     let shell = Shell::at(&federation.scratch.0, node.api);
     until("the status has the frozen link", || {
         (node.status()?["ledger_links"][0]["state"] == "frozen").then_some(())
     });
     assert!(shell.fails(3, &["status"]).contains("CairnLinkFrozen"));
+    run(&shell, &format!("backup create --to frozen --admin 127.0.0.1:{}", node.admin));
+    let abandoned =
+        run(&shell, "backup restore frozen --to-height 1 --data early")["abandoned"].take();
+    assert_eq!(abandoned["links"].as_array().unwrap().last().unwrap()["state"], "frozen");
+    assert!(abandoned["moves"][0].is_string(), "{abandoned}");
     assert!(node.stop().success());
     let found = shell.value(&["doctor", "--config", node.config().to_str().unwrap()]);
     assert_eq!(found["needs_attention"][0]["cause"], "LinkFrozen", "{found}");

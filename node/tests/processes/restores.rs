@@ -50,7 +50,14 @@ fn a_damaged_later_file_is_reported_and_prevents_no_restore() {
     assert_eq!(shell.value(&restore)["abandoned"]["unread_blocks"], 1);
 
     fs::remove_dir_all(shell.home.join("b")).unwrap();
-    assert_eq!(shell.value(&restore), json!({ "kept": "data" }), "it needs no backup then");
+    assert_eq!(
+        shell.value(&restore),
+        json!({ "kept": "data", "reason": "not_empty" }),
+        "it needs no backup then"
+    );
+    let optional = "backup restore b --data new --if-backup-exists";
+    shell.fails(1, &words(optional));
+    fs::create_dir(shell.home.join("b")).unwrap();
     shell.fails(1, &words("backup restore b --data new --if-empty"));
-    assert_eq!(run("backup restore b --data new --if-backup-exists"), json!({ "kept": "new" }));
+    assert_eq!(run(optional)["reason"], "no_backup");
 }

@@ -89,7 +89,7 @@ pub(super) enum Command {
         /// Do nothing if the data directory has any files: for a step that runs before each start of an observer
         #[arg(long, conflicts_with = "unless_exists")]
         if_empty: bool,
-        /// Do nothing if the place can be read and has no backup yet
+        /// Do nothing if the bucket or the directory exists, and has no backup yet
         #[arg(long)]
         if_backup_exists: bool,
     },
@@ -153,13 +153,11 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
                 return restore::keep(source, to.directory());
             }
             if *if_empty && has_files(to.directory()) {
-                return Ok(restore::kept(to.directory(), "is not empty"));
+                return Ok(restore::kept(to.directory(), "not_empty", "is not empty"));
             }
-            if *if_backup_exists && source.is_missing()? {
-                return Ok(restore::kept(
-                    to.directory(),
-                    "is left as it is, because the place has no backup",
-                ));
+            if *if_backup_exists && let Some(place) = source.without_backup()? {
+                let why = format!("gets nothing, because {place} has no backup");
+                return Ok(restore::kept(to.directory(), "no_backup", &why));
             }
             restore::run(source, &*to)
         }

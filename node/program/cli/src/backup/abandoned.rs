@@ -23,7 +23,7 @@ pub(super) fn add(abandoned: &Abandoned, printed: &mut Printed) {
 }
 
 fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
-    let Abandoned { blocks, unread, transactions, erasures, classes, .. } = abandoned;
+    let Abandoned { blocks, unread, transactions, erasures, links, classes, .. } = abandoned;
     let left_out = format!(
         "{blocks} later blocks of the backup, with {transactions} committed transactions; a recovery abandons them"
     );
@@ -32,12 +32,14 @@ fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
     });
     let targets = erasures.iter().flat_map(|it| &it.targets);
     let classes = classes.iter().map(|(name, version)| format!("{name} version {version}"));
+    let links = links.iter().map(|(name, state)| format!("{name} became {state}"));
     let all = [
         ("not restored", Some(left_out)),
         ("unknown", unread),
         ("erased", listed(targets, "run `cairn erase` for these transactions again")),
         ("observers", listed(&abandoned.revoked_observers, "revoke these keys again")),
         ("moves", listed(&abandoned.moves, "compare the ledgers with `cairn link check`")),
+        ("links", listed(links, "vote again where the members had frozen or closed a link")),
         ("classes", listed(classes, "declare these versions again")),
         (
             "federation",
@@ -66,6 +68,7 @@ fn as_json(abandoned: &Abandoned) -> Value {
         abandoned.erasures.iter().map(|it| json!({ "id": it.id, "targets": it.targets }));
     let classes =
         abandoned.classes.iter().map(|(name, version)| json!({ "name": name, "version": version }));
+    let links = abandoned.links.iter().map(|(name, state)| json!({ "name": name, "state": state }));
     json!({
         "blocks": abandoned.blocks,
         "unread_blocks": abandoned.unread,
@@ -73,6 +76,7 @@ fn as_json(abandoned: &Abandoned) -> Value {
         "erasures": Value::from_iter(erasures),
         "revoked_observers": abandoned.revoked_observers,
         "moves": abandoned.moves,
+        "links": Value::from_iter(links),
         "classes": Value::from_iter(classes),
         "federation_changes": abandoned.federation_changes,
     })

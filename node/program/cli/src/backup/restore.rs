@@ -48,10 +48,13 @@ pub(super) fn keep(source: &Source, data: &Path) -> Result<Printed, Failure> {
         // A restored validator must start without its backup.
         Err(failure) => note!("{shown} was not compared with the backup: {failure}"),
     }
-    Ok(kept(data, "was restored before"))
+    Ok(kept(data, "restored", "was restored before"))
 }
 
-/// The result for a directory that is left as it is.
-pub(super) fn kept(data: &Path, why: &str) -> Printed {
-    Printed::fields(&[("kept", format!("{} {why}", data.display()))], json!({ "kept": data }))
+/// The result for a directory that is left as it is. `reason` is for programs.
+pub(super) fn kept(data: &Path, reason: &str, why: &str) -> Printed {
+    Printed::fields(
+        &[("kept", format!("{} {why}", data.display()))],
+        json!({ "kept": data, "reason": reason }),
+    )
 }

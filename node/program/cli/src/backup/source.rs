@@ -1,6 +1,6 @@
 //! The flags with which `verify`, `restore` and `copy` select blocks of a backup.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cairn_archive::{
     Error, Trusted,
@@ -53,10 +53,16 @@ impl Source {
         Backup::open(open_place(&self.from)?).map_err(failure)
     }
 
-    /// Whether the place has neither a manifest nor blocks.
-    pub(super) fn is_missing(&self) -> Result<bool, Failure> {
-        let opened = Backup::open(open_place(&self.from)?);
-        Ok(matches!(opened, Err(Error::Backup { fault: BackupFault::Missing, .. })))
+    /// The name of the place, if it has neither a manifest nor blocks. A directory must exist, because it may
+    /// be mistyped or not mounted.
+    pub(super) fn without_backup(&self) -> Result<Option<String>, Failure> {
+        let name = self.from.to_string_lossy();
+        let directory = name.strip_prefix("file://").unwrap_or(&name);
+        let exists = directory.contains("://") || Path::new(directory).is_dir();
+        Ok(match Backup::open(open_place(&self.from)?) {
+            Err(Error::Backup { place, fault: BackupFault::Missing }) if exists => Some(place),
+            _ => None,
+        })
     }
 
     pub(super) fn blocks<'a>(&self, backup: &'a Backup) -> Result<Blocks<'a>, Failure> {

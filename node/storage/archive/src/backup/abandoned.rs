@@ -5,6 +5,7 @@ use cairn_ledger::{
     chain::parse_committed,
     federation::ObserverAction,
     ids::{Height, PublicKey, TransactionId},
+    link::LinkState,
     transaction::Declaration,
 };
 
@@ -30,6 +31,8 @@ pub struct Abandoned {
     pub revoked_observers: Vec<PublicKey>,
     /// The transactions that locked shares for another ledger, or paid them out.
     pub moves: Vec<TransactionId>,
+    /// The versions of links, each as the name of its link and its state.
+    pub links: Vec<(String, LinkState)>,
     /// The versions of classes, each with the name of its class.
     pub classes: Vec<(String, u32)>,
     /// The blocks with an election, a vote, a new key or a change of the observers.
@@ -86,6 +89,9 @@ impl Abandoned {
                 }
                 Some(Declaration::Class(class)) => {
                     self.classes.push((class.name.clone(), class.version));
+                }
+                Some(Declaration::Link(link, _) | Declaration::LinkProof(link, _)) => {
+                    self.links.push((link.name.clone(), link.state));
                 }
                 _ => {}
             }
