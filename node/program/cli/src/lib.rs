@@ -72,7 +72,7 @@ Try it:
   cairn asset transfer --key alice.key --asset ID --to PUBLICKEY
   cairn verify receipt receipt.json --genesis genesis.json
 
-Exit codes: 0 success, 1 failure, 2 invalid command line, 10 configuration or profile,
+Exit codes: 0 success, 1 failure, 2 invalid command line, 3 a node needs a person, 10 configuration or profile,
 11 genesis, 12 data directory in use or of another chain, 13 port in use, 14 disk full, 15 corrupt record,
 16 data of a later version, 17 storage failed, 18 key, 19 signing state in use, 20 safety violated,
 130 Ctrl-C.";

@@ -24,6 +24,7 @@ use crate::{
     cairn status --url http://127.0.0.1:9984 --url http://127.0.0.1:9994\n  \
     cairn status --output json | jq .height        one JSON value a line, one for each URL\n\n\
     All URLs of the profile are asked when no flag names any.\n\n\
+    The exit code is 1 if a node is not ready, and otherwise 3 if one needs a person.\n\
     A node needs a person for history at risk, a full disk, a frozen link, a stopped sink and a failing signer.\n\
     In JSON, needs_attention lists these.\n\n\
     lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\

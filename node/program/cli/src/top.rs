@@ -46,7 +46,8 @@ Examples:
   cairn top --once --output json | jq .federation.committed_per_second
 
 With --once, the exit code is 0 if more than two thirds of the voting power respond, or if only some
-validators are polled and all of these see a quorum. Otherwise it is 1.")]
+validators are polled and all of these see a quorum. Otherwise it is 1. With a quorum it is 3 if a
+node needs a person.")]
 pub(super) struct Arguments {
     /// A validator's admin port; repeated, or separated by commas [default: those of a cairn dev of
     /// four: 127.0.0.1:9986, 9996, 10006, 10016]

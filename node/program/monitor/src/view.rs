@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use cairn_api_types::{NodeStatus, PeerConnection, Phase, attention::Attention};
+use cairn_base::terminal::harmless;
 use cairn_ledger::quorum::is_quorum;
 
 use super::{
@@ -171,9 +172,11 @@ impl View {
     /// A sentence for each state of a node that needs a person.
     pub(super) fn needs_attention(&self) -> Vec<String> {
         let each = self.validators.iter().flat_map(|row| {
-            row.needs_attention.iter().map(|it| format!("{} needs a person: {it}", row.name()))
+            row.needs_attention
+                .iter()
+                .map(|it| format!("{} at {} needs a person: {it}", row.name(), row.admin))
         });
-        each.map(|sentence| sanitized(&sentence)).collect()
+        each.map(|sentence| harmless(&sentence)).collect()
     }
 
     /// Sentences about a log without a leader, and about validators that are passed over.
