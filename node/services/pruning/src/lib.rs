@@ -8,6 +8,7 @@
 
 mod backup;
 mod copies;
+mod progress;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -24,7 +25,7 @@ use cairn_telemetry::metrics::{Metrics, value_of};
 use parking_lot::Mutex;
 
 pub use self::settings::{BackupSource, Retention, RetentionSection};
-use self::{backup::BackupWatch, copies::OtherCopies};
+use self::{backup::BackupWatch, copies::OtherCopies, progress::Progress};
 
 const LOG_TARGET: &str = "cairn_node::pruning";
 
@@ -79,33 +80,6 @@ pub struct Pruner {
     cut_off_because: Mutex<Option<String>>,
 }
 
-/// What one round leaves to the next.
-#[derive(Default)]
-struct Progress {
-    last_step: Option<Stopwatch>,
-    join: Option<Join>,
-}
-
-impl Progress {
-    fn unavailable_to(&self) -> Height {
-        self.join.as_ref().map_or(Height(0), |it| it.unavailable_to)
-    }
-
-    /// The height up to which a node with `retention` may do without blocks. One that joins relies on no validator
-    /// that prunes either, whose volume may be replaced next.
-    fn droppable(&self, copies: &OtherCopies<'_>) -> Height {
-        copies.lasting().max(self.unavailable_to())
-    }
-}
-
-/// A node that has taken a snapshot, and lacks earlier blocks.
-struct Join {
-    /// Whether it has blocks from before. They may be the last copies, so it gives up nothing then.
-    has_history: bool,
-    /// No validator has the blocks up to here.
-    unavailable_to: Height,
-}
-
 impl Pruner {
     /// Without `retention` it drops nothing.
     ///
@@ -148,7 +122,7 @@ impl Pruner {
     pub fn round(&self, facts: &Facts<'_>) -> Round {
         let mut progress = self.progress.lock();
         let copies = self.other_copies(facts);
-        self.follow_join(facts, &copies, &mut progress.join);
+        self.follow_join(facts, &copies, &mut progress);
         let (held, held_back_because) = match self.step(facts, &copies, &mut progress) {
             Ok(held) => held.unzip(),
             Err(error) => {
@@ -248,18 +222,12 @@ impl Pruner {
     }
 
     /// Notes the blocks for which a node that joins waits in vain.
-    fn follow_join(&self, facts: &Facts<'_>, copies: &OtherCopies<'_>, join: &mut Option<Join>) {
-        let Some(joined_after) = joined_after(&*self.store) else { return *join = None };
+    fn follow_join(&self, facts: &Facts<'_>, copies: &OtherCopies<'_>, progress: &mut Progress) {
+        let Some(joined_after) = joined_after(&*self.store) else { return progress.has_joined() };
         let Some(lacking) = self.first_absent() else { return };
-        // Only before the first step, because the store then fetches later blocks first.
-        let join = join.get_or_insert_with(|| Join {
-            has_history: !has_only_changes_before(&*self.store, lacking),
-            unavailable_to: Height(0),
-        });
-        let dropped_to = copies.dropped_by_all(lacking);
-        if let Some(to) = dropped_to.filter(|_| facts.all_answered && !join.has_history) {
-            join.unavailable_to = to.min(joined_after).max(join.unavailable_to);
-        }
+        let dropped_to = copies.dropped_by_all(lacking).filter(|_| facts.all_answered);
+        let has_history = || !has_only_changes_before(&*self.store, lacking);
+        progress.joins(dropped_to.map(|to| to.min(joined_after)), has_history);
     }
 
     /// The last block that is beyond a limit.
