@@ -15,6 +15,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use cairn_base::planted::is_planted;
 use cairn_base::{backoff::Backoff, clock::Stopwatch};
 use cairn_ledger::{
     block::{Block, Place},
@@ -202,7 +203,19 @@ impl Mempool {
         transactions: Vec<Arc<Admitted>>,
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
-        self.submit_as(Priority::Normal(client), transactions, trace)
+        let outcomes = self.submit_as(Priority::Normal(client), transactions, trace)?;
+        if is_planted("mempool-answers-before-the-block") {
+            let committed = |_| {
+                let (sender, receiver) = oneshot::channel();
+                drop(sender.send(SubmitOutcome::Committed(Place {
+                    height: cairn_ledger::ids::Height(1),
+                    index: 0,
+                })));
+                receiver
+            };
+            return Ok(outcomes.iter().map(committed).collect());
+        }
+        Ok(outcomes)
     }
 
     fn submit_as(

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::planted::is_planted;
 use cairn_base::{
     backoff::{Backoff, jitter},
     clock::Stopwatch,
@@ -480,8 +481,11 @@ async fn dial(
     connector: TlsConnector,
 ) {
     let dial_now = &connections.dial_now[usize::from(peer)];
-    let mut backoff = DIAL_BACKOFF;
+    let (mut backoff, mut has_dialled) = (DIAL_BACKOFF, false);
     loop {
+        if std::mem::replace(&mut has_dialled, true) && is_planted("mesh-dials-once") {
+            return;
+        }
         let mut is_refused = false;
         // A process that has won against the one at this address has a connection of its own.
         if let Some(connection) = connections.to(peer) {

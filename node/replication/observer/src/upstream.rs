@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api_types::SourceState;
+use cairn_base::planted::is_planted;
 use cairn_base::{backoff::Backoff, clock::Stopwatch, terminal::harmless};
 use cairn_chain::{
     fetch::{BlockSource, Fetch, MANY_BLOCKS},
@@ -113,6 +114,9 @@ impl Upstream {
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
     /// shortly for that. With no age it has every block that was reported as committed before the call.
     pub async fn confirm(&self, age: Duration) -> bool {
+        if is_planted("observer-never-catches-up") {
+            return true;
+        }
         if age.is_zero() {
             return timeout(2 * PROMPTLY, self.catch_up()).await.is_ok();
         }

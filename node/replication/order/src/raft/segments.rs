@@ -183,7 +183,9 @@ impl Segment {
     /// All complete records after a position, also between damaged data.
     fn survivors<'a>(&'a self, bytes: &'a [u8], from: usize) -> impl Iterator<Item = Record> + 'a {
         let marker = MARKER.to_be_bytes();
-        (from..bytes.len().saturating_sub(RECORD_HEADER - 1))
+        let starts = bytes.get(from..bytes.len().saturating_sub(RECORD_HEADER - 1));
+        memchr::memchr_iter(marker[0], starts.unwrap_or_default())
+            .map(move |at| from + at)
             .filter(move |at| bytes[*at..].starts_with(&marker))
             .filter_map(|at| self.decode(bytes, at))
     }

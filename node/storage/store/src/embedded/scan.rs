@@ -279,7 +279,8 @@ impl Scan<'_> {
 
     /// Classifies the data after the last record.
     fn classify_rest(&self, next: Height, rest: &[u8], committed: Height) -> AfterLastRecord {
-        let written = rest.chunks(SECTOR).rposition(|sector| sector.iter().any(|byte| *byte != 0));
+        let written =
+            rest.chunks(SECTOR).rposition(|sector| *sector != [0; SECTOR][..sector.len()]);
         let Some(last) = written else { return AfterLastRecord::Nothing };
         let first = self.framing.sector_state(next, 0, &rest[..SECTOR.min(rest.len())]);
         let is_record = Head::claimed(rest).is_some() && first != Sector::Unwritten;
