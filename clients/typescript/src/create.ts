@@ -1,14 +1,14 @@
 // Builds the CREATE of an asset, an issue or a statement.
 import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
-import { hasCode, PaymentError, Transient, unlessAbsent, unlessTransient } from './errors.js'
+import { hasCode, PaymentError, Transient, unlessAbsent, unlessPruned, unlessTransient } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { copiedObject } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_CREATIONS } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
-import { creation, currentIfAbsent, Reads } from './reads.js'
+import { classOfAsset, creation, currentIfAbsent, Reads } from './reads.js'
 import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
@@ -128,7 +128,8 @@ export function checkedSubject(about: Subject): Subject {
 }
 
 async function classOf(client: Reads, { issue, class: given }: Create): Promise<Terms['class']> {
-  const name = issue ? (await client.transaction(issue)).terms.class?.name : given
+  const origin = issue && (await unlessPruned(client.transaction(issue)))
+  const name = issue ? (origin ? origin.terms.class : await classOfAsset(client, issue))?.name : given
   if (issue && !name)
     throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
   if (name === undefined) return undefined

@@ -153,7 +153,11 @@ export class Reads {
   /** The id of the chain. Throws `PROTOCOL` before protocol 3. */
   async chainForTerms(): Promise<string> {
     if (this.http.state.chain) return this.http.state.chain
-    const { protocol, chain_id } = await this.status()
+    const first = await this.status()
+    // A validator that has not caught up yet may not know of an upgrade. An old program rejects the parameter.
+    const lags = first.lag > 0 || first.ready === false || first.quorum === false
+    const current = () => this.status({ current: true }).catch((it) => (it instanceof Rejected ? first : Promise.reject(it)))
+    const { protocol, chain_id } = lags && !(first.protocol >= 3) ? await current() : first
     if (!(protocol >= 3))
       throw new PaymentError(`the chain has protocol ${protocol}: upgrade it to 3`, { code: 'PROTOCOL' })
     const { shard } = this.http.state

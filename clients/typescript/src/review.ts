@@ -1,12 +1,12 @@
 // Derives who gives and gets what in a group, from its members and the transactions that they spend.
-import { type Condition, conditionOf, uriOf } from './conditions.js'
-import { PaymentError } from './errors.js'
+import { type Condition, conditionOf, type Details, keysOf, uriOf } from './conditions.js'
+import { PaymentError, Rejected, unlessPruned } from './errors.js'
 import type { Group } from './group.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { checkOptions, deadlineMs, ownMetadata } from './options.js'
-import { madeOutputs, type Reads, unproven } from './reads.js'
-import { sharesOf, sum } from './transaction.js'
+import { agreed, type Made, madeOutputs, type Reads, unproven } from './reads.js'
+import { nameOf, type Share, sharesOf, sum, type Transaction } from './transaction.js'
 
 /** Amounts by the id of their asset. Change does not count, and neither do assets that the group creates. */
 export interface Side {
@@ -39,11 +39,8 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
       throw new PaymentError(`the group is for the chain ${terms.chain}`, { code: 'CHAIN_MISMATCH' })
     const asset = fields.asset?.id ?? terms.issue
     if (!asset) continue
-    const spent = await madeOutputs(
-      client,
-      asset,
-      fields.inputs.flatMap((it) => it.fulfills ?? []),
-    )
+    const spends = fields.inputs.flatMap((it) => it.fulfills ?? [])
+    const spent = (await unlessPruned(madeOutputs(client, asset, spends))) ?? (await spentInState(client, asset, fields))
     // The ledger itself checks the signer and the sum. So with one owner, a false output changes no result.
     const owners = [...spent.map((it) => it.to), ...fields.inputs.map((it) => conditionOf(it.fulfillment))]
     const doubtful = spent.find((it) => it.isUnproven)
@@ -58,6 +55,36 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
       Object.fromEntries([...net].flatMap(([id, it]) => (sign * it > 0n ? [[id, sign * it]] : [])))
     return { owners, gives: amounts(-1n), gets: amounts(1n) }
   })
+}
+
+/**
+ * The inputs of a member as two of several nodes list them. The state lacks a spent one. The group is then committed or
+ * stale, and the member itself shows what it spends.
+ */
+async function spentInState(client: Reads, asset_id: string, fields: Transaction<Details>): Promise<Made[]> {
+  const claimed = fields.inputs.flatMap(({ fulfills: output, fulfillment }, at) =>
+    output ? [{ output, to: conditionOf(fulfillment), amount: at === 0 ? sum(sharesOf(fields)) : 0n }] : [],
+  )
+  // An input that does not exist must not hide behind one that is pruned.
+  for (const { output } of claimed) await unlessPruned(madeOutputs(client, asset_id, [output]))
+  const listed = await agreed(client, 'the inputs of the group', async (node) => {
+    const held = new Map<string, Share>()
+    for (const public_key of new Set(claimed.flatMap((it) => keysOf(it.to)))) {
+      for await (const it of node.outputs({ public_key, asset_id, spent: false, limit: 1000 })) {
+        if (!claimed.some(({ output }) => nameOf(output) === nameOf(it))) continue
+        if (!it.condition.details)
+          throw new Rejected(`the nested condition of ${nameOf(it)} is pruned`, { code: 'PRUNED' })
+        held.set(nameOf(it), { to: conditionOf(it.condition.details), amount: it.amount })
+      }
+    }
+    const found = claimed.flatMap(({ output }) => {
+      const share = held.get(nameOf(output))
+      return share ? [{ output, ...share }] : []
+    })
+    return found.length === claimed.length ? found : null
+  })
+  const isUnproven = !listed || client.http.state.urls.length === 1
+  return (listed ?? claimed).map((it) => ({ ...it, terms: {}, isUnproven }))
 }
 
 /** Checks the options of an offer. `accept` also takes a `Party`, or the options of the offer with the sides exchanged. */

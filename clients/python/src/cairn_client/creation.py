@@ -12,7 +12,7 @@ from .canonical import Json, copied_object, is_id
 from .conditions import all_of
 from .definitions import check_fields, normalised
 from .effects import Flow, Sleep, call
-from .errors import NotFound, PaymentError, Transient
+from .errors import NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
@@ -127,10 +127,12 @@ def _subject(session: Session, about: str) -> Flow[Json]:
 def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
     name = asset.class_
     if asset.issue is not None:
-        origin = yield from reads.transaction(session, asset.issue)
-        if "class" not in origin.terms:
+        try:
+            name = (yield from reads.transaction(session, asset.issue)).terms.get("class", {}).get("name")
+        except Pruned:
+            name = (yield from reads.class_of_asset(session, asset.issue)).get("name")
+        if name is None:
             raise PaymentError(f"{asset.issue} has no class, so its supply is fixed", "SUPPLY_FIXED")
-        name = origin.terms["class"]["name"]
     if name is None:
         return None
     current = yield from _newest_class(session, name)

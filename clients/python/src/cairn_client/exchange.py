@@ -4,12 +4,14 @@ import secrets
 import time
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import chain, repeat
 
 from .canonical import Json, canonical
-from .conditions import Condition
+from .conditions import Condition, condition_of, keys_of
 from .effects import Flow, call
-from .errors import PaymentError
+from .errors import PaymentError, Pruned
 from .group import Group
 from .keys import Signer
 from .payments import Transfer, prepare_transfer
@@ -17,7 +19,7 @@ from .seal_paths import Seal
 from .sending import Sent, send_group
 from .session import Session
 from .terms import Deadline, unix_ms
-from .transaction import Prepared, Unspent, checked_amount
+from .transaction import OutputReference, Prepared, Unspent, checked_amount
 from .wallet import Wallet, total, unproven
 
 
@@ -108,12 +110,49 @@ def review(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int
 
 
 def _spent_by(wallet: Wallet, member: Prepared) -> Flow[list[Unspent]]:
-    spent = yield from wallet.named(member.spends)
+    try:
+        spent = yield from wallet.named(member.spends)
+    except Pruned:
+        # An input that does not exist must not hide behind one that is pruned.
+        for output in member.spends:
+            with suppress(Pruned):
+                yield from wallet.named([output])
+        listed = yield from _spent_in_state(wallet, member)
+        if listed and len(wallet.session.urls) > 1:
+            return listed
+        # The state lacks a spent output. The group is then committed or stale, and shows itself what it spends.
+        claimed = zip(
+            member.spends, member.conditions(), chain([total(member.outputs)], repeat(0)), strict=False
+        )
+        spent = listed or [Unspent(*it) for it in claimed]
+        return _if_harmless(member, spent, spent)
+    return _if_harmless(member, spent, list(filter(wallet.is_unproven, spent)))
+
+
+def _spent_in_state(wallet: Wallet, member: Prepared) -> Flow[list[Unspent]]:
+    """The inputs of a member as two of several nodes list them. The list is empty unless all are unspent."""
+    keys = sorted({key for it in member.conditions() for key in keys_of(it)})
+
+    def listed(at: Session) -> Flow[list[Unspent]]:
+        held: dict[OutputReference, Unspent] = {}
+        for key in keys:
+            for row in (yield from Wallet(at, wallet.asset).rows(key)):
+                if (output := OutputReference(row["transaction_id"], row["output_index"])) in member.spends:
+                    if not row["condition"]["details"]:
+                        raise Pruned(f"the nested condition of {output} is pruned", "PRUNED")
+                    held[output] = Unspent(
+                        output, condition_of(row["condition"]["details"]), int(row["amount"])
+                    )
+        return [held[it] for it in member.spends] if len(held) == len(member.spends) else []
+
+    return (yield from wallet.session.agreed(listed, "the inputs of the group"))
+
+
+def _if_harmless(member: Prepared, spent: list[Unspent], doubtful: list[Unspent]) -> list[Unspent]:
     # The ledger itself checks the signer and the sum. So with one owner, a false output changes no result.
     owners = {it.condition for it in spent} | set(member.conditions())
-    for it in filter(wallet.is_unproven, spent):
-        if len(owners) > 1 or total(spent) != total(member.outputs):
-            raise unproven(it)
+    if doubtful and (len(owners) > 1 or total(spent) != total(member.outputs)):
+        raise unproven(doubtful[0])
     return spent
 
 

@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from threading import Lock
 from urllib.parse import parse_qs, urlencode
 
 from .addresses import public_key
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
-from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, ShardError, Transient
+from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, Rejected, ShardError, Transient
 from .response import PRUNED, Response, answer_of
 
 RETRY_AFTER_MAX_S = 10
@@ -155,6 +156,11 @@ class Session:
         if (chain := self._chain) is None:
             status = yield from self.read("status")
             with answer_of(self.url):
+                # A validator that has not caught up yet may not know of an upgrade.
+                lags = status.get("lag") or False in (status.get("ready"), status.get("quorum"))
+                if lags and status.get("protocol", 1) < 3:
+                    with suppress(Rejected):
+                        status = yield from self.read("status", current=True)
                 if status.get("protocol", 1) < 3:
                     raise PaymentError("terms and idempotency keys need protocol 3: upgrade the chain")
                 chain = str(status["chain_id"])

@@ -98,6 +98,17 @@ class Wallet:
                 return outputs[:at]
         return outputs
 
+    def rows(self, key: str) -> Flow[list[Json]]:
+        """All unspent outputs that list a key, as a node has them."""
+        rows: list[Json] = []
+        query = {"public_key": key, "asset_id": self.asset, "spent": False}
+        while True:
+            page = yield from self.session.read("outputs", limit=1000, **query)
+            rows += page["items"]
+            if not page.get("next_cursor"):
+                return rows
+            query["cursor"] = page["next_cursor"]
+
     def _is_own(self, output: Unspent) -> bool:
         return all(key in self.keys for key in keys_of(output.condition))
 

@@ -94,7 +94,14 @@ pub(super) fn balance(
     let (client, query) = account.on_one(&ledgers, "--as-of")?;
     // The head of a statement has the height of a date, and whether it is final.
     let first = when.select(query.clone().page_size(1), "--at");
-    let cutoff = when_indexed(|| client.library().account_statement(&owner, first.clone()))?.cutoff;
+    let needs_blocks = std::cell::Cell::new(false);
+    let statement = when_indexed(|| {
+        let statement = client.library().account_statement(&owner, first.clone());
+        statement.inspect_err(|error| needs_blocks.set(error.is_pruned()))
+    });
+    let advice = "cairn asset list shows what a key owns without old blocks, also with --certified";
+    let cutoff =
+        statement.map_err(|it| if needs_blocks.get() { it.advise(advice) } else { it })?.cutoff;
     explain(cutoff, when.last_ms());
 
     let mut sheet = Sheet::new(&client, context, &BALANCE_HEAD);

@@ -2,6 +2,7 @@
 
 use cairn_api_types::{NodeStatus, SinkStatus, Status, attention::Attention};
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::planted::is_planted;
 use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::{Value, json};
@@ -83,7 +84,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             break;
         }
     }
-    let code = match (not_ready.is_empty(), in_need.is_empty()) {
+    let code = match (
+        not_ready.is_empty(),
+        in_need.is_empty() || is_planted("status-counts-only-readiness"),
+    ) {
         (true, true) => return Ok(Printed::nothing()),
         (true, false) => ExitCode::NeedsAttention,
         (false, _) => ExitCode::Failed,

@@ -217,7 +217,7 @@ impl Client {
             return asset.class.as_ref().map(|name| self.newest_class(name)).transpose();
         };
         self.chain_for_terms()?;
-        let origin = self.origin(&id)?;
+        let origin = self.origin_or_state(&id, &[])?;
         if let Some(home) = origin.home {
             return Err(TermsError::Voucher(home.asset_id, home.chain_id).into());
         }

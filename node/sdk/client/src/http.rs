@@ -5,6 +5,7 @@ mod response;
 mod root;
 pub mod tls;
 
+use cairn_base::planted::is_planted;
 use std::{io, thread, time::Duration};
 
 use ureq::{RequestBuilder, Timeout, http::header};
@@ -91,7 +92,8 @@ impl Client {
             };
             *is_lost |= answer.hides_outcome();
             let is_unserved = request.body.is_none() && answer.is_unavailable()
-                || matches!(answer.status, crate::pruned::GONE | STORAGE_FULL);
+                || answer.status == crate::pruned::GONE
+                || answer.status == STORAGE_FULL && !is_planted("full-disk-stops-writes");
             if let Some(error) = is_unserved.then(|| answer.error_answer())
                 && error.code == Some(ErrorCode::IndexBehind)
             {

@@ -24,7 +24,7 @@ pub(crate) fn key_of(
     if text.trim().is_empty() {
         return Err(PaymentError::BlankIdempotencyKey.into());
     }
-    let protocol = client.status()?.rules();
+    let protocol = client.status_with_protocol()?.rules();
     if !protocol.has_idempotency_keys() {
         return Err(PaymentError::NoIdempotencyKeys(protocol).into());
     }

@@ -6,6 +6,7 @@ use cairn_api_types::{
     AssetHome, Page,
     links::{Carried, LedgerLink, LedgerLinks, LinkVotes, MoveReport, NoticePage, NoticeRequest},
 };
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     ids::Hash,
     link::{Link, voucher_id},
@@ -101,6 +102,12 @@ impl Client {
         self.post(&path, BodyKind::Binary, &other.ask_for_notices(request)?.body)?.success()?.json()
     }
 
+    /// The same for a page of [`Client::notices`] of another ledger, or a part of its notices.
+    pub fn deliver(&self, page: &NoticePage) -> Result<Carried> {
+        let path = format!("{LINKS}/{}/deliveries", page.chain);
+        self.post(&path, BodyKind::Binary, &page.encode())?.success()?.json()
+    }
+
     /// The asset for which a voucher stands; `None` for any other id. The id of a voucher proves the answer.
     pub fn voucher(&self, id: &TransactionId) -> Result<Option<AssetHome>> {
         let Some(answer) = self.read_found(&format!("/api/v2/assets/{id}"), Height(0))? else {
@@ -116,6 +123,9 @@ impl Client {
         id: &TransactionId,
         owners: &[PublicKey],
     ) -> Result<Option<AssetHome>> {
+        if owners.is_empty() || is_planted("voucher-needs-its-block") {
+            return Ok(None);
+        }
         let height = self.current_height()?;
         for owner in owners {
             let query = Query::new().owner(owner).asset(id).spent(false).page_size(1);

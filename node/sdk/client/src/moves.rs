@@ -5,7 +5,6 @@ use std::{fmt::Display, thread, time::Duration};
 use cairn_api_types::links::MoveStage;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_ledger::{
-    class::Class,
     ids::{ChainId, Hash},
     link::{Direction, Link, MoveTerm},
     terms::ClassReference,
@@ -233,14 +232,7 @@ impl Client {
     }
 
     fn move_term(&self, wanted: &Move, to: ChainId, owners: &[PublicKey]) -> Result<MoveTerm> {
-        let (class, home) = match self.origin(&wanted.asset) {
-            Ok(origin) => (origin.class, origin.home),
-            Err(error) if error.needs_state() => {
-                let class = self.class_from_state(&wanted.asset)?.as_ref().map(Class::reference);
-                (class, self.voucher_from_state(&wanted.asset, owners)?)
-            }
-            Err(error) => return Err(error),
-        };
+        let crate::Origin { class, home, .. } = self.origin_or_state(&wanted.asset, owners)?;
         if let Some(home) = home.filter(|home| home.chain_id != to) {
             return Err(MoveError::OnlyHome(home.chain_id).into());
         }

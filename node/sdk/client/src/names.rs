@@ -56,6 +56,8 @@ pub struct Origin {
     pub erasure: Option<TransactionId>,
     /// For a voucher, the asset that it stands for. Unless that is on another shard, only its class is known.
     pub home: Option<AssetHome>,
+    /// Whether [`Client::origin_or_state`] could not read the CREATE. Then only the class and the home are known.
+    pub is_from_state: bool,
 }
 
 impl FromStr for AssetName {
@@ -147,6 +149,19 @@ impl Client {
         }
     }
 
+    /// The same. If the nodes have pruned the CREATE, or only one shows it erased, it has what two of several nodes
+    /// have in their state. The home of such a voucher is found only while one of `owners` has shares.
+    pub fn origin_or_state(&self, id: &TransactionId, owners: &[PublicKey]) -> Result<Origin> {
+        match self.origin(id) {
+            Err(error) if error.needs_state() => {
+                let origin = self.origin_by_class(*id, None)?;
+                let home = self.voucher_from_state(id, owners)?;
+                Ok(Origin { home, is_from_state: true, ..origin })
+            }
+            found => found,
+        }
+    }
+
     fn voucher_origin(&self, id: TransactionId, home: AssetHome) -> Result<Origin> {
         let at_home = |shards: Shards| shards.of_chain(home.chain_id)?.origin(&home.asset_id);
         let (origin, home) = (self.shards().map(at_home), Some(home));
@@ -154,6 +169,10 @@ impl Client {
         if let Some(Ok(origin)) = origin {
             return Ok(Origin { id, home, ..origin });
         }
+        self.origin_by_class(id, home)
+    }
+
+    fn origin_by_class(&self, id: TransactionId, home: Option<AssetHome>) -> Result<Origin> {
         let class = self.class_from_state(&id)?.as_ref().map(Class::reference);
         Ok(Origin {
             id,
@@ -163,6 +182,7 @@ impl Client {
             amount: 0,
             erasure: None,
             home,
+            is_from_state: false,
         })
     }
 
@@ -180,6 +200,7 @@ impl Client {
         let origin = Origin {
             id: *id,
             home: None,
+            is_from_state: false,
             class: creation.terms().and_then(|terms| terms.class.clone()),
             issuers: creation.signers(0).copied().collect(),
             data: data_of(creation.bytes()),

@@ -16,6 +16,11 @@ impl Error {
     pub fn is_pruned(&self) -> bool {
         matches!(self, Self::Rejected(answer) if answer.status == GONE)
     }
+
+    /// Whether the state may answer in place of the blocks: the nodes have pruned, or too few validators certify.
+    pub fn needs_blocks(&self) -> bool {
+        self.is_pruned() || self.code() == Some(&crate::ErrorCode::NotCertified)
+    }
 }
 
 impl Client {

@@ -21,6 +21,19 @@ impl Client {
         self.get(STATUS)?.json()
     }
 
+    /// The status, for the protocol in it. A validator that has not caught up yet may not know of an upgrade.
+    pub(crate) fn status_with_protocol(&self) -> Result<Status> {
+        let status = self.status()?;
+        let is_current = status.ready && status.quorum && status.lag == 0;
+        if is_current || status.rules().has_terms() {
+            return Ok(status);
+        }
+        let path = format!("{STATUS}?current=true");
+        let answer = self.request(self.current(), &Request { path: &path, body: None })?;
+        // A program that does not know the parameter has no later protocol either.
+        if answer.status == 400 { Ok(status) } else { answer.success()?.json() }
+    }
+
     /// A height with every block that was decided before this call. Later reads see it. It is 0 if
     /// the validator is too old to say.
     pub fn current_height(&self) -> Result<Height> {
@@ -209,6 +222,34 @@ mod tests {
 
     use super::*;
     use crate::{Share, SigningKey, client_of};
+
+    #[test]
+    fn an_earlier_protocol_is_believed_only_of_a_validator_that_is_current() {
+        let status = |protocol: u16, is_current: bool| {
+            serde_json::json!({
+                "protocol": protocol, "ready": is_current, "quorum": is_current, "lag": 0,
+                "chain_id": "", "chain": "", "validator": "", "height": 0, "block_id": "", "time_ms": 0,
+                "peers": [], "voting": false, "leads": false, "round": 0, "order": "", "search_height": 0,
+                "pending": 0, "version": "", "versions": {"cairn": "", "api": [], "bigchaindb": ""},
+            })
+            .to_string()
+        };
+        let texts = [status(2, true), status(2, false), status(3, false)];
+        let [current, starting, upgraded] = texts.each_ref().map(String::as_str);
+        #[rustfmt::skip]
+        let table = [
+            (vec![(200, current)],                     Some(2)),
+            (vec![(200, upgraded)],                    Some(3)),
+            (vec![(200, starting), (200, upgraded)],   Some(3)),
+            (vec![(200, starting), (400, "{}")],       Some(2)),
+            (vec![(200, starting), (503, "{}")],       None),
+        ];
+        for (answers, protocol) in table {
+            let stub = Stub::start(answers.clone());
+            let found = client_of(&[&stub]).status_with_protocol().ok().map(|it| it.protocol);
+            assert_eq!(found, protocol, "{answers:?}");
+        }
+    }
 
     #[test]
     fn a_validator_that_lags_is_asked_to_wait_for_a_transaction() {

@@ -286,7 +286,7 @@ impl Client {
         if known.load(Relaxed) {
             return Ok(Salting::On);
         }
-        match self.status() {
+        match self.status_with_protocol() {
             Ok(status) if status.rules().has_erasure() => {
                 known.store(true, Relaxed);
                 Ok(Salting::On)
@@ -294,6 +294,10 @@ impl Client {
             Ok(_) => Ok(Salting::Off),
             // The API key may only write.
             Err(Error::Rejected(answer)) if matches!(answer.status, 401 | 403) => {
+                Ok(Salting::Unknown)
+            }
+            // A validator that lags has named an earlier protocol, and none reaches a quorum.
+            Err(error) if error.code() == Some(&crate::ErrorCode::NotCurrent) => {
                 Ok(Salting::Unknown)
             }
             Err(error) => Err(error),

@@ -61,7 +61,7 @@ impl Client {
     }
 
     fn reported_chain(&self) -> Result<ChainId> {
-        let status = self.status()?;
+        let status = self.status_with_protocol()?;
         if !status.rules().has_terms() {
             return Err(TermsError::Protocol(status.rules()).into());
         }

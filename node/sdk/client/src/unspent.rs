@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cairn_api_types::Output;
+use cairn_api_types::{Output, Page};
 use cairn_ledger::transaction::build::Spend;
 use serde_json::Value;
 
@@ -26,6 +26,8 @@ pub struct Unspent {
 pub(crate) struct Listed {
     pub(crate) output: Unspent,
     pub(crate) is_in_escrow: bool,
+    /// False for a nested condition whose shape is pruned.
+    pub(crate) has_condition: bool,
 }
 
 impl Client {
@@ -78,18 +80,44 @@ impl Client {
     ) -> impl Iterator<Item = Result<Vec<Listed>>> + use<> {
         let query = Query::new().owner(owner).spent(false).page_size(1000);
         let (query, client) = (asset.into_iter().fold(query, Query::asset), self.clone());
-        self.outputs(query).at_least(min_height).map(move |page| {
+        self.outputs_or_state(query, min_height).map(move |page| {
             let (mut outputs, invalid) =
                 (Vec::new(), || Error::invalid(client.url(), Fault::InvalidOutput));
             for listed in page?.items {
                 let output = unspent(&listed).ok_or_else(invalid)?;
+                let has_condition = !listed.pruned
+                    || serde_json::from_str(listed.condition.get())
+                        .is_ok_and(|it: Value| !it["details"].is_null());
                 // A payment compares its outputs with their transactions before it signs.
                 let terms = listed.metadata.and_then(|it| terms_in(it.get())).unwrap_or_default();
                 let is_in_escrow = listed.escrow.is_some()
                     || terms.escrow.iter().any(|it| it.output == output.spend.output.index);
-                outputs.extend(terms.has_shares().then_some(Listed { output, is_in_escrow }));
+                outputs.extend(terms.has_shares().then_some(Listed {
+                    output,
+                    is_in_escrow,
+                    has_condition,
+                }));
             }
             Ok(outputs)
+        })
+    }
+
+    /// The pages of a list of unspent outputs. Validators that prune certify it only from their state.
+    fn outputs_or_state(
+        &self,
+        query: Query,
+        min_height: Height,
+    ) -> impl Iterator<Item = Result<Page<Output>>> + use<> {
+        std::iter::once(self.clone()).flat_map(move |client| {
+            let read = |query| client.outputs(query).at_least(min_height).peekable();
+            let mut pages = read(query.clone());
+            if client.is_certified() && matches!(pages.peek(), Some(Err(it)) if it.needs_blocks()) {
+                let mut from_state = read(query.clone().parameter("source", "state"));
+                if matches!(from_state.peek(), Some(Ok(_))) {
+                    return from_state;
+                }
+            }
+            pages
         })
     }
 }

@@ -6,9 +6,11 @@ use cairn_api_types::{DecisionTime, Output, OutputEscrow, Reference};
 use cairn_ledger::{
     block::Place,
     condition::Condition,
+    execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     registry::Kind,
     rules::{OutputRow, OutputState, Reads},
+    transaction::parse_all_stored,
 };
 use serde_json::{Value, json, value::to_raw_value};
 
@@ -16,6 +18,9 @@ use crate::{At, Query, Spent, StoreError, missing_at};
 
 /// How often the outputs of a key are read while blocks keep spending them.
 const ATTEMPTS: usize = 16;
+
+/// So many blocks are searched for the inputs of a key.
+const SEARCHED_BLOCKS_MAX: u64 = 16;
 
 /// Unspent outputs with their rows of the state, in chain order.
 pub type StateOutputs = Vec<(OutputReference, OutputRow)>;
@@ -48,6 +53,36 @@ impl Query {
             }
         }
         Err(StoreError::Unreachable("the outputs of this key changed during every read".to_owned()))
+    }
+
+    /// Whether a block after one height and up to another may have spent an output of a key. An input names all owners
+    /// of its output, but of an escrow only one.
+    pub fn may_have_spent(
+        &self,
+        owner: &PublicKey,
+        after: Height,
+        to: Height,
+    ) -> Result<bool, StoreError> {
+        if to.0.saturating_sub(after.0) > SEARCHED_BLOCKS_MAX {
+            return Ok(true);
+        }
+        for height in (after.0 + 1..=to.0).map(Height) {
+            let block = self.block_to_copy(height)?;
+            let entries = block.body.iter().zip(&block.outcomes);
+            let committed = entries.filter(|(_, outcome)| **outcome == Outcome::Committed);
+            for parsed in parse_all_stored(&Vec::from_iter(committed.map(|it| Arc::clone(it.0)))) {
+                let Ok(parsed) = parsed else { return Ok(true) };
+                for input in parsed.inputs() {
+                    let Some(output) = input.spends else { continue };
+                    if input.owners_before.contains(owner)
+                        || self.in_registry(|registry, view| registry.lock(view, output))?.is_some()
+                    {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// The statements and declarations among the assets of some outputs.

@@ -91,6 +91,9 @@ pub(super) struct ByOutput {
     /// `asset` adds the kind, class and issuers of its asset to each output
     #[param(pattern = "^asset$")]
     include: Option<String>,
+    /// `state` lists the unspent shares of `public_key` without their transactions. Validators that prune can certify that
+    #[param(pattern = "^state$")]
+    source: Option<String>,
 }
 
 #[derive(IntoParams)]
@@ -108,7 +111,7 @@ pub(super) const BY_CONTENT: &[&str] = &["filter", "class", "issuer"];
 pub(super) const BY_KIND: &[&str] = &["kind"];
 pub(super) const BY_TRANSACTION: &[&str] =
     &["since", "until", "file", "group", "parent", "id_prefix"];
-pub(super) const BY_OUTPUT: &[&str] = &["public_key", "asset_id", "spent", "include"];
+pub(super) const BY_OUTPUT: &[&str] = &["public_key", "asset_id", "spent", "include", "source"];
 pub(super) const BY_STATEMENT: &[&str] = &["about", "revoked"];
 
 /// What the parameter `class` must be.

@@ -142,9 +142,7 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
         let details: [(_, Show<Output>); 1] = [("asset", output_with_asset)];
         let parameters = list.parameters(&uri, PAGING)?;
         let show = parameters.word("include", &details)?;
-        if show.is_none()
-            && let Some(page) = super::state_outputs::page(&api, &parameters).await?
-        {
+        if let Some(page) = super::state_outputs::page(&api, &parameters).await? {
             return Ok(page);
         }
         list.page(&api, &uri, show.unwrap_or(output_at)).await

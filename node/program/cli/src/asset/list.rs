@@ -98,12 +98,17 @@ fn holdings(
     let read = |query| client.library().outputs(query).items().peekable();
     let mut outputs = read(query.clone().parameter("include", "asset"));
     let is_earlier_version = matches!(outputs.peek(), Some(Err(error)) if error.code() == Some(&ErrorCode::ParamUnknown));
-    let is_pruned = matches!(outputs.peek(), Some(Err(error)) if error.is_pruned());
+    let is_pruned = matches!(outputs.peek(), Some(Err(error)) if error.needs_blocks());
     if (is_earlier_version || is_pruned) && arguments.issuer.is_none() {
-        if is_pruned {
-            note!("the node has pruned old blocks, so classes and issuers are not shown");
+        let is_from_state = is_pruned && client.library().is_certified();
+        let mut plain =
+            read(if is_from_state { query.parameter("source", "state") } else { query });
+        if !is_from_state || !matches!(plain.peek(), Some(Err(_))) {
+            if is_pruned {
+                note!("old blocks are pruned, so classes and issuers are not shown");
+            }
+            outputs = plain;
         }
-        outputs = read(query);
     }
     let mut held = BTreeMap::<_, Holding>::new();
     for output in outputs {

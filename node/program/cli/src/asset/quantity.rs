@@ -34,18 +34,18 @@ impl Quantity {
             )));
         }
         let id = ledgers.resolve(&self.asset)?;
-        match self.amount {
-            Some(amount) => Ok((id, amount)),
-            None if has_one_share(ledgers.home(&self.asset)?.library(), &id)
-                .map_err(failure)? =>
-            {
-                Ok((id, 1))
-            }
-            None => Err(Failure::general(format!(
-                "{} can have several shares: add the amount",
-                self.asset
-            ))),
+        if let Some(amount) = self.amount {
+            return Ok((id, amount));
         }
+        let why = match has_one_share(ledgers.home(&self.asset)?.library(), &id) {
+            Ok(true) => return Ok((id, 1)),
+            Ok(false) => "can have several shares",
+            Err(error) if error.is_pruned() => {
+                "was created in a pruned block, so its number of shares is not known"
+            }
+            Err(error) => return Err(failure(error)),
+        };
+        Err(Failure::general(format!("{0} {why}: add the amount, as in {0}:1", self.asset)))
     }
 }
 

@@ -106,8 +106,10 @@ fn add_declarers(client: &Client, asset: &mut Json) -> Result<(), Failure> {
 
 /// The shares of each parent that the asset's group has retired. One of a million suffices for the rules.
 fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result<Json, Failure> {
-    let members: Vec<_> =
-        client.library().group(id).items().collect::<Result<_, _>>().map_err(failure)?;
+    let members: Vec<_> = match client.library().group(id).items().collect::<Result<_, _>>() {
+        Err(error) if error.is_pruned() => return Ok(Json::Null),
+        members => members.map_err(failure)?,
+    };
     let retired = |parent: String| {
         let of_parent = members.iter().filter(|member| member.asset_id == parent.parse().ok());
         let outputs = of_parent.flat_map(|member| &member.outputs).filter(|output| output.retired);

@@ -210,13 +210,10 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
         format!("in block {} at {}", created["height"], cells::time(&created["time_ms"])),
     ));
     head.extend(asset["parents"].elements().iter().map(text).map(|parent| {
-        (
-            "made from",
-            format!(
-                "{parent}, retiring {} of it",
-                cell(&asset["parents_retired"][parent.as_str()])
-            ),
-        )
+        match &asset["parents_retired"][parent.as_str()] {
+            Json::Null => ("made from", parent),
+            retired => ("made from", format!("{parent}, retiring {} of it", cell(retired))),
+        }
     }));
     head.extend(asset["files"].elements().iter().map(|file| ("file", cells::file(file))));
     if last["id"] != asset["id"] {

@@ -65,7 +65,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             "say how many shares each new asset has: give one --amount for all, or one for each --part",
         ));
     }
-    let inherited = client.library().origin(&parent).map_err(failure)?.class.map(|it| it.name);
+    let inherited =
+        client.library().origin_or_state(&parent, &[]).map_err(failure)?.class.map(|it| it.name);
     let class = arguments.class.clone().or(inherited);
     let split = Split::of(parent, retired)
         .seals(annotations.sealed.seals()?)

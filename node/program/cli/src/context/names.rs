@@ -35,7 +35,14 @@ impl AssetName {
         let id = match (client.shards(), &self.0) {
             (Some(shards), name) => shards.resolve(name),
             (None, cairn_client::AssetName::Id(id)) => Ok(*id),
-            (None, name) => return client.resolve(name).map_err(failure),
+            (None, name) => {
+                return client.resolve(name).map_err(|error| match error.code() {
+                    Some(cairn_client::ErrorCode::SearchOff) => {
+                        failure(error).advise("CLASS/VALUE and the id of the asset need no index")
+                    }
+                    _ => failure(error),
+                });
+            }
         };
         id.and_then(|id| client.local_asset(&id)).map_err(failure)
     }

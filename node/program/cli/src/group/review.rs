@@ -87,6 +87,9 @@ fn owners(party: &Party) -> String {
     }
 }
 
+const NO_CLASS: &str =
+    "WARNING: it has no class, so anybody can create an asset that looks the same";
+
 fn amounts(
     verb: &'static str,
     amounts: &BTreeMap<TransactionId, u128>,
@@ -95,7 +98,7 @@ fn amounts(
 ) -> Fields {
     let mut fields = Fields::new();
     for (id, amount) in amounts {
-        let Origin { class, issuers, data, amount: created, erasure, home, .. } =
+        let Origin { class, issuers, data, amount: created, erasure, home, is_from_state, .. } =
             &review.assets[id];
         fields.push((verb, format!("{amount} of asset {id}")));
         if let Some(home) = home {
@@ -109,12 +112,18 @@ fn amounts(
                 continue;
             }
         }
+        if *is_from_state {
+            let class =
+                class.as_ref().map_or(NO_CLASS.to_owned(), |it| format!("class {}", it.name));
+            let warning = "WARNING: its creation is pruned, so with one --url its class is that node's word; a node with all blocks shows its issuer and its data";
+            fields.extend([("", class), ("", warning.to_owned())]);
+            continue;
+        }
         let data = cells::readable(&Json::parse(data.as_bytes()).unwrap_or_default());
         let issued =
             format!("created by {} with an amount of {created}", names::all_shown(issuers));
         let class = match class {
-            None => "WARNING: it has no class, so anybody can create an asset that looks the same"
-                .to_owned(),
+            None => NO_CLASS.to_owned(),
             Some(class) if erasure.is_some() => format!("class {}", class.name),
             Some(class) => {
                 let unique = class.unique.iter().map(|it| format!(", {it} {}", data[it.as_str()]));
@@ -139,9 +148,12 @@ fn ledger_name(chain: ChainId, client: &Client) -> String {
 
 fn party_json(party: &Party, review: &Review) -> Value {
     let one = |(id, amount): (TransactionId, u128)| {
-        let Origin { class, issuers, home, .. } = &review.assets[&id];
+        let Origin { class, issuers, home, is_from_state, .. } = &review.assets[&id];
         let class = class.as_ref().map(|it| &it.name);
         let mut json = json!({ "asset_id": id, "amount": amount.to_string(), "class": class, "issuers": issuers });
+        if *is_from_state {
+            json["pruned"] = json!(true);
+        }
         home.iter().for_each(|home| json["home"] = json!(home));
         json
     };

@@ -11,7 +11,7 @@ use cairn_ledger::{
 use serde_json::value::RawValue;
 
 use crate::{
-    OutputReference, PaymentError, Prepared, Result, Share, TermsError, TransactionId,
+    Condition, OutputReference, PaymentError, Prepared, Result, Share, TermsError, TransactionId,
     condition_of,
     terms::{terms_in, text_of},
 };
@@ -24,6 +24,8 @@ pub(super) struct Member {
     pub(super) asset: Option<TransactionId>,
     /// Empty for a CREATE.
     pub(super) spends: Vec<OutputReference>,
+    /// The conditions that its inputs claim to fulfil.
+    pub(super) signers: Vec<Condition>,
     pub(super) outputs: Vec<Share>,
     pub(super) terms: Terms,
     pub(super) has_idempotency_key: bool,
@@ -55,6 +57,10 @@ impl Member {
             prepared,
             asset,
             spends,
+            signers: inputs
+                .iter()
+                .map(|input| condition_of(&text_of(input.get("fulfillment")?)))
+                .collect::<Option<_>>()?,
             outputs: value.get("outputs")?.as_array()?.iter().map(share).collect::<Option<_>>()?,
             terms,
             has_idempotency_key: metadata

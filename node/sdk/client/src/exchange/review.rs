@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use cairn_base::clock;
-use cairn_ledger::transaction::{admit, group::leading};
+use cairn_ledger::transaction::{admit, build::Spend, group::leading};
 
-use super::Group;
+use super::{Group, Member};
 use crate::{
-    Client, Condition, Error, Fault, Origin, OutputReference, PaymentError, PublicKey, Result,
-    Sent, TermsError, TransactionId, Unspent, transfer::output_of,
+    Client, Condition, Error, Fault, Height, Origin, OutputReference, PaymentError, PublicKey,
+    Result, Sent, TermsError, TransactionId, Unspent, transfer::output_of, unspent::sum,
 };
 
-/// A group with its effects. They follow from its members and from transactions whose ids were checked.
+/// A group with its effects. They follow from its members and from transactions whose ids were checked,
+/// or from the state where those are pruned.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Review {
@@ -87,8 +88,12 @@ impl Client {
         self.current_height()?;
         let inputs = self.inputs_of(&group)?;
         let assets: BTreeSet<_> = group.members.iter().filter_map(|it| it.asset).collect();
-        let assets =
-            assets.into_iter().map(|id| Ok((id, self.origin(&id)?))).collect::<Result<_>>()?;
+        let origin = |id| {
+            let spent = inputs.iter().filter(|it| it.asset == id);
+            let owners: Vec<_> = spent.filter_map(|it| it.spend.owners.first().copied()).collect();
+            Ok((id, self.origin_or_state(&id, &owners)?))
+        };
+        let assets = assets.into_iter().map(origin).collect::<Result<_>>()?;
         // Reads never go back, so in this order the group cannot be taken for its own rival.
         let spent = self.first_spent(&inputs)?;
         let state = match self.committed_members(&group)? {
@@ -99,22 +104,70 @@ impl Client {
         Ok(Review { parties: parties(&group, &inputs), group, assets, state })
     }
 
-    /// The spent outputs as their own transactions have them.
+    /// The spent outputs as their own transactions have them, or else as the state has.
     fn inputs_of(&self, group: &Group) -> Result<Vec<Unspent>> {
-        let (mut makers, mut seen, mut inputs) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        if let Some(output) =
+            group.members.iter().flat_map(|it| &it.spends).find(|it| !seen.insert(*it))
+        {
+            return Err(TermsError::InputTwice(*output).into());
+        }
+        let (mut makers, mut inputs) = (BTreeMap::new(), Vec::new());
         for member in &group.members {
             let Some(asset) = member.asset else { continue };
-            for output in &member.spends {
-                if !seen.insert(output) {
-                    return Err(TermsError::InputTwice(*output).into());
-                }
+            let made = member.spends.iter().map(|output| {
                 if let Entry::Vacant(new) = makers.entry(output.transaction) {
                     new.insert(self.transaction(&output.transaction)?);
                 }
-                inputs.push(output_of(&makers[&output.transaction], output.index, asset)?);
-            }
+                output_of(&makers[&output.transaction], output.index, asset)
+            });
+            // An input that does not exist must not hide behind one that is pruned.
+            let mut made: Vec<_> = made.collect();
+            made.sort_by_key(|it| it.as_ref().is_err_and(Error::needs_state));
+            inputs.extend(match made.into_iter().collect::<Result<Vec<_>>>() {
+                Err(error) if error.needs_state() => {
+                    self.inputs_from_state(member, asset)?.ok_or(error)?
+                }
+                made => made?,
+            });
         }
         Ok(inputs)
+    }
+
+    /// The inputs of a member, as two of several nodes list them. The state lacks a spent one. The group is then
+    /// committed or stale, and the member shows what it spends if that has one owner: the ledger checks the sum.
+    fn inputs_from_state(
+        &self,
+        member: &Member,
+        asset: TransactionId,
+    ) -> Result<Option<Vec<Unspent>>> {
+        let keys: BTreeSet<_> =
+            member.signers.iter().filter_map(|it| it.keys().first().copied()).collect();
+        let listed =
+            self.agreed("the inputs of the group", |node| {
+                let mut found = BTreeMap::new();
+                for key in &keys {
+                    for page in node.unspent_pages(key, Some(&asset), Height(0)) {
+                        let wanted = page?
+                            .into_iter()
+                            .filter(|it| member.spends.contains(&it.output.spend.output));
+                        found.extend(wanted.map(|it| {
+                            (it.output.spend.output, it.has_condition.then_some(it.output))
+                        }));
+                    }
+                }
+                Ok(Some(Vec::from_iter(found.into_values()))
+                    .filter(|it| it.len() == member.spends.len()))
+            })?;
+        let claimed = claimed_inputs(member, asset);
+        let Some(listed) = listed else { return Ok(claimed) };
+        let Some(listed) = listed.into_iter().collect::<Option<Vec<_>>>() else { return Ok(None) };
+        // The only node is believed where a lie would just get the group refused.
+        let is_as_claimed = claimed.is_some_and(|claimed| {
+            sum(&listed) == sum(&claimed)
+                && listed.iter().all(|it| it.spend.condition == claimed[0].spend.condition)
+        });
+        Ok(Some(listed).filter(|_| is_as_claimed || self.can_confirm()))
     }
 
     fn first_spent(&self, inputs: &[Unspent]) -> Result<Option<OutputReference>> {
@@ -133,22 +186,45 @@ impl Client {
         Ok(None)
     }
 
+    /// The members of a group follow each other in their block. The route for groups also shows what they spend,
+    /// which may be pruned.
+    fn ids_of_group(
+        &self,
+        first: &TransactionId,
+        (height, index): (Height, u32),
+        size: usize,
+    ) -> Result<Vec<TransactionId>> {
+        match self.group(first).items().take(size).map(|step| Ok(step?.id)).collect::<Result<_>>() {
+            Err(error) if error.is_pruned() && !self.is_certified() => {
+                // If its own block is pruned too, this error says that it is committed.
+                self.report(first)?;
+                let all = self.block(height)?.ok_or(error)?.transactions.into_iter();
+                Ok(all.skip(index as usize).take(size).filter_map(|it| it.id).collect())
+            }
+            ids => ids,
+        }
+    }
+
     /// A validator has to show each member with its signatures. These reads need no search index.
     fn committed_members(&self, group: &Group) -> Result<Option<Vec<Sent>>> {
         let body = group.members[0].prepared.body_hash();
         let Some(report) = self.committed_body(&body)? else { return Ok(None) };
         let unproven = || Error::invalid(self.url(), Fault::UnprovenGroup);
-        let steps = self.group(&report.id.ok_or_else(unproven)?).items();
+        let (Some(first), Some(height), Some(index)) = (report.id, report.height, report.index)
+        else {
+            return Err(unproven());
+        };
         let (mut members, mut transactions) = (Vec::new(), Vec::new());
-        for step in steps.take(group.members.len()) {
-            let step = step?;
-            let transaction = self.transaction(&step.id)?;
+        for (index, id) in
+            (index..).zip(self.ids_of_group(&first, (height, index), group.members.len())?)
+        {
+            let transaction = self.transaction(&id)?;
             members.push(Sent {
-                id: step.id,
+                id,
                 asset: transaction.asset(),
                 is_committed: true,
-                height: Some(step.decided.height),
-                index: Some(step.decided.index),
+                height: Some(height),
+                index: Some(index),
                 resubmitted: true,
             });
             transactions.push(transaction);
@@ -161,6 +237,18 @@ impl Client {
                 .all(Result::is_ok);
         if is_proven { Ok(Some(members)) } else { Err(unproven()) }
     }
+}
+
+/// The inputs of a member whose inputs all claim one owner. The first has the amount of all.
+fn claimed_inputs(member: &Member, asset: TransactionId) -> Option<Vec<Unspent>> {
+    let condition = member.signers.first()?;
+    let mut amount = member.outputs.iter().try_fold(0_u64, |sum, it| sum.checked_add(it.amount))?;
+    let inputs = member.spends.iter().map(|&output| Unspent {
+        asset,
+        amount: std::mem::take(&mut amount),
+        spend: Spend { output, condition: condition.clone(), owners: condition.keys() },
+    });
+    member.signers.iter().all(|it| it == condition).then(|| inputs.collect())
 }
 
 fn parties(group: &Group, inputs: &[Unspent]) -> Vec<Party> {

@@ -112,9 +112,8 @@ impl Client {
 
     /// Otherwise only the other party would learn that the class refuses the offer.
     fn check_metadata(&self, asset: &TransactionId, metadata: &str) -> Result<()> {
-        let Some(class) = self.origin(asset)?.class else { return Ok(()) };
-        let (class, _) = self.declared(&class.name, Some(class.version))?;
-        let Some(schema) = class.metadata_schema else { return Ok(()) };
+        let schema = self.class_of_asset(asset)?.and_then(|class| class.metadata_schema);
+        let Some(schema) = schema else { return Ok(()) };
         schema.check(&value_of("metadata", metadata)?, "metadata").map_err(Error::refused)
     }
 }

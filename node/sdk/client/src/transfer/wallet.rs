@@ -65,7 +65,7 @@ impl Wallet<'_> {
         for key in self.keys {
             for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
                 let new = page?.into_iter().filter(|it| seen.insert(it.output.spend.output));
-                for Listed { output, is_in_escrow } in new {
+                for Listed { output, is_in_escrow, .. } in new {
                     if is_in_escrow {
                         held.in_escrow += u128::from(output.amount);
                     } else if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
