@@ -15,6 +15,7 @@
 
 mod collector;
 mod erasures;
+mod expiring;
 mod messages;
 mod signer;
 

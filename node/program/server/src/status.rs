@@ -78,6 +78,8 @@ impl StatusPublisher {
             election_problem: Arc::clone(&self.election_problem),
             observers_problem: Arc::clone(&self.observers_problem),
             name: node.config.name.clone(),
+            expects_peers: node.config.desired_members.is_some()
+                || node.config.peers.keys().any(|name| *name != node.config.name),
             signer: node.member_key.signer().cloned(),
             me: epoch.me,
             role: epoch.role,
@@ -92,6 +94,7 @@ impl StatusPublisher {
             order: Arc::clone(&epoch.order),
             store: Arc::clone(&node.store),
             pruner: Arc::clone(&node.pruner),
+            eraser: Arc::clone(&node.eraser),
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),
             since: Stopwatch::start(),

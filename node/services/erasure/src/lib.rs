@@ -7,6 +7,7 @@
 //! | `marks` | checks peers' *marks*, which claim that a transaction was erased, and erases a repaired block before it is stored |
 //! | `work` | has the store and then the other holders purge the copies |
 //! | `retention` | declares the erasures that the periods of classes call for |
+//! | `handover` | gives the ids of what expires to a validator that has skipped their blocks |
 //! | `plan`, `contents` | list the data that an erasure would remove, and its ground |
 //! | `reports` | lists, progress, and whether an erasure can be confirmed |
 //! | `notes` | the files that spare a start from reading all blocks again |
@@ -17,6 +18,7 @@
 
 mod catalog;
 mod contents;
+mod handover;
 mod marks;
 mod notes;
 mod plan;
@@ -43,7 +45,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
 use self::{catalog::Catalog, notes::Files, scan::Scan, work::Backlog};
-pub use self::{plan::PlanError, reports::Selection};
+pub use self::{handover::ExpiringPage, plan::PlanError, reports::Selection};
 
 const LOG_TARGET: &str = "cairn_node::erasure";
 
@@ -135,6 +137,9 @@ impl Eraser {
             rounds: watch::Sender::new(()),
         };
         pruned.into_iter().for_each(|erasure| eraser.take(erasure));
+        if eraser.scan.lock().notes.skipped > Height(0) {
+            eraser.queue_leftovers();
+        }
         Arc::new(eraser)
     }
 }

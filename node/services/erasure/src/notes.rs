@@ -46,10 +46,16 @@ pub(crate) struct Notes {
     /// By a period, the height up to which `expiring/` has these blocks.
     #[serde(default)]
     pub(crate) kept_to: BTreeMap<u64, Height>,
+    /// The last skipped block of which the other validators have said what expires.
+    #[serde(default)]
+    pub(crate) handed_over_to: Height,
+    /// Whether too few of them had a whole list.
+    #[serde(default)]
+    pub(crate) is_handover_partial: bool,
 }
 
 /// The transactions of one block that expire after one period.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Expiring {
     pub(crate) time_ms: u64,
     /// The asset and the id of each.
@@ -81,10 +87,10 @@ impl Heights {
 
     /// Those that belong to the same file in `expiring/` as a height.
     pub(crate) fn in_file_of(&self, height: Height) -> Vec<Height> {
-        let number = height.0 / FILE_HEIGHTS;
+        let number = file_number(height);
         let first = self.after(Height((number * FILE_HEIGHTS).saturating_sub(1)));
         std::iter::successors(first, |it| self.after(*it))
-            .take_while(|it| it.0 / FILE_HEIGHTS == number)
+            .take_while(|it| file_number(*it) == number)
             .collect()
     }
 
@@ -233,8 +239,13 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     (Sha256::digest(text)[..] == hash[..]).then(|| serde_json::from_slice(text).ok())?
 }
 
+/// The number of the file in `expiring/` to which a height belongs.
+pub(crate) fn file_number(height: Height) -> u64 {
+    height.0 / FILE_HEIGHTS
+}
+
 fn expiring_name(period: u64, height: Height) -> String {
-    format!("{EXPIRING}/{period}-{}", height.0 / FILE_HEIGHTS)
+    format!("{EXPIRING}/{period}-{}", file_number(height))
 }
 
 fn failed(doing: &'static str, path: &Path, source: io::Error) -> StoreError {

@@ -9,6 +9,7 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Erasure, Ground, Target},
@@ -67,6 +68,9 @@ impl Eraser {
     /// Saves the ids of what expires, because observers and backups have the data longer than a node that prunes.
     /// Returns the last block up to `to` that may be dropped now.
     pub(crate) fn keep_expiring(&self, mut to: Height) -> Height {
+        if is_planted("pruned-data-never-expires") {
+            return to;
+        }
         let periods: Vec<_> = self.scan.lock().notes.expiring.keys().copied().collect();
         for period in periods {
             let (watch, mut goes_on) = (Stopwatch::start(), true);
@@ -121,7 +125,11 @@ impl Eraser {
     }
 
     /// The file that has a pruned block, if that was kept.
-    fn kept_file(&self, height: Height, period: u64) -> Result<Arc<ExpiringFile>, StoreError> {
+    pub(crate) fn kept_file(
+        &self,
+        height: Height,
+        period: u64,
+    ) -> Result<Arc<ExpiringFile>, StoreError> {
         let files = self.files.lock();
         let cached = self.scan.lock().next_expiring.get(&period).cloned();
         if let Some(file) = cached.filter(|it| it.contains_key(&height.0)) {
@@ -224,7 +232,7 @@ impl Eraser {
         Ok(found)
     }
 
-    fn uncovered_of(&self, expiring: &Expiring) -> Vec<Target> {
+    pub(crate) fn uncovered_of(&self, expiring: &Expiring) -> Vec<Target> {
         let (catalog, time_ms) = (self.catalog.read(), expiring.time_ms);
         let open = expiring.transactions.iter().copied().filter(|&(asset, id)| {
             catalog.cover(&[id], &Erasable::Committed { id, asset, time_ms }).is_none()
@@ -232,7 +240,7 @@ impl Eraser {
         open.map(|(asset, id)| Target::new(asset, id)).collect()
     }
 
-    fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
+    pub(crate) fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
         let block = self.query.block_to_copy(height)?;
         let mut all = self.expiring(&block)?;
         all.retain(|(its_period, index, _)| {

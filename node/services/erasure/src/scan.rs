@@ -158,6 +158,7 @@ impl Eraser {
                     // Their classes are unknown too.
                     (scan.notes.scanned, scan.notes.skipped, scan.notes.has_periods) =
                         (pruned_to, pruned_to, true);
+                    self.queue_leftovers();
                 }
                 scan.unread.after(height).unwrap_or(scan.notes.scanned.next())
             };

@@ -442,3 +442,78 @@ fn a_node_that_takes_a_snapshot_saves_its_own_blocks_and_passes_over_absent_ones
     let file = world.eraser.files.lock().expiring(1, Height(2)).unwrap();
     assert_eq!(file.into_keys().collect::<Vec<_>>(), [2]);
 }
+
+/// A source that has pruned up to block 2, with orders in the blocks 2 to 5, and a node with `own` of these orders that
+/// has then skipped the blocks up to 3.
+fn source_and_skipper(name: &str, own: usize) -> ([World; 2], [Signed; 4]) {
+    let worlds = ["source", "skipper"]
+        .map(|it| World::new(&format!("{name}-{it}"), &json!({"retention_seconds": 1})));
+    let [source, world] = &worlds;
+    let orders = ["Ann Lee", "Bob Lee", "Cy Lee", "Di Lee"].map(|it| source.order(it));
+    orders[..own].iter().for_each(|it| drop(world.commit(&it.bytes)));
+    world.scan();
+    let [.., last, next] = orders.each_ref().map(|it| source.commit(&it.bytes));
+    let [from, to] = [source, world].map(|it| it.eraser.store.snapshots().unwrap());
+    let mut parts = cairn_store::snapshot_parts(from, last.header.height).map(Result::unwrap);
+    to.install(&last, next.header.state_root, &mut parts).unwrap();
+    drop(parts);
+    assert_eq!(world.eraser.store.prune(world.eraser.scanned(ALL)).unwrap(), Height(3));
+    source.scan();
+    assert_eq!(source.eraser.store.prune(source.eraser.scanned(Height(2))).unwrap(), Height(2));
+    (worlds, orders)
+}
+
+#[test]
+fn a_node_that_skips_blocks_keeps_no_text_of_its_older_ones() {
+    let ([_, world], _) = &source_and_skipper("leftovers", 1);
+    let has_text = || {
+        let files = fs::read_dir(world.data.join("blocks")).unwrap();
+        let mut files = files.filter_map(|it| fs::read(it.unwrap().path()).ok());
+        files.any(|bytes| memchr::memmem::find(&bytes, b"Ann Lee").is_some())
+    };
+    assert!(has_text());
+    world.work();
+    assert!(!has_text());
+}
+
+#[test]
+fn what_expires_in_skipped_blocks_comes_from_a_peer_although_another_one_lies() {
+    let ([source, mut world], [ann, bob, cy, _]) = source_and_skipper("handover", 0);
+    let to = world.eraser.lacks_expiring_to().unwrap();
+    assert!(
+        source.eraser.expiring_page(Height(0), Height(9)).unwrap().is_none(),
+        "it lacks blocks"
+    );
+    let (never, unknown) = (u64::MAX, TransactionId([7; 32]));
+    let lie = json!({"last": 3, "blocks": [
+        [2, 1, {"time_ms": 0, "transactions": [[ann.id, ann.id], [cy.id, cy.id], [ann.id, unknown]]}],
+        [3, 1, {"time_ms": never, "transactions": [[bob.id, bob.id]]}],
+        [3, 5, {"time_ms": 0, "transactions": [[bob.id, bob.id]]}],
+        [4, 1, {"time_ms": 0, "transactions": [[cy.id, cy.id]]}],
+    ]});
+    let truth = source.eraser.expiring_page(Height(0), to).unwrap().unwrap();
+    assert_eq!((truth.last(), to), (Height(3), Height(3)));
+    for page in [truth, serde_json::from_value(lie).unwrap()] {
+        world.eraser.take_expiring(page, Height(0), to).unwrap();
+    }
+    world.scan();
+    world.eraser.has_taken_expiring(to, false);
+    world.restart();
+    world.scan();
+    assert_eq!(world.eraser.lacks_expiring_to(), None);
+    assert!(world.eraser.expiring_page(Height(0), to).unwrap().unwrap().is_partial());
+
+    let declared_at = |now_ms| {
+        world.eraser.expire(&world.host, now_ms);
+        let declarations = std::mem::take(&mut *world.host.submitted.lock());
+        let erasures = declarations.iter().flat_map(|it| source.commit(it).erasures());
+        let mut ids: Vec<_> =
+            erasures.flat_map(|it| it.erasure.targets).map(|it| it.transaction).collect();
+        ids.sort_by_key(|id| [ann.id, bob.id, cy.id].iter().position(|it| it == id));
+        ids
+    };
+    let [third, fourth] = [3, 4].map(|it| source.eraser.query.time_of(Height(it)).unwrap());
+    assert_eq!(declared_at(third), []);
+    assert_eq!(declared_at(fourth), [ann.id]);
+    assert_eq!(declared_at(fourth + 2000), [ann.id, bob.id, cy.id]);
+}

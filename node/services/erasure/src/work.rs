@@ -69,6 +69,12 @@ impl Eraser {
         }
     }
 
+    /// Has the store and the other holders drop what is left of pruned blocks. A node that has skipped blocks does not
+    /// know their erasures, which may cover any of its older data.
+    pub(crate) fn queue_leftovers(&self) {
+        self.queue(&[FIRST], None);
+    }
+
     pub(crate) fn queue_copies(&self, copies: Vec<(TransactionId, Place)>) {
         self.backlog.lock().waiting(FIRST).copies.extend(copies);
     }

@@ -10,6 +10,7 @@ use std::{
 
 use cairn_api_types::links::{Carried, NoticePage};
 use cairn_base::clock::{random, unix_ms};
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     class::Class,
     execution::{Candidate, candidates},
@@ -215,6 +216,11 @@ impl Linker {
         evidence
             .iter_mut()
             .for_each(|it| it.notices.retain(|it| !self.is_known_expired(&it.notice, now_ms)));
+        if is_planted("carrier-never-settles") {
+            evidence
+                .iter_mut()
+                .for_each(|it| it.notices.retain(|it| !matches!(it.notice, Notice::Arrived(_))));
+        }
         let mut rounds = counterpart.rounds.entries.lock();
         rounds.retain(|it| it.strong_count() > 0);
         let undecided: Vec<_> = rounds.iter().filter_map(Weak::upgrade).collect();

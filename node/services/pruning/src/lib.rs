@@ -17,6 +17,7 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_api_types::{HistoryHolders, PruningStatus};
 use cairn_base::clock::{self, Stopwatch};
+use cairn_base::planted::is_planted;
 use cairn_chain::shell::StoredRange;
 use cairn_history::History;
 use cairn_ledger::ids::{BlockId, ChainId, Height, Peer};
@@ -36,8 +37,7 @@ pub const KEPT_BLOCKS: u64 = 16;
 const STEP_EVERY: Duration = Duration::from_secs(5);
 
 /// What to do about a node that lacks blocks, and can get them from no validator.
-const REMEDY: &str =
-    "move its data directory away and restore a backup, or set `retention` with its backup";
+const REMEDY: &str = "move its data directory away and restore a backup, on one validator at a time, or name a backup with these blocks in `retention`";
 
 /// A height above which no block may be dropped now, and the reason.
 pub type Hold = (Height, String);
@@ -193,18 +193,24 @@ impl Pruner {
         let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
         let (unavailable_to, droppable) = (progress.unavailable_to(), progress.droppable(copies));
         let Some(retention) = &self.retention else {
-            if unavailable_to > Height(0) && !facts.is_observer {
+            if unavailable_to > Height(0)
+                && (!facts.is_observer || is_planted("observer-needs-no-history"))
+            {
                 self.store.prune(unavailable_to)?;
             }
             return Ok(None);
         };
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
+        let is_careless = is_planted("joining-relies-on-pruners") && joined_after.is_some();
+        let droppable = if is_careless { copies.existing().max(droppable) } else { droppable };
         let mut holds = vec![(droppable, copies.shortfall())];
         // Programs without protocol 3 cannot catch up with peers that prune.
         if !facts.history.rules().has_erasure() {
             holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];
         } else if wanted > pruned_to {
-            holds.extend((facts.holds)(wanted.min(droppable)));
+            // A joining node would wait for ever for a block that a sink needs and no validator has.
+            let needed = (facts.holds)(wanted.min(droppable)).into_iter();
+            holds.extend(needed.map(|(to, why)| (to.max(unavailable_to), why)));
         }
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
         let to = wanted.min(limit).max(pruned_to);

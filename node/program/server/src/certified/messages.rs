@@ -22,6 +22,8 @@ pub(super) enum ReadRequest {
     Sign(ConfirmedRead),
     /// The answer is the confirmation of an erasure, as JSON.
     Erasure(ConfirmationRequest),
+    /// The answer is a page of what expires in these blocks, as JSON.
+    Expiring { after: Height, to: Height },
 }
 
 /// A question, and the proof that a block was the latest.
@@ -49,6 +51,9 @@ impl ReadRequest {
             Self::Erasure(it) => {
                 return [&[2][..], &it.chain.0, &it.erasure.0, &it.challenge.0].concat().into();
             }
+            Self::Expiring { after, to } => {
+                return [&[3][..], &after.0.to_be_bytes(), &to.0.to_be_bytes()].concat().into();
+            }
         };
         let mut writer = Writer::default();
         writer.u8(1).u64(read.latest.0).bytes(read.question.to_string().as_bytes());
@@ -69,6 +74,7 @@ impl ReadRequest {
                 erasure: TransactionId(reader.array()?),
                 challenge: Hash(reader.array()?),
             }),
+            3 => Self::Expiring { after: Height(reader.u64()?), to: Height(reader.u64()?) },
             _ => return Err(reader.malformed()),
         };
         reader.finish().map(|()| request)

@@ -34,8 +34,8 @@ const OPEN_MAX: usize = 64;
 /// The results of one share that are computed at a time.
 const COMPUTING_MAX: usize = 4;
 
-const PRUNED: &str =
-    "it prunes, and this read needs validators with all blocks and more than a third of the power";
+const PRUNED: &str = "it prunes, and this read needs validators with all blocks and more than a third of the power; \
+    `cairn asset list --certified` needs none";
 
 pub(super) struct ReadSigner {
     query: Arc<Query>,
@@ -53,9 +53,11 @@ pub(super) struct Voter {
     pub(super) status: watch::Receiver<ChainStatus>,
 }
 
-struct PeerShare {
+pub(super) struct PeerShare {
     open: Semaphore,
     computing: Semaphore,
+    /// Held while a page of what expires is read.
+    pub(super) listing: Semaphore,
 }
 
 impl ReadSigner {
@@ -63,6 +65,7 @@ impl ReadSigner {
         let share = |_| PeerShare {
             open: Semaphore::new(OPEN_MAX),
             computing: Semaphore::new(COMPUTING_MAX),
+            listing: Semaphore::new(1),
         };
         let shares = (0..=VALIDATORS_MAX).map(share).collect();
         Self {
@@ -127,9 +130,13 @@ impl ReadSigner {
         found.ok_or_else(|| Uncertified::Unavailable("the latest block cannot be read".to_owned()))
     }
 
-    async fn sign(&self, from: Peer, read: &ConfirmedRead) -> Result<[u8; 64], String> {
+    pub(super) fn share_of(&self, peer: Peer) -> &PeerShare {
         let validators = self.query.history().epoch().set.validators().len();
-        let share = &self.shares[usize::from(from).min(validators)];
+        &self.shares[usize::from(peer).min(validators)]
+    }
+
+    async fn sign(&self, from: Peer, read: &ConfirmedRead) -> Result<[u8; 64], String> {
+        let share = self.share_of(from);
         let _open = share.open.try_acquire().map_err(|_| "it has too many open requests")?;
         if !self.query.reaches(read.latest, BLOCK_WITHIN).await {
             return Err(format!("it lacks block {}", read.latest));
@@ -167,6 +174,7 @@ impl Service for ReadSigner {
         match ReadRequest::decode(&request).map_err(|error| error.to_string())? {
             ReadRequest::Confirm => Ok(self.confirm()?.encode().into()),
             ReadRequest::Erasure(request) => self.confirm_erasure(request).await,
+            ReadRequest::Expiring { after, to } => Ok(self.list_expiring(from, after, to).await),
             ReadRequest::Sign(read) => {
                 let signature = self.sign(from, &read).await;
                 let outcome = if signature.is_ok() { "signed" } else { "declined" };

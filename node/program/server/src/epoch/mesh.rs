@@ -2,6 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
+use cairn_base::planted::is_planted;
 use cairn_base::{clock, exit::Failure};
 use cairn_chain::{role::Role, shell::guests};
 use cairn_history::History;
@@ -46,6 +47,9 @@ impl Peers {
         let record = tip.record();
         let contact = |Member { validator, address }| {
             let configured = config.peers.get(&validator.name).cloned().unwrap_or_default();
+            if is_planted("elected-address-only") && !address.is_empty() {
+                return Contact::new(validator, address);
+            }
             Contact::new(validator, address).or_at(configured)
         };
         let mut contacts: Vec<_> = record.members().map(contact).collect();

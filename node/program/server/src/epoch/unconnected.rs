@@ -32,7 +32,7 @@ const HEADER_WITHIN: Duration = Duration::from_secs(2);
 /// The time limit for an answer with blocks, and for storing one of them.
 const BLOCKS_WITHIN: Duration = Duration::from_secs(30);
 
-const FETCHES: &str = "it fetches blocks without a connection, to learn today's validators";
+const FETCHES: &str = "it fetches blocks without a connection, to learn today's validators; if they all prune, it needs a restore";
 const UNKNOWN_KEYS: &str = "it has no blocks, and its peers have other member keys than the genesis names; a new validator must be proposed first";
 const REFUSED: &str = "its peers are connected to another process of this validator";
 

@@ -158,6 +158,10 @@ impl Running {
         let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
         servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
+        if config.observer.is_none() {
+            let (certifier, member) = (Arc::clone(&node.certifier), node.member_key.public());
+            servers.push(tokio::spawn(certifier.keep_taking_expiring(member, stop.clone())));
+        }
         let links = LinkSettings {
             file: config.links.clone(),
             member: config.approves.then(|| node.member_key.clone()),

@@ -68,6 +68,8 @@ pub(super) struct StatusReporter {
     pub(super) observers_problem: ElectionProblem,
     /// The name of this validator.
     pub(super) name: String,
+    /// Whether its configuration has the address of another validator, or a file of members.
+    pub(super) expects_peers: bool,
     pub(super) signer: Option<Arc<Signer>>,
     pub(super) me: Peer,
     pub(super) role: Role,
@@ -86,6 +88,7 @@ pub(super) struct StatusReporter {
     pub(super) order: Arc<dyn Order>,
     pub(super) store: Arc<dyn Store>,
     pub(super) pruner: Arc<Pruner>,
+    pub(super) eraser: Arc<cairn_erasure::Eraser>,
     pub(super) mempool: Arc<Mempool>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) traffic: Traffic,
@@ -474,8 +477,11 @@ impl StatusReporter {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if self.start_facts(chain).waits_for_peers() {
             Some("no peer has answered yet".to_owned())
-        } else {
+        } else if matches!(self.role, Role::Removed | Role::Guest) {
             None
+        } else {
+            let to = self.eraser.lacks_expiring_to()?;
+            Some(format!("it waits until a quorum has said what expires in the blocks up to {to}"))
         }
     }
 
@@ -483,6 +489,7 @@ impl StatusReporter {
         StartFacts {
             role: self.role,
             validators: self.set.validators().len(),
+            expects_peers: self.expects_peers && chain.tip.height == Height(0),
             best_peer: chain.best_peer,
             reported: self
                 .mesh
@@ -527,6 +534,7 @@ impl StatusReporter {
 struct StartFacts {
     role: Role,
     validators: usize,
+    expects_peers: bool,
     best_peer: Height,
     /// For each connected peer, the height that it has reported.
     reported: Vec<Option<Height>>,
@@ -547,6 +555,8 @@ impl StartFacts {
         match self.role {
             // An elected member is a guest in the epochs before its election.
             Role::Guest => may_lack_copies && self.reported.iter().any(|it| *it != Some(Height(0))),
+            // The only founder of a chain that has grown knows of the others only from its configuration.
+            Role::WithoutKey(_) if self.validators == 1 => may_lack_copies && self.expects_peers,
             _ if self.validators == 1 => false,
             Role::WithoutKey(_) if is_unproven => may_lack_copies || is_early,
             Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed => {
@@ -583,6 +593,7 @@ mod tests {
         StartFacts {
             role,
             validators: 4,
+            expects_peers: true,
             best_peer: Height(0),
             reported: vec![Some(Height(90))],
             is_at_start: true,
@@ -600,7 +611,9 @@ mod tests {
             assert!(!StartFacts { is_at_start: false, ..empty(role) }.waits_for_peers());
             assert!(!StartFacts { prunes: false, ..empty(role) }.waits_for_peers());
             let with_one_founder = StartFacts { validators: 1, ..empty(role) };
-            assert_eq!(with_one_founder.waits_for_peers(), role == Role::Guest);
+            assert!(with_one_founder.waits_for_peers());
+            let alone = StartFacts { expects_peers: false, ..with_one_founder };
+            assert_eq!(alone.waits_for_peers(), role == Role::Guest);
         }
     }
 
