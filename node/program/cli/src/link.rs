@@ -3,7 +3,9 @@
 mod carry;
 mod check;
 mod classes;
+mod comparison;
 mod elect;
+mod lost;
 pub(crate) mod moves;
 mod show;
 mod sides;

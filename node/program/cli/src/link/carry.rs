@@ -37,6 +37,10 @@ pub(crate) struct Carry {
     /// How long to go on until the moves that were open at the start have ended
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
     timeout: u64,
+    /// Instead deliver the settled moves again whose arrival a restore has taken back. It needs a node of each ledger
+    /// with all blocks, and takes no --timeout
+    #[arg(long, conflicts_with = "timeout")]
+    lost: bool,
     #[command(flatten)]
     sides: BothSides,
 }
@@ -51,9 +55,15 @@ struct Run {
     expired: BTreeSet<Hash>,
 }
 
-pub(crate) fn run(Carry { timeout, sides }: &Carry, context: &Context) -> Result<Printed, Failure> {
+pub(crate) fn run(
+    Carry { timeout, lost, sides }: &Carry,
+    context: &Context,
+) -> Result<Printed, Failure> {
     let own = Side::own(&sides.connection, context)?;
     let link = sides.link(&own)?;
+    if *lost {
+        return super::lost::run(sides, (&own, &sides.other(&own, &link)?), context);
+    }
     // The ledger of a closed link is gone.
     let other = (link.state != LinkState::Closed).then(|| sides.other(&own, &link)).transpose()?;
     let open_ids = || {

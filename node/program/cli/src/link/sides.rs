@@ -72,6 +72,14 @@ impl BothSides {
         check_chain(other.client.url(), other.state.chain, link).map(|()| other)
     }
 
+    /// The ledger to which a further link leads. It does not get the API key of the other ledger.
+    pub(crate) fn further(&self, link: &Link) -> Result<Side, Failure> {
+        let (urls, ca) = (link.urls.clone(), self.other_ca.clone());
+        let client = client::Client::with(Settings { urls, ca, api_key: None })?.0;
+        let side = Side::read(&link.name, client).map_err(failure)?;
+        check_chain(side.client.url(), side.state.chain, link).map(|()| side)
+    }
+
     /// Fails if any URL of a link serves another chain. One that does not answer gets a warning.
     pub(crate) fn check_urls(&self, link: &Link) -> Result<(), Failure> {
         for url in &link.urls {
