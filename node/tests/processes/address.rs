@@ -6,10 +6,12 @@ use super::{
     federation::{Federation, Node, free_ports, until},
     members::validators,
 };
+use cairn_simulator::run_in_simulator;
 
 /// The others dial it: their configuration has its old address.
 #[test]
 fn a_new_address_reaches_the_others_by_an_election() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("address", 4, 4);
     federation.start_all();
     let [address] = free_ports();

@@ -10,6 +10,7 @@ use cairn_node::chain::{
     message::{Message, Status},
     reports::Report,
 };
+use cairn_simulator::run_in_simulator;
 
 use super::{
     client::{Client, asset_and_transfer},
@@ -80,6 +81,7 @@ fn lie(federation: &Federation) -> tokio::runtime::Runtime {
 
 #[test]
 fn one_validators_claims_decide_neither_readiness_nor_unknown_inputs_nor_the_quorum() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("claims", 4, 4);
     let _liar = lie(&federation);
     federation.nodes[..3].iter_mut().for_each(|node| node.start());

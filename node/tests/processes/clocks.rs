@@ -3,6 +3,7 @@
 use std::{fs, io::Write, os::unix::fs::FileExt, path::PathBuf, process::Command, time::Duration};
 
 use cairn_base::clock;
+use cairn_simulator::run_in_simulator;
 
 use super::{
     client::Load,
@@ -61,6 +62,7 @@ fn last_block_ahead(node: &Node) -> i64 {
 
 #[test]
 fn clocks_that_were_ahead_and_are_corrected_stop_nothing() {
+    run_in_simulator!();
     let mut federation = Federation::found("clocks-corrected", 4);
     let clocks = Clocks::start(&mut federation);
     clocks.set(&[HOUR_MS; 4]);
@@ -139,6 +141,7 @@ fn reports_offset(node: &Node, own: i64, all: &[i64; 4]) -> bool {
 
 #[test]
 fn a_wrong_clock_is_logged_once_and_so_is_its_end() {
+    run_in_simulator!();
     let mut federation = Federation::found("clock-off", 4);
     let clocks = Clocks::start(&mut federation);
     let (off, over) = ("clock differs from its peers", "clock agrees with its peers' clocks again");

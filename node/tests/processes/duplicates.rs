@@ -5,6 +5,7 @@ use super::{
     crashes::further,
     federation::{Federation, Node, copy_directory, until},
 };
+use cairn_simulator::run_in_simulator;
 
 /// Why a validator does not vote, once it says that it does not.
 fn not_voting_because(node: &Node) -> String {
@@ -87,6 +88,7 @@ fn a_copied_validator_stops_both_from_signing_until_one_is_gone() {
 
 #[test]
 fn a_restored_directory_signs_nothing_contradictory() {
+    run_in_simulator!();
     let mut federation = Federation::start("restored", 4);
     let victim = 2;
     let ports: Vec<_> = [0, 1, 3].map(|at: usize| federation.nodes[at].api).into();

@@ -1,6 +1,6 @@
 //! An erasure reaches every file and every answer, although validators are down, killed, repaired or replaced.
 
-use std::{fs, io::Read as _, os::unix::fs::FileExt, path::Path};
+use std::{fs, os::unix::fs::FileExt, path::Path};
 
 use memchr::memmem;
 
@@ -10,34 +10,14 @@ use super::{
     federation::{Federation, Node, copy_directory, until},
     observers,
     old_machines::{all_vote, empty},
+    secrets::{files_with_any, has_any},
 };
 
-/// The words that are erased. An index of words stores their first letters apart, so files are searched for
-/// the rest.
+/// The words that are erased.
 const SECRETS: [&str; 3] = ["qzmarzipanowska", "xjwhistledownlane", "vkplumtreehollow"];
 
-/// Whether the bytes have a secret, or a stream of gzip or zstd in them has.
-fn has_secret(bytes: &[u8]) -> bool {
-    let has =
-        |bytes: &[u8]| SECRETS.iter().any(|it| memmem::find(bytes, &it.as_bytes()[3..]).is_some());
-    let mut plain = Vec::new();
-    for at in memmem::find_iter(bytes, &[0x1f, 0x8b, 8]) {
-        let _ = flate2::read::GzDecoder::new(&bytes[at..]).read_to_end(&mut plain);
-    }
-    for at in memmem::find_iter(bytes, &[0x28, 0xb5, 0x2f, 0xfd]) {
-        let _ = zstd::Decoder::new(&bytes[at..]).unwrap().read_to_end(&mut plain);
-    }
-    has(bytes) || has(&plain)
-}
-
 fn files_with_secret(path: &Path) -> Vec<String> {
-    if let Ok(entries) = fs::read_dir(path) {
-        return entries.flatten().flat_map(|it| files_with_secret(&it.path())).collect();
-    }
-    // Most of a segment is zeros. A running node may have removed the file.
-    let bytes = fs::read(path).unwrap_or_default();
-    let used = bytes.chunks(4096).rposition(|it| it != [0; 4096]).map_or(0, |it| (it + 1) * 4096);
-    Vec::from_iter(has_secret(&bytes[..used.min(bytes.len())]).then(|| path.display().to_string()))
+    files_with_any(path, &SECRETS).iter().map(|it| it.display().to_string()).collect()
 }
 
 /// How many of the answers about an asset and its transfer have a secret, and how many there are.
@@ -65,7 +45,9 @@ fn answers_with_secret(node: &Node, asset: &str, transfer: &str) -> (usize, usiz
     let has = |path: &&String| {
         let answer = get(path);
         let is_match = path.contains("search=") && answer.trim() != "[]";
-        is_match || has_secret(answer.as_bytes()) || answer.contains(&hex::encode(SECRETS[0]))
+        is_match
+            || has_any(answer.as_bytes(), &SECRETS)
+            || answer.contains(&hex::encode(SECRETS[0]))
     };
     (paths.iter().filter(has).count(), paths.len())
 }

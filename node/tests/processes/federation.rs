@@ -57,7 +57,7 @@ pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// validator finds its ports free after a restart.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    static OURS: OnceLock<(u16, File)> = OnceLock::new();
+    static OURS: OnceLock<(u16, Option<File>)> = OnceLock::new();
     let (first, _) = OURS.get_or_init(range_of_ports);
     let count = u16::try_from(N).unwrap();
     loop {
@@ -76,14 +76,18 @@ pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
 const PORTS: u16 = 1750;
 
 /// The first port of a range that no other test process uses, and the locked file that reserves it.
-fn range_of_ports() -> (u16, File) {
+fn range_of_ports() -> (u16, Option<File>) {
+    // A simulation has a network of its own.
+    if cairn_simulator::seed().is_some() {
+        return (8_200, None);
+    }
     // TiKV's servers choose any ports from 10,000 to 32,000 on which nothing listens at the moment,
     // also those of a stopped validator.
     let ranges = [8_200, 6_450, 4_700, 2_950, 1_200];
     let mut free = ranges.into_iter().filter_map(|first| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ports-{first}"));
         let file = File::create(path).unwrap();
-        file.try_lock().ok().map(|()| (first, file))
+        file.try_lock().ok().map(|()| (first, Some(file)))
     });
     free.next().expect("at most five test programs run")
 }

@@ -11,6 +11,7 @@ use std::{
 use cairn_base::clock;
 use cairn_ledger::genesis::{Genesis, Validator};
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 use serde_json::Value;
 
 use super::federation::{Ended, Federation, Founders, Node, until};
@@ -171,6 +172,7 @@ fn wait_for_quorum_state(nodes: &[Node], quorum: bool) -> Vec<Value> {
 
 #[test]
 fn validators_report_a_lost_quorum_and_its_return() {
+    run_in_simulator!();
     let mut federation = Federation::start("quorum", 4);
     let said = wait_for_quorum_state(&federation.nodes, true);
     assert!(said.iter().all(|status| status["no_quorum_because"].is_null()), "{said:?}");
@@ -216,6 +218,7 @@ fn validators_report_a_lost_quorum_and_its_return() {
 
 #[test]
 fn a_genesis_without_its_keys_ends_a_founding_validator() {
+    run_in_simulator!();
     let mut founders = Founders::new("foreign", 1);
     let file = founders.genesis_file();
     let node = &mut founders.nodes[0];
@@ -262,6 +265,7 @@ fn a_genesis_without_its_keys_ends_a_founding_validator() {
 
 #[test]
 fn a_lost_key_is_not_generated_again() {
+    run_in_simulator!();
     let (mut founders, genesis) = stopped_founder("lost-key");
     let file = founders.genesis_file();
     let node = &mut founders.nodes[0];
@@ -313,6 +317,7 @@ fn a_lost_key_is_not_generated_again() {
 /// As in Kubernetes: a new disk for a validator whose member key is in a Secret.
 #[test]
 fn a_validator_with_a_new_volume_follows_and_does_not_sign() {
+    run_in_simulator!();
     let mut founders = Founders::new("lost-volume", 4);
     let file = founders.genesis_file();
     let node = &founders.nodes[3];
@@ -356,6 +361,7 @@ fn a_validator_with_a_new_volume_follows_and_does_not_sign() {
 
 #[test]
 fn a_genesis_of_another_chain_than_the_volume_is_rejected() {
+    run_in_simulator!();
     let (mut founders, genesis) = stopped_founder("other-chain");
     let file = founders.genesis_file();
     let other = genesis.validators().to_vec();
@@ -404,6 +410,7 @@ fn a_founding_validator_stops_on_a_signal_and_keeps_its_keys() {
 
 #[test]
 fn an_interrupted_start_is_continued() {
+    run_in_simulator!();
     let mut founders = Founders::new("cut-off", 1);
     let node = &mut founders.nodes[0];
     let [consensus, member] = key_files(node);

@@ -17,6 +17,7 @@ use cairn_ledger::{
     transaction::build,
 };
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 use serde_json::{Value, json};
 
 use super::{
@@ -109,6 +110,7 @@ fn a_member_cannot_hold_up_its_removal_by_proposing_it_again_and_again() {
 
 #[test]
 fn registrations_and_elections_of_another_chain_are_refused() {
+    run_in_simulator!();
     for protocol in [2, 3] {
         let mut federation = found(protocol, "replay", 1, 1);
         federation.start_all();
@@ -135,6 +137,7 @@ fn registrations_and_elections_of_another_chain_are_refused() {
 
 #[test]
 fn proposals_have_a_rate_and_cost_nothing_once_they_have_ended() {
+    run_in_simulator!();
     for (protocol, proposals_fetched) in [(2, 4 * PROPOSALS_AT_ONCE), (3, 1)] {
         let mut federation = found(protocol, "flood", 4, 4);
         configure(&federation, "join.min_outputs = 20");
@@ -188,6 +191,7 @@ fn proposals_have_a_rate_and_cost_nothing_once_they_have_ended() {
 
 #[test]
 fn equal_proposals_add_up_and_change_only_the_fields_that_they_name() {
+    run_in_simulator!();
     for protocol in [2, 3] {
         let mut federation = found(protocol, "fields", 4, 4);
         federation.start_all();
@@ -229,6 +233,7 @@ fn equal_proposals_add_up_and_change_only_the_fields_that_they_name() {
 
 #[test]
 fn a_federation_of_one_or_two_admits_another_member() {
+    run_in_simulator!();
     for (protocol, founders) in [(2, 2), (3, 1)] {
         let mut federation = found(protocol, "small", founders + 1, founders);
         federation.start_all();
@@ -260,6 +265,7 @@ fn a_federation_of_one_or_two_admits_another_member() {
 
 #[test]
 fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
+    run_in_simulator!();
     let scratch = Scratch::new("founders-protocol");
     let shell = Shell::offline(&scratch.0);
     for (name, flag, protocol) in [("new", &[][..], 3), ("old", &["--protocol", "2"], 2)] {

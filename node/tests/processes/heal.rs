@@ -11,6 +11,7 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
+use cairn_simulator::run_in_simulator;
 use serde_json::Value;
 
 use super::{
@@ -167,6 +168,7 @@ fn doctor(node: &Node) -> (Option<i32>, Value) {
 
 #[test]
 fn the_doctor_repairs_a_stopped_validator_and_says_what_it_did() {
+    run_in_simulator!();
     let mut federation = start("doctor");
     let mut acknowledged: Vec<_> = (0..20).map(|_| federation.nodes[0].commits()).collect();
     assert_eq!(doctor(&federation.nodes[0]).0, Some(12), "it runs");

@@ -12,6 +12,7 @@ use cairn_faults::{
     relay::Relay,
 };
 use cairn_ledger::{genesis::Genesis, ids::TransactionId, signature::SigningKey};
+use cairn_simulator::run_in_simulator;
 use tokio::runtime::Runtime;
 
 use super::{
@@ -38,11 +39,13 @@ fn both_ends_of_a_silent_link_to_the_leader_commit_and_vote() {
 
 #[test]
 fn both_ends_of_a_closed_link_to_the_leader_commit_and_vote() {
+    run_in_simulator!();
     both_ends_commit_and_vote("raft", Cut::Closed);
 }
 
 #[test]
 fn both_ends_of_a_cut_link_commit_and_vote_without_a_log() {
+    run_in_simulator!();
     both_ends_commit_and_vote("direct", Cut::Silent);
 }
 
@@ -99,6 +102,7 @@ fn the_others_commit_more_than_the_leaders_thin_line_carries() {
 
 #[test]
 fn a_quorum_of_power_commits_without_a_majority_of_validators() {
+    run_in_simulator!();
     let mut federation = found("powers", "raft");
     let mut validators = federation.genesis.validators().to_vec();
     validators[..2].iter_mut().for_each(|validator| validator.power = 3);
@@ -118,6 +122,7 @@ fn a_quorum_of_power_commits_without_a_majority_of_validators() {
 
 #[test]
 fn a_leader_that_drops_all_batches_stops_nothing_and_is_replaced() {
+    run_in_simulator!();
     let mut linked = Linked::start("drops-all", "raft");
     let liar = linked.replace_leader(|_| Lie { delay: None, victim: None });
     let honest = &linked.federation.nodes;
@@ -135,6 +140,7 @@ fn a_leader_that_drops_all_batches_stops_nothing_and_is_replaced() {
 
 #[test]
 fn a_leader_that_drops_one_members_batches_does_not_keep_them_out() {
+    run_in_simulator!();
     let mut linked = Linked::start("drops-one", "raft");
     let lie = |leader| Lie { delay: None, victim: Some(u16::from(leader == 0)) };
     let liar = linked.replace_leader(lie);
@@ -207,6 +213,7 @@ fn the_order_changes_one_validator_at_a_time_while_clients_write() {
 
 #[test]
 fn a_dead_proposer_is_passed_over_and_gets_its_turns_back() {
+    run_in_simulator!();
     let mut federation = found("turns", "direct");
     federation.start_all();
     federation.nodes[3].commits();

@@ -5,6 +5,7 @@
 use std::{fs, path::Path};
 
 use cairn_ledger::ids::TransactionId;
+use cairn_simulator::run_in_simulator;
 
 use super::{
     client::{Client, Load, asset_and_transfer},
@@ -141,6 +142,7 @@ fn a_validator_whose_log_lost_entries_votes_again() {
 
 #[test]
 fn a_federation_continues_from_its_blocks_when_all_logs_are_lost() {
+    run_in_simulator!();
     for validators in [1, 4] {
         let mut federation = Federation::start(&format!("no-log-{validators}"), validators);
         let load = Load::start(&federation.ports(), 2);
@@ -174,6 +176,7 @@ fn a_federation_continues_from_its_blocks_when_all_logs_are_lost() {
 /// Only the leader and one follower have the last entry. The leader is away, and the follower's log is cut.
 #[test]
 fn three_go_on_without_an_entry_that_only_an_absent_validator_has() {
+    run_in_simulator!();
     let mut federation = Federation::start("cut-and-away", 4);
     let mut acknowledged: Vec<_> = federation.nodes.iter().map(Node::commits).collect();
     federation.agrees_on(&acknowledged);
@@ -204,6 +207,7 @@ fn three_go_on_without_an_entry_that_only_an_absent_validator_has() {
 
 #[test]
 fn a_lost_log_costs_protocol_3_nothing() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("independent-log", 4, 4);
     federation.start_all();
     let mut acknowledged = vec![commits_through_the_log(&federation.nodes[0])];

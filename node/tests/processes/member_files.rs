@@ -3,6 +3,7 @@
 use std::fs;
 
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 use serde_json::Value;
 
 use super::{
@@ -66,6 +67,7 @@ fn a_member_key_is_elected_once_its_validator_runs_with_it() {
 
 #[test]
 fn a_founder_that_has_left_returns_with_new_keys() {
+    run_in_simulator!();
     let mut federation = running("founder-returns", 4, 4);
     let founder = &mut federation.nodes[3];
     founder.kill();
@@ -84,6 +86,7 @@ fn a_founder_that_has_left_returns_with_new_keys() {
 
 #[test]
 fn an_empty_volume_joins_after_all_founders_have_left() {
+    run_in_simulator!();
     let mut federation = running("no-founder", 3, 1);
     let [second, third] = [1, 2].map(|at| entry(&federation.nodes[at]));
     want(&federation.nodes, &format!("[validator-0]\n{second}"));

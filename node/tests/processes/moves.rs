@@ -19,6 +19,7 @@ use cairn_ledger::{
 };
 use cairn_moves::{Attempt, Author, State};
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 use serde_json::{Value, json};
 
 use super::{
@@ -238,6 +239,7 @@ impl State for Untouched {
 
 #[test]
 fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
+    run_in_simulator!();
     let (mut home, away) = (Ledger::start("carried-home", 1), Ledger::start("carried-away", 1));
     home.lists(0, &away, &[]);
     let (link, asset) = (home.link(), home.create());
@@ -308,6 +310,7 @@ fn commands_report_a_frozen_link(federation: &mut Federation) {
 
 #[test]
 fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
+    run_in_simulator!();
     let (mut home, away) = (Ledger::start("pruned-home", 1), Ledger::start("pruned-away", 1));
     home.lists(0, &away, &[]);
     home.link();
@@ -331,6 +334,7 @@ fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
 
 #[test]
 fn a_repeated_lock_is_unknown_while_its_refund_cannot_be_read() {
+    run_in_simulator!();
     let (home, away) = (Ledger::start("unread-home", 1), Ledger::start("unread-away", 1));
     home.lists(0, &away, &[]);
     let wanted = Move::of(home.create(), home.link().name, owner().public()).idempotency_key("k");
@@ -348,6 +352,7 @@ fn a_repeated_lock_is_unknown_while_its_refund_cannot_be_read() {
 
 #[test]
 fn carrying_goes_on_after_a_move_that_gets_no_refund() {
+    run_in_simulator!();
     let (home, away) = (Ledger::start("unpaid-home", 1), Ledger::start("unpaid-away", 1));
     home.lists(0, &away, &[]);
     home.link();
@@ -372,6 +377,7 @@ fn carrying_goes_on_after_a_move_that_gets_no_refund() {
 
 #[test]
 fn a_stranger_who_repeats_a_notice_neither_hides_it_nor_fills_the_page() {
+    run_in_simulator!();
     let ledger = Ledger::start("repeated", 1);
     let metadata = Terms::declaring(Declares::Class, ledger.chain).add_to("null").unwrap();
     for version in 1..=NoticePage::BLOCKS_MAX / 4 + 1 {

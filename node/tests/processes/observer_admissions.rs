@@ -3,6 +3,7 @@
 use std::fs;
 
 use cairn_ledger::signature::SigningKey;
+use cairn_simulator::run_in_simulator;
 use serde_json::{Value, json};
 
 use super::{
@@ -27,6 +28,7 @@ pub(crate) fn lists(node: &Node, expected: &[&str]) {
 
 #[test]
 fn admissions_follow_commands_and_files_and_outlive_their_member() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("observer-admissions", 2, 2);
     let (config, file) =
         (federation.nodes[0].config(), federation.nodes[0].directory.join("o.toml"));

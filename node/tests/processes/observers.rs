@@ -18,6 +18,7 @@ use cairn_ledger::{
 use cairn_mesh::{Mesh, MeshConfig, ObserverConnection, ObserverService, SourceConnection};
 use cairn_node::keys;
 use cairn_observer::wire::{Report, Request};
+use cairn_simulator::run_in_simulator;
 use serde_json::Value;
 
 use super::{
@@ -215,6 +216,7 @@ fn observers_follow_and_write_despite_a_liar_and_answer_only_while_they_are_curr
 
 #[test]
 fn an_observer_outlives_all_founders_also_from_an_empty_or_damaged_disk() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("observed-founders", 2, 1);
     federation.start_all();
     let first = federation.nodes[0].commits();

@@ -3,6 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 
 use super::{
     client::{Client, asset_and_transfer},
@@ -130,6 +131,7 @@ fn a_validator_with_later_blocks_than_a_recovery_stops_for_good() {
 
 #[test]
 fn an_old_quorum_stops_although_replacements_have_its_connections() {
+    run_in_simulator!();
     let mut federation = running("old-quorum");
     let recovery = federation.nodes[0].end().unwrap() + 1;
     leave_the_first_behind(&mut federation, 2, None);
@@ -147,6 +149,7 @@ fn an_old_quorum_stops_although_replacements_have_its_connections() {
 
 #[test]
 fn two_ordinary_blocks_below_the_tip_stop_a_validator() {
+    run_in_simulator!();
     let mut federation = running("decided-twice");
     let height = federation.nodes[0].end().unwrap() + 1;
     federation.nodes.iter_mut().for_each(Node::kill);
@@ -175,6 +178,7 @@ fn two_ordinary_blocks_below_the_tip_stop_a_validator() {
 
 #[test]
 fn old_machines_disturb_no_recovered_chain_and_learn_that_they_are_replaced() {
+    run_in_simulator!();
     let mut federation = running("old-machines");
     federation.nodes[2..].iter_mut().for_each(Node::kill);
     let mut old = [2, 3].map(|at| replace(&mut federation, at));
@@ -192,6 +196,7 @@ fn old_machines_disturb_no_recovered_chain_and_learn_that_they_are_replaced() {
 
 #[test]
 fn empty_replacements_take_nothing_from_validators_that_are_only_away() {
+    run_in_simulator!();
     let mut federation = running("only-away");
     let before = validators(&federation.nodes[0]);
     // The leader of the log stays, and would keep a registration.
@@ -251,6 +256,7 @@ fn elect(federation: &Federation, change: &str, [proposer, voters @ ..]: [usize;
 
 #[test]
 fn an_empty_volume_joins_after_the_member_keys_of_all_others_were_replaced() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("new-keys", 5, 4);
     let mut newcomer = federation.nodes.pop().unwrap();
     federation.start_all();
@@ -290,6 +296,7 @@ fn an_empty_volume_joins_after_the_member_keys_of_all_others_were_replaced() {
 
 #[test]
 fn a_removed_member_writes_nothing_and_says_so() {
+    run_in_simulator!();
     let federation = running("removed");
     elect(&federation, "remove validator-3", [0, 1, 2]);
     says(&federation.nodes[3], "not_voting_because", "not a validator");

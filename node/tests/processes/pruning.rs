@@ -3,6 +3,7 @@
 use std::{fs, ops::Range};
 
 use cairn_client::{Height, Subscription, api::PruningStatus};
+use cairn_simulator::run_in_simulator;
 
 use super::{
     client::{Client, asset_and_transfer},
@@ -153,6 +154,7 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
 
 #[test]
 fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
+    run_in_simulator!();
     let mut federation = Federation::found_changing("pruned-recovery", 1, 1);
     federation.start_all();
     let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
@@ -227,6 +229,7 @@ fn is_ready_with(node: &Node, blocks: Range<u64>) {
 
 #[test]
 fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
+    run_in_simulator!();
     let (mut federation, kept) = pruned_up_to_backup("pruned-volume");
     for (at, has_retention) in [(3, true), (2, false)] {
         let node = &mut federation.nodes[at];
@@ -243,6 +246,7 @@ fn a_new_volume_is_ready_only_with_the_blocks_that_no_backup_has() {
 
 #[test]
 fn a_new_observer_is_ready_only_with_all_blocks_unless_it_prunes() {
+    run_in_simulator!();
     let (federation, kept) = pruned_up_to_backup("pruned-observer");
     let mut full = set_up(&federation, "full", 0);
     admit(&federation, &full);

@@ -16,6 +16,7 @@ use cairn_ledger::{
     vote::{Certificate, VoteKind, vote_sign_bytes},
 };
 use cairn_node::keys;
+use cairn_simulator::run_in_simulator;
 use serde_json::{Value, json};
 
 use super::{
@@ -74,6 +75,7 @@ fn forged(federation: &Federation) -> String {
 
 #[test]
 fn member_keys_alone_prove_nothing() {
+    run_in_simulator!();
     for protocol in [2, 3] {
         let mut federation = Federation::found_of(protocol, "forged", 4, 4, &super::backend());
         let (shell, receipt) = (shell(&federation), forged(&federation));
@@ -104,6 +106,7 @@ fn configure(node: &Node, settings: &str) {
 
 #[test]
 fn a_recovery_counts_once_the_trust_file_names_it() {
+    run_in_simulator!();
     let mut federation = Federation::found_of(3, "confirmed", 4, 4, &super::backend());
     federation.start_all();
     let shell = shell(&federation);
@@ -264,6 +267,7 @@ fn empty(node: &Node) {
 
 #[test]
 fn a_chain_that_misses_the_checkpoint_is_neither_restored_nor_joined() {
+    run_in_simulator!();
     let mut federation = Federation::found_of(3, "checkpoint", 4, 4, &super::backend());
     let shell = shell(&federation);
     chain_and_branch(&mut federation, &shell);

@@ -12,6 +12,7 @@ use cairn_node::{
     chain::{journal::Journal, machine::Record, message::SignedVote},
     keys,
 };
+use cairn_simulator::run_in_simulator;
 use cairn_store::testing::Draft;
 use serde_json::{Value, json};
 
@@ -204,6 +205,7 @@ fn keeps_what_an_earlier_version_signed(drill: &Drill) {
 /// Dave says that his volume is lost, and comes back with it while the recovery is signed.
 #[test]
 fn a_signer_of_a_recovery_casts_no_vote_at_its_height() {
+    run_in_simulator!();
     let mut drill = Drill::start(2, "fence");
     drill.replace(&[2, 3]);
     drill.document("first.json", &[]);
@@ -229,6 +231,7 @@ fn a_signer_of_a_recovery_casts_no_vote_at_its_height() {
 
 #[test]
 fn two_half_signed_recoveries_give_way_to_a_third() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "rounds");
     drill.replace(&[2, 3]);
     drill.document("a.json", &[]);
@@ -260,6 +263,7 @@ fn two_half_signed_recoveries_give_way_to_a_third() {
 /// Dave is gone for good, and carol loses her volume.
 #[test]
 fn three_members_continue_without_the_fourth() {
+    run_in_simulator!();
     for protocol in [2, 3] {
         let mut drill = Drill::start(protocol, &format!("without-{protocol}"));
         drill.federation.nodes[3].kill();
@@ -284,6 +288,7 @@ fn three_members_continue_without_the_fourth() {
 /// Two have signed when the volumes come back. Nothing is lost then, and still no quorum may vote.
 #[test]
 fn a_recovery_that_was_begun_can_be_completed_when_the_volumes_are_back() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "begun");
     drill.replace(&[2, 3]);
     drill.document("first.json", &[]);
@@ -314,6 +319,7 @@ fn a_recovery_that_was_begun_can_be_completed_when_the_volumes_are_back() {
 /// Nobody signs the document, and the volumes come back.
 #[test]
 fn the_registrations_of_a_document_take_no_key_outside_of_its_recovery() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "prepared");
     drill.replace(&[2, 3]);
     drill.document("recovery.json", &[]);
@@ -332,6 +338,7 @@ fn the_registrations_of_a_document_take_no_key_outside_of_its_recovery() {
 /// Dave registers the new key of carol as his own. Bob has lost his journal, and keeps his key.
 #[test]
 fn a_recovery_gives_keys_to_all_that_cannot_sign() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "cannot-sign");
     let nodes = &mut drill.federation.nodes;
     nodes[2].kill();
@@ -362,6 +369,7 @@ fn a_recovery_gives_keys_to_all_that_cannot_sign() {
 /// Validator 0 waits for its member, so the others only answer. Anybody can reach an admin port.
 #[test]
 fn automatic_validators_approve_only_what_they_would_propose() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "automatic");
     for node in &mut drill.federation.nodes[1..] {
         node.kill();
@@ -397,6 +405,7 @@ fn automatic_validators_approve_only_what_they_would_propose() {
 /// Alice has precommitted a block and has not stored it. Carol, who is lost, may have acknowledged it.
 #[test]
 fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_say_so() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "precommitted");
     drill.federation.nodes[0].stop();
     let data = drill.federation.nodes[0].data();
@@ -429,6 +438,7 @@ fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_sa
 
 #[test]
 fn members_recover_a_chain_after_the_loss_of_its_quorum() {
+    run_in_simulator!();
     let mut drill = Drill::start(3, "recovery");
     until("it sees a quorum", || {
         drill.federation.nodes[0].status().filter(|it| it["quorum"] == true)

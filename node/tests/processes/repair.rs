@@ -4,6 +4,7 @@ use std::{fs, os::unix::fs::FileExt, path::Path};
 
 use cairn_base::clock;
 use cairn_ledger::signature::SigningKey;
+use cairn_simulator::run_in_simulator;
 use serde_json::Value;
 
 use super::{
@@ -33,6 +34,7 @@ fn metric(node: &Node, name: &str) -> u64 {
 
 #[test]
 fn a_block_that_is_damaged_while_its_validator_runs_comes_from_a_peer() {
+    run_in_simulator!();
     let mut federation = Federation::start("damaged-block", 4);
     for _ in 0..4 {
         federation.nodes[0].commits();
@@ -179,6 +181,7 @@ fn found(node: &Node, number: usize) -> Option<Value> {
 
 #[test]
 fn a_damaged_search_index_hides_nothing() {
+    run_in_simulator!();
     const ASSETS: usize = 150;
     let mut federation = Federation::start("damaged-search", 1);
     let node = &mut federation.nodes[0];
