@@ -149,7 +149,7 @@ QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed 
 
 PROGRAMS = $(or $(shell cargo metadata --no-deps --format-version 1 | grep -o '"kind":\["test"\][^{}]*' | \
   sed 's/.*"name":"\([^"]*\)".*/\1/'),$(error cargo metadata names no test program))
-UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes planted $(SERVER_PROGRAMS),$(PROGRAMS))))
+UNITS = --lib --bins $(addprefix --test ,$(sort $(filter-out processes nodes planted $(SERVER_PROGRAMS),$(PROGRAMS))))
 # With this as the path of the servers, a test that starts them and is not listed fails on every machine.
 NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-the-Makefile
 SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
@@ -165,7 +165,7 @@ else
 	@.ci/lint
 	@$(if $(CLIPPY),,echo "SKIPPED, not linted: Rust files, because there is no clippy of Rust 1.$(RUST_MINOR)" >&2)
 	@echo "building the tests ..."
-	@$(TEST) --no-run $(UNITS) --test processes --examples
+	@$(TEST) --no-run $(UNITS) --test processes --test nodes --examples
 	@$(MAKE) $(TWO_AT_ONCE) test-units test-processes
 	@echo "make test: all passed"
 endif
@@ -176,6 +176,7 @@ test-units:
 test-processes:
 	$(TEST) --test processes -- $(QUICK_PROCESSES)
 	BASE_PORT=25984 e2e/demo.sh $(TARGET)/debug/cairn
+	$(TEST) --test nodes -- --skip bugs::
 
 .PHONY: test-all
 test-all: ## That and everything else: TiKV, Kubernetes' API, Prometheus, the official drivers, WebAssembly
@@ -190,10 +191,10 @@ needs:
 SUITES := test-sinks test-spec test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
 
 .PHONY: test-rest
-test-rest: licences test-images test-rust # all tests that `make test` leaves out
+test-rest: licences test-images test-nodes test-rust # all tests that `make test` leaves out
 	@$(MAKE) $(THREE_AT_ONCE) $(SUITES)
 
-RUST_SUITES := test-kubernetes test-outages test-tikv-federation test-tikv
+RUST_SUITES := test-kubernetes test-node-bugs test-outages test-tikv-federation test-tikv
 
 .PHONY: list-suites
 list-suites: # what continuous integration chooses from, beside the scenarios
@@ -246,6 +247,17 @@ lint-launcher: tikv-build
 test-launcher: lint-launcher # the launcher of unistore, its pure parts
 	cd e2e/tikv/launcher && CGO_ENABLED=0 GOWORK=off go test -mod=readonly -trimpath \
 	  -ldflags "-checklinkname=0 -X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore" .
+
+# SEEDS=0..2000 runs those, however long it takes.
+NODE_SECONDS ?= 300
+.PHONY: test-nodes
+test-nodes: ## Simulates whole nodes with random features and faults for five minutes; SEEDS=0..2000
+	$(if $(SEEDS),CAIRN_NODE_SEEDS=$(SEEDS),CAIRN_NODE_SEEDS=3..2000 CAIRN_NODE_SECONDS=$(NODE_SECONDS)) \
+	  $(TEST) --test nodes -- every_seed --nocapture
+
+.PHONY: test-node-bugs
+test-node-bugs: # bugs planted in whole nodes: their simulation must find each
+	$(LONG_TEST) --test nodes -- bugs::
 
 .PHONY: test-planted
 test-planted: # rules broken on purpose: the simulation must notice each

@@ -1,0 +1,156 @@
+//! A simulated machine with one validator or observer.
+
+use std::{
+    fs::{self, File},
+    path::PathBuf,
+    process::{Child, Command, ExitStatus, Stdio},
+    sync::LazyLock,
+    time::Duration,
+};
+
+use cairn_client::api::NodeStatus;
+use cairn_simulator::MACHINE;
+use rustix::process::{Pid, Signal, kill_process};
+use toml::{Table, Value};
+
+static AGENT: LazyLock<ureq::Agent> = LazyLock::new(|| {
+    let config = ureq::Agent::config_builder().timeout_global(Some(Duration::from_secs(2)));
+    config.max_idle_connections(0).build().into()
+});
+
+pub(crate) struct Node {
+    /// Also the name of its machine.
+    pub(crate) name: String,
+    pub(crate) directory: PathBuf,
+    /// Its API. The ports for events and for the admin follow.
+    port: u16,
+    pub(crate) mesh_port: u16,
+    pub(crate) is_observer: bool,
+    child: Option<Child>,
+}
+
+/// The program `cairn` on a machine.
+pub(crate) fn cairn(machine: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
+    command.env(MACHINE, machine).stdin(Stdio::null());
+    command
+}
+
+impl Node {
+    /// It has no files yet.
+    pub(crate) fn new(name: &str, directory: PathBuf, port: u16, is_observer: bool) -> Self {
+        Self {
+            name: name.to_owned(),
+            directory,
+            port,
+            mesh_port: port + 3,
+            is_observer,
+            child: None,
+        }
+    }
+
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.port)
+    }
+
+    pub(crate) fn admin(&self) -> String {
+        format!("127.0.0.1:{}", self.port + 2)
+    }
+
+    pub(crate) fn mesh(&self) -> String {
+        format!("127.0.0.1:{}", self.mesh_port)
+    }
+
+    pub(crate) fn data(&self) -> PathBuf {
+        self.directory.join("data")
+    }
+
+    fn config(&self) -> Table {
+        fs::read_to_string(self.directory.join("cairn.toml")).unwrap_or_default().parse().unwrap()
+    }
+
+    /// Sets a field of `cairn.toml` by its dotted path. It counts from the next start.
+    pub(crate) fn set(&self, path: &str, value: impl Into<Value>) {
+        let (mut config, mut names) = (self.config(), path.split('.'));
+        let field = names.next_back().unwrap();
+        let table = names.fold(&mut config, |table, name| {
+            table.entry(name).or_insert_with(|| Table::new().into()).as_table_mut().unwrap()
+        });
+        table.insert(field.to_owned(), value.into());
+        fs::write(self.directory.join("cairn.toml"), config.to_string()).unwrap();
+    }
+
+    /// Writes its ports into `cairn.toml`, apart from that of the mesh.
+    pub(crate) fn listen(&self) {
+        for (at, listener) in (0..).zip(["listen.api", "listen.api_events", "listen.admin"]) {
+            self.set(listener, format!("127.0.0.1:{}", self.port + at));
+        }
+    }
+
+    pub(crate) fn prunes(&self) -> bool {
+        self.config().contains_key("retention")
+    }
+
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.directory.join("node.log")).unwrap_or_default()
+    }
+
+    /// Starts the process unless it runs.
+    pub(crate) fn start(&mut self) {
+        if self.child.is_none() {
+            let log = File::options()
+                .create(true)
+                .append(true)
+                .open(self.directory.join("node.log"))
+                .unwrap();
+            let mut command = cairn(&self.name);
+            command.args(["node", "--config", "cairn.toml"]).current_dir(&self.directory);
+            self.child =
+                Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
+        }
+    }
+
+    /// The exit status of a process that has ended since the last call.
+    pub(crate) fn take_exit(&mut self) -> Option<ExitStatus> {
+        let status = self.child.as_mut()?.try_wait().unwrap()?;
+        self.child = None;
+        Some(status)
+    }
+
+    /// Returns whether the process was still running.
+    pub(crate) fn signal(&mut self, signal: Signal) -> bool {
+        let Some(child) = &mut self.child else { return false };
+        let runs = child.try_wait().unwrap().is_none();
+        if runs {
+            kill_process(Pid::from_child(child), signal).unwrap();
+        }
+        runs
+    }
+
+    /// Sends SIGKILL, unless the process has ended by itself. Its exit status is then still to be taken.
+    pub(crate) fn kill(&mut self) {
+        if self.signal(Signal::KILL) {
+            self.take_exit();
+        }
+    }
+
+    /// Ends the process, and removes its data directory.
+    pub(crate) fn lose_volume(&mut self) {
+        self.kill();
+        fs::remove_dir_all(self.data()).unwrap();
+        fs::create_dir(self.data()).unwrap();
+    }
+
+    pub(crate) fn status(&self) -> Result<NodeStatus, String> {
+        let answer = AGENT.get(format!("http://{}/status", self.admin())).call();
+        let text = answer.and_then(|it| it.into_body().read_to_string());
+        Ok(serde_json::from_str(
+            &text.map_err(|it| format!("{} does not answer: {it}", self.name))?,
+        )
+        .unwrap())
+    }
+}

@@ -1,0 +1,166 @@
+//! What a seed draws. Each feature and each event is drawn independently of the others.
+
+use std::collections::BTreeSet;
+
+use cairn_testing::Random;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Feature {
+    /// `order = "direct"` in place of Raft.
+    DirectOrder,
+    UnequalPowers,
+    /// The machines are 30 ms apart, in place of 1 ms.
+    Distance,
+    /// The chain begins with protocol 2. The other features follow its upgrade.
+    Upgrade,
+    /// Some or all validators prune.
+    Pruning,
+    Observer,
+    /// A node runs a webhook sink.
+    Sink,
+    /// A client erases assets of a class.
+    Erasure,
+    /// A class has a period of retention.
+    Expiry,
+    /// A client swaps, by groups.
+    Swaps,
+    /// A client moves shares to a second ledger and back. In half of the seeds the two are shards.
+    Link,
+}
+
+/// What goes wrong for a while. The faults of a round overlap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fault {
+    Crash,
+    /// SIGTERM.
+    Stop,
+    /// SIGSTOP.
+    Pause,
+    /// A power cut in the middle of a sync.
+    TornWrite,
+    /// A power cut of all machines.
+    Blackout,
+    FullDisk,
+    CutConnection,
+    Isolation,
+    WrongClock,
+    /// A copy of a validator runs with its keys, and each of the two reaches other peers. Together they lie.
+    Twin,
+}
+
+/// What members do by the guides, mostly after a loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Procedure {
+    Backup,
+    /// A node starts on an empty volume.
+    LostVolume,
+    /// Every validator does, one after the other.
+    NewVolumes,
+    /// A node starts on a restored backup.
+    RestoreOne,
+    /// Validators with a third of the power or more lose their volumes.
+    LostQuorum,
+    /// All validators start on a restored backup, with or without its later blocks.
+    RestoreAll,
+    AddMember,
+    RemoveMember,
+    ChangePower,
+}
+
+const FEATURES: &[Feature] = {
+    use Feature::*;
+    &[
+        DirectOrder,
+        UnequalPowers,
+        Distance,
+        Upgrade,
+        Pruning,
+        Observer,
+        Sink,
+        Erasure,
+        Expiry,
+        Swaps,
+        Link,
+    ]
+};
+const FAULTS: &[Fault] = {
+    use Fault::*;
+    &[Crash, Stop, Pause, TornWrite, Blackout, FullDisk, CutConnection, Isolation, WrongClock, Twin]
+};
+const PROCEDURES: &[Procedure] = {
+    use Procedure::*;
+    &[
+        Backup,
+        LostVolume,
+        NewVolumes,
+        RestoreOne,
+        LostQuorum,
+        RestoreAll,
+        AddMember,
+        RemoveMember,
+        ChangePower,
+    ]
+};
+
+/// The names of all features and events, as a story has them.
+pub(crate) fn names() -> Vec<String> {
+    let features = FEATURES.iter().map(|it| format!("{it:?}"));
+    let faults = FAULTS.iter().map(|it| format!("{it:?}"));
+    features.chain(faults).chain(PROCEDURES.iter().map(|it| format!("{it:?}"))).collect()
+}
+
+pub(crate) struct Round {
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) procedure: Procedure,
+    /// Whether the faults also strike while the procedure runs, or only before it.
+    pub(crate) overlaps: bool,
+}
+
+/// The validators that prune, with [`Feature::Pruning`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pruners {
+    All,
+    AllButOne,
+    AtRandom,
+}
+
+/// The ledger on which the asset is at home, with [`Feature::Link`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Home {
+    North,
+    South,
+}
+
+pub(crate) struct Plan {
+    pub(crate) pruners: Pruners,
+    pub(crate) home: Home,
+    pub(crate) features: BTreeSet<Feature>,
+    pub(crate) rounds: Vec<Round>,
+}
+
+const ROUNDS: usize = 3;
+
+impl Plan {
+    pub(crate) fn draw(random: &mut Random) -> Self {
+        let chance = |feature| if feature == Feature::Upgrade { 250 } else { 500 };
+        let features = FEATURES.iter().copied().filter(|it| random.permille(chance(*it))).collect();
+        let round = |_| Round {
+            faults: (0..1 + random.below(2)).map(|_| random.pick(FAULTS)).collect(),
+            procedure: random.pick(PROCEDURES),
+            overlaps: random.permille(500),
+        };
+        let rounds = (0..ROUNDS).map(round).collect();
+        let pruners =
+            random.pick(&[Pruners::All, Pruners::All, Pruners::AllButOne, Pruners::AtRandom]);
+        Self { pruners, home: random.pick(&[Home::North, Home::South]), features, rounds }
+    }
+
+    /// Those of [`names`] that it has, and those of its pruners and its home.
+    pub(crate) fn names(&self) -> BTreeSet<String> {
+        let features = self.features.iter().map(|it| format!("{it:?}"));
+        let faults = self.rounds.iter().flat_map(|it| &it.faults).map(|it| format!("{it:?}"));
+        let procedures = self.rounds.iter().map(|it| format!("{:?}", it.procedure));
+        let variants = [format!("{:?}", self.pruners), format!("{:?}", self.home)];
+        features.chain(faults).chain(procedures).chain(variants).collect()
+    }
+}
