@@ -111,7 +111,7 @@ fn a_lost_move_arrives_again_unless_its_shares_have_gone_on() {
 
     for (shell, link) in [(&home.shell, "north"), (&north.shell, "home")] {
         let said = shell.fails(1, &["link", "carry", link, "--lost"]);
-        assert!(said.contains("shares of this asset have left by move"), "{said}");
+        assert!(said.contains("shares of this asset have left for"), "{said}");
         assert_eq!(assets.map(|it| home.balance(it)), [100, 60, 60]);
     }
 }
