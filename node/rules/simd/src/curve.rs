@@ -9,12 +9,10 @@ mod points;
 #[cfg(test)]
 mod tests;
 
-use std::arch::x86_64::*;
-
 use curve25519_dalek::{Scalar, edwards::CompressedEdwardsY, traits::Identity};
 
 use self::points::{Addends, Points};
-use crate::Term;
+use crate::{Term, instructions::*};
 
 /// Eight digits 0. A digit is stored in four bits, increased by 8.
 const ZERO_DIGITS: i64 = 0x8888_8888;
@@ -22,7 +20,7 @@ const ZERO_DIGITS: i64 = 0x8888_8888;
 /// Lane `j` of entry `i` is the sum for the digits of weight 16^(8 i + j).
 type Sums = [Points; 8];
 
-fearless_simd::kernel!(
+kernel!(
     pub(crate) fn sum_is_small_order(_avx512: Avx512, terms: &[Term]) -> bool {
         let mut sums = [Points::identity(); 8];
         for terms in terms.chunks(8) {
@@ -41,7 +39,7 @@ fearless_simd::kernel!(
     }
 );
 
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn add_term(sums: &mut Sums, scalar: &Scalar, table: &Addends) {
     let shifts = _mm512_setr_epi64(0, 4, 8, 12, 16, 20, 24, 28);
     let mut carry = 0;
@@ -61,7 +59,7 @@ fn add_term(sums: &mut Sums, scalar: &Scalar, table: &Addends) {
 }
 
 /// Adds up the sums by their weights. The result is in lane 0.
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn total(sums: &Sums) -> Points {
     let mut total = sums[7];
     for sum in sums[..7].iter().rev() {

@@ -4,12 +4,25 @@
 //! `curve25519-dalek` and `blake3`, with which the tests compare. Nothing here runs in constant
 //! time, so no input may be secret.
 
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(test, target_arch = "x86_64"))]
 mod curve;
-#[cfg(target_arch = "x86_64")]
+#[cfg(test)]
+mod model;
+#[cfg(any(test, target_arch = "x86_64"))]
 mod xof;
 
+/// The processor's instructions. Unit tests get the model instead, and enable no target features.
+#[cfg(all(not(test), target_arch = "x86_64"))]
+mod instructions {
+    pub(crate) use std::arch::x86_64::*;
+
+    pub(crate) use fearless_simd::{SimdFrom, kernel, u8x32};
+}
+
 use curve25519_dalek::{Scalar, edwards::CompressedEdwardsY};
+
+#[cfg(test)]
+use self::model as instructions;
 
 /// A multiple of a point of edwards25519. The point may be in any encoding, as ZIP-215 allows.
 pub type Term = (Scalar, CompressedEdwardsY);
@@ -17,7 +30,7 @@ pub type Term = (Scalar, CompressedEdwardsY);
 /// Whether all points decode and the sum of the terms is of small order. `None` when the processor
 /// lacks AVX-512 with IFMA.
 pub fn sum_is_small_order(terms: &[Term]) -> Option<bool> {
-    #[cfg(target_arch = "x86_64")]
+    #[cfg(all(not(test), target_arch = "x86_64"))]
     if let Some(avx512) = fearless_simd::Level::new().as_avx512() {
         return Some(curve::sum_is_small_order(avx512, terms));
     }
@@ -28,7 +41,7 @@ pub fn sum_is_small_order(terms: &[Term]) -> Option<bool> {
 /// Writes the first 2,048 bytes of the extended BLAKE3 hash of `input`.
 pub fn blake3_expand(input: &[u8], output: &mut [u8; 2048]) {
     // The library computes several blocks of output at a time only with AVX-512.
-    #[cfg(target_arch = "x86_64")]
+    #[cfg(all(not(test), target_arch = "x86_64"))]
     if !is_x86_feature_detected!("avx512vl")
         && input.len() <= blake3::CHUNK_LEN
         && let Some(avx2) = fearless_simd::Level::new().as_avx2()

@@ -1,10 +1,9 @@
 //! The extended output of BLAKE3 for an input of one chunk, eight blocks at a time with AVX2. The
 //! blocks of output differ only in their counter, so each lane computes one of them.
 
-use std::arch::x86_64::*;
-
 use blake3::{BLOCK_LEN, CHUNK_LEN};
-use fearless_simd::{SimdFrom, u8x32};
+
+use crate::instructions::*;
 
 #[rustfmt::skip]
 const IV: [u32; 8] = [
@@ -19,7 +18,7 @@ const ROOT: i32 = 8;
 /// Eight words of eight independent computations.
 type Words = [__m256i; 8];
 
-fearless_simd::kernel!(
+kernel!(
     pub(crate) fn expand(avx2: Avx2, input: &[u8], output: &mut [u8; 2048]) {
         assert!(input.len() <= CHUNK_LEN, "a longer input is hashed as a tree");
         let (leading, last) = input.split_at(input.len().saturating_sub(1) / BLOCK_LEN * BLOCK_LEN);
@@ -43,7 +42,7 @@ fearless_simd::kernel!(
 );
 
 /// The compression function. The first half of the result is the next chaining value.
-#[target_feature(enable = "avx2")]
+#[cfg_attr(not(test), target_feature(enable = "avx2"))]
 fn compress(chaining: &Words, block: &[u8], counters: __m256i, flags: i32) -> [Words; 2] {
     let mut padded = [0; BLOCK_LEN];
     padded[..block.len()].copy_from_slice(block);
@@ -81,7 +80,7 @@ fn compress(chaining: &Words, block: &[u8], counters: __m256i, flags: i32) -> [W
 
 /// The quarter-round G.
 #[inline]
-#[target_feature(enable = "avx2")]
+#[cfg_attr(not(test), target_feature(enable = "avx2"))]
 fn mix(state: &mut [__m256i; 16], [a, b, c, d]: [usize; 4], first: i32, second: i32) {
     for (word, d_bits, b_bits) in [(first, 16, 12), (second, 8, 7)] {
         state[a] = _mm256_add_epi32(_mm256_add_epi32(state[a], _mm256_set1_epi32(word)), state[b]);
@@ -92,7 +91,7 @@ fn mix(state: &mut [__m256i; 16], [a, b, c, d]: [usize; 4], first: i32, second: 
 }
 
 #[inline]
-#[target_feature(enable = "avx2")]
+#[cfg_attr(not(test), target_feature(enable = "avx2"))]
 fn rotate_right(words: __m256i, bits: i32) -> __m256i {
     let low = _mm256_srlv_epi32(words, _mm256_set1_epi32(bits));
     _mm256_or_si256(low, _mm256_sllv_epi32(words, _mm256_set1_epi32(32 - bits)))
@@ -100,7 +99,7 @@ fn rotate_right(words: __m256i, bits: i32) -> __m256i {
 
 /// Lane `j` of vector `i` becomes lane `i` of vector `j`.
 #[inline]
-#[target_feature(enable = "avx2")]
+#[cfg_attr(not(test), target_feature(enable = "avx2"))]
 fn transpose(words: &Words) -> Words {
     let mut rows = *words;
     for at in 0..4 {
@@ -132,14 +131,12 @@ mod tests {
             let input = expected[..length].to_vec();
             blake3::Hasher::new().update(&input).finalize_xof().fill(&mut expected);
             let mut output = [0; 2048];
-            crate::blake3_expand(&input, &mut output);
+            cairn_simd::blake3_expand(&input, &mut output);
             assert_eq!(output, expected, "{length}");
-            if let Some(avx2) =
-                fearless_simd::Level::new().as_avx2().filter(|_| length <= CHUNK_LEN)
-            {
+            if length <= CHUNK_LEN {
                 output.fill(0);
-                expand(avx2, &input, &mut output);
-                assert_eq!(output, expected, "{length} with AVX2");
+                expand(Avx2, &input, &mut output);
+                assert_eq!(output, expected, "{length} over the model");
             }
         }
     }

@@ -4,7 +4,7 @@
 //! factor, so a larger limb would silently give a wrong product. Two types exclude that: only a
 //! [`Reduced`] can be multiplied, and all arithmetic that returns one ends in [`carry`].
 
-use std::arch::x86_64::*;
+use crate::instructions::*;
 
 const LIMB_MASK: i64 = (1 << 51) - 1;
 const P: [i64; 5] = [LIMB_MASK - 18, LIMB_MASK, LIMB_MASK, LIMB_MASK, LIMB_MASK];
@@ -20,7 +20,7 @@ pub(super) struct Wide([__m512i; 5]);
 impl Reduced {
     /// The same number in all lanes.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn splat(limbs: [i64; 5]) -> Self {
         let mut vectors = [_mm512_setzero_si512(); 5];
         for at in 0..5 {
@@ -31,7 +31,7 @@ impl Reduced {
     }
 
     /// Reads little-endian numbers without their highest bit. They may be p or more.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn from_bytes(numbers: &[[u8; 32]; 8]) -> Self {
         Self([(0, 0), (6, 3), (12, 6), (19, 1), (24, 12)].map(|(byte, shift)| {
             let [a, b, c, d, e, f, g, h] = numbers.each_ref().map(|number| {
@@ -46,7 +46,7 @@ impl Reduced {
     }
 
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn times(&self, other: &Self) -> Wide {
         let [mut low, mut high] = [[_mm512_setzero_si512(); 10]; 2];
         for i in 0..5 {
@@ -60,7 +60,7 @@ impl Reduced {
 
     /// The same limbs as `self.times(self)`, from 15 products instead of 25.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn square(&self) -> Wide {
         let [mut low, mut high] = [[_mm512_setzero_si512(); 10]; 2];
         for i in 0..5 {
@@ -83,7 +83,7 @@ impl Reduced {
     }
 
     /// The power with the exponent (p - 5) / 8 = 2²⁵² - 3.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn power_for_root(&self) -> Self {
         let step = |mut power: Self, squarings: u32, factor: &Self| {
             for _ in 0..squarings {
@@ -102,7 +102,7 @@ impl Reduced {
     }
 
     /// The lanes that are 0 modulo p.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn zero_lanes(&self) -> __mmask8 {
         self.canonical()
             .iter()
@@ -110,14 +110,14 @@ impl Reduced {
     }
 
     /// The lanes whose remainder modulo p is odd.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn odd_lanes(&self) -> __mmask8 {
         _mm512_test_epi64_mask(self.canonical()[0], _mm512_set1_epi64(1))
     }
 
     /// Takes the given lanes from `other`.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn blend(mut self, lanes: __mmask8, other: &Self) -> Self {
         for at in 0..5 {
             self.0[at] = _mm512_mask_blend_epi64(lanes, self.0[at], other.0[at]);
@@ -127,7 +127,7 @@ impl Reduced {
 
     /// Picks lanes by the low four bits of each index: 0 to 7 from `self`, 8 to 15 from `other`.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn pick(mut self, indexes: __m512i, other: &Self) -> Self {
         for at in 0..5 {
             self.0[at] = _mm512_permutex2var_epi64(self.0[at], indexes, other.0[at]);
@@ -136,7 +136,7 @@ impl Reduced {
     }
 
     /// The remainder modulo p, in limbs of 51 bits.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     fn canonical(&self) -> [__m512i; 5] {
         // The carry leaves less than 2 p. Such a number is at least p if adding 19 reaches 2²⁵⁵.
         let Self(mut limbs) = carry(self.0);
@@ -156,13 +156,13 @@ impl Reduced {
 
 impl Wide {
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn reduce(self) -> Reduced {
         carry(self.0)
     }
 
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn plus(mut self, other: &Self) -> Reduced {
         for at in 0..5 {
             self.0[at] = _mm512_add_epi64(self.0[at], other.0[at]);
@@ -172,7 +172,7 @@ impl Wide {
 
     /// Adds 1024 p first. Its limbs are between 511 · 2⁵² and 2⁶¹, so no limb wraps around.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn minus(mut self, other: &Self) -> Reduced {
         for (at, limb) in P.iter().enumerate() {
             let raised = _mm512_add_epi64(self.0[at], _mm512_set1_epi64(limb << 10));
@@ -186,7 +186,7 @@ impl Wide {
 /// twice; and 2²⁵⁵ is 19 modulo p. Each half is below 2⁵². Limb 0 gets most of them: one from column
 /// 0, and 19 · (4 + 2 · 5) from column 5, which makes 267.
 #[inline]
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn fold(mut low: [__m512i; 10], high: [__m512i; 10]) -> Wide {
     for at in 0..10 {
         low[at] = _mm512_add_epi64(low[at], _mm512_add_epi64(high[at], high[at]));
@@ -201,7 +201,7 @@ fn fold(mut low: [__m512i; 10], high: [__m512i; 10]) -> Wide {
 /// Moves the highest 13 bits of each limb to the next. For any input, that leaves limbs below
 /// 2⁵¹ + 19 · 2¹³.
 #[inline]
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn carry(limbs: [__m512i; 5]) -> Reduced {
     let mut carried = limbs;
     for limb in &mut carried {
@@ -218,7 +218,7 @@ fn carry(limbs: [__m512i; 5]) -> Reduced {
 /// For limbs below 2⁵⁹, where a rotation equals a shift. The compiler would turn shifts into a slower
 /// multiplication.
 #[inline]
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn times_19(limb: __m512i) -> __m512i {
     let times_18 = _mm512_add_epi64(_mm512_rol_epi64::<4>(limb), _mm512_rol_epi64::<1>(limb));
     _mm512_add_epi64(times_18, limb)
@@ -247,34 +247,31 @@ mod tests {
         })
     }
 
-    fearless_simd::kernel!(
-        fn compare(_avx512: Avx512, a: [i64; 5], b: [i64; 5]) {
-            let check = |found: Reduced, expected: [i128; 5]| {
-                let expected = remainder(expected);
-                let first = |limb| i128::from(_mm_cvtsi128_si64(_mm512_castsi512_si128(limb)));
-                assert!(found.0.iter().all(|limb| first(*limb) >> 52 == 0), "{a:?} {b:?}");
-                assert_eq!(found.canonical().map(first), expected, "{a:?} {b:?}");
-                assert_eq!(found.zero_lanes() != 0, expected == [0; 5], "{a:?} {b:?}");
-            };
-            let (x, y) = (Reduced::splat(a), Reduced::splat(b));
-            let (ab, aa) = (product(a, b), product(a, a));
-            check(x, a.map(i128::from));
-            check(x.times(&y).reduce(), ab);
-            check(x.times(&y).plus(&x.square()), std::array::from_fn(|at| ab[at] + aa[at]));
-            check(x.times(&y).minus(&x.square()), std::array::from_fn(|at| ab[at] - aa[at]));
-        }
-    );
+    fn compare(a: [i64; 5], b: [i64; 5]) {
+        let check = |found: Reduced, expected: [i128; 5]| {
+            let expected = remainder(expected);
+            let first = |limb| i128::from(_mm_cvtsi128_si64(_mm512_castsi512_si128(limb)));
+            assert!(found.0.iter().all(|limb| first(*limb) >> 52 == 0), "{a:?} {b:?}");
+            assert_eq!(found.canonical().map(first), expected, "{a:?} {b:?}");
+            assert_eq!(found.zero_lanes() != 0, expected == [0; 5], "{a:?} {b:?}");
+        };
+        let (x, y) = (Reduced::splat(a), Reduced::splat(b));
+        let (ab, aa) = (product(a, b), product(a, a));
+        check(x, a.map(i128::from));
+        check(x.times(&y).reduce(), ab);
+        check(x.times(&y).plus(&x.square()), std::array::from_fn(|at| ab[at] + aa[at]));
+        check(x.times(&y).minus(&x.square()), std::array::from_fn(|at| ab[at] - aa[at]));
+    }
 
     #[test]
     fn extreme_limbs_give_the_results_of_integer_arithmetic() {
-        let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
         let largest = (1 << 52) - 1;
         // The square of the last one has large low and high halves.
         let edges = [0, 1, P[0] - 1, P[0], LIMB_MASK, 1 << 51, largest, largest - (1 << 26) + 2];
         let number = |digits: usize| std::array::from_fn(|at| edges[digits >> (3 * at) & 7]);
         for digits in 0..1 << 15 {
             for other in [[0; 5], [largest; 5], number(digits * 12_347)] {
-                compare(avx512, number(digits), other);
+                compare(number(digits), other);
             }
         }
     }

@@ -1,9 +1,8 @@
 //! Eight points of edwards25519 at a time, by the formulas of RFC 8032, sections 5.1.3 and 5.1.4.
 //! The formulas are complete: they hold for all points, also equal ones and those of small order.
 
-use std::arch::x86_64::*;
-
 use super::field::{Reduced, Wide};
+use crate::instructions::*;
 
 /// The curve's parameter d = -121665 / 121666.
 const D: [i64; 5] = [
@@ -42,7 +41,7 @@ pub(super) struct Points {
 pub(super) struct Addends([Reduced; 4]);
 
 impl Points {
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn identity() -> Self {
         let (zero, one) = (small(0).wide(), small(1).wide());
         Self { x: zero, y: one, z: one, t: zero }
@@ -50,7 +49,7 @@ impl Points {
 
     /// `None` when any of them is not on the curve. ZIP-215 allows a y of p or more, and a sign bit
     /// with x = 0.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn decode(encodings: &[[u8; 32]; 8]) -> Option<Self> {
         let one = small(1).wide();
         let y = Reduced::from_bytes(encodings);
@@ -66,7 +65,7 @@ impl Points {
         (solved(&x) == 0xFF).then_some(Self { x: x.wide(), y: y.wide(), z: one, t: x.times(&y) })
     }
 
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn addends(&self) -> Addends {
         let Self { x, y, z, t } = self;
         let t = t.reduce().times(&Reduced::splat(TWO_D)).reduce();
@@ -74,7 +73,7 @@ impl Points {
     }
 
     /// Adds `other`, but subtracts it in the lanes `negative`.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn add(&mut self, other: &Addends, negative: __mmask8) {
         // Negating a point exchanges Y - X and Y + X. It also negates c, which exchanges f and g.
         let Addends([difference, sum, t, z]) = other;
@@ -90,7 +89,7 @@ impl Points {
     }
 
     /// Multiplies by 2 to the power of `count`.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn double(&mut self, count: u32) {
         for remaining in (0..count).rev() {
             let (a, b) = (self.x.reduce().square(), self.y.reduce().square());
@@ -110,14 +109,14 @@ impl Points {
 
     /// The lanes that have the identity. Z is never 0 on the curve; it is checked so that a fault
     /// that leaves only zeros accepts nothing.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn identity_lanes(&self) -> __mmask8 {
         let Self { x, y, z, .. } = self;
         x.reduce().zero_lanes() & y.minus(z).zero_lanes() & !z.reduce().zero_lanes()
     }
 
     /// A table for each of the points, with 1 to 8 times that point in its lanes.
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn tables(mut self) -> [Addends; 8] {
         let once = self.addends();
         let mut tables = [once; 8];
@@ -147,7 +146,7 @@ impl Points {
 impl Addends {
     /// Picks a lane for each index from 0 to 7, and the identity for -1.
     #[inline]
-    #[target_feature(enable = "avx512ifma")]
+    #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn pick(&self, indexes: __m512i) -> Self {
         let Self([difference, sum, t, z]) = self;
         Self([
@@ -160,7 +159,7 @@ impl Addends {
 }
 
 #[inline]
-#[target_feature(enable = "avx512ifma")]
+#[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
 fn small(number: i64) -> Reduced {
     Reduced::splat([number, 0, 0, 0, 0])
 }
@@ -169,19 +168,16 @@ fn small(number: i64) -> Reduced {
 mod tests {
     use super::*;
 
-    fearless_simd::kernel!(
-        fn identity_lanes(_avx512: Avx512, coordinates: [i64; 4]) -> u8 {
-            let [x, y, z, t] = coordinates.map(|number| small(number).wide());
-            Points { x, y, z, t }.identity_lanes()
-        }
-    );
+    fn identity_lanes(coordinates: [i64; 4]) -> u8 {
+        let [x, y, z, t] = coordinates.map(|number| small(number).wide());
+        Points { x, y, z, t }.identity_lanes()
+    }
 
     #[test]
     fn the_identity_has_x_zero_and_y_equal_to_a_z_that_is_not_zero() {
-        let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
-        assert_eq!(identity_lanes(avx512, [0, 2, 2, 0]), 0xFF);
+        assert_eq!(identity_lanes([0, 2, 2, 0]), 0xFF);
         for other in [[0, 0, 0, 0], [1, 2, 2, 0], [0, 1, 2, 0]] {
-            assert_eq!(identity_lanes(avx512, other), 0, "{other:?}");
+            assert_eq!(identity_lanes(other), 0, "{other:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Comparisons with `curve25519-dalek`. They need a processor with AVX-512 IFMA.
+//! Comparisons with `curve25519-dalek`.
 
 use curve25519_dalek::{EdwardsPoint, constants::EIGHT_TORSION, traits::VartimeMultiscalarMul};
 
@@ -21,9 +21,17 @@ fn plain_sum(terms: &[Term]) -> Option<EdwardsPoint> {
     EdwardsPoint::optional_multiscalar_mul(terms.iter().map(|(scalar, _)| scalar), points)
 }
 
+/// The answer over the model. A processor with the instructions must give the same.
+fn is_small_order(terms: &[Term]) -> bool {
+    let modelled = sum_is_small_order(Avx512, terms);
+    if let Some(real) = cairn_simd::sum_is_small_order(terms) {
+        assert_eq!(real, modelled, "the processor and the model differ on {terms:?}");
+    }
+    modelled
+}
+
 #[test]
 fn sums_are_those_of_the_library() {
-    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
     let mut random = blake3::Hasher::new().finalize_xof();
     for round in 0..400 {
         let term = || {
@@ -36,7 +44,7 @@ fn sums_are_those_of_the_library() {
         terms.extend_from_within(..terms.len().min(round % 2));
         let sum = plain_sum(&terms).unwrap() + EIGHT_TORSION[round % 8];
         terms.push((-Scalar::ONE, sum.compress()));
-        assert!(sum_is_small_order(avx512, &terms), "round {round}");
+        assert!(is_small_order(&terms), "round {round}");
 
         let (at, bit) = (round / 3 % terms.len(), round % 256);
         let (mut other_scalar, mut other_point) = (terms.clone(), terms);
@@ -46,14 +54,13 @@ fn sums_are_those_of_the_library() {
         other_point[at].1.0[bit / 8] ^= power[bit / 8];
         for terms in [other_scalar, other_point] {
             let expected = plain_sum(&terms).is_some_and(|sum| sum.is_small_order());
-            assert_eq!(sum_is_small_order(avx512, &terms), expected, "round {round}");
+            assert_eq!(is_small_order(&terms), expected, "round {round}");
         }
     }
 }
 
 #[test]
 fn encodings_around_zero_and_p_decode_as_in_the_library_in_every_lane() {
-    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
     for (rest, last) in [(0, 0), (0, 0x80), (0xFF, 0x7F), (0xFF, 0xFF)] {
         for (distance, lane) in (0..24).flat_map(|it| (0..8).map(move |lane| (it, lane))) {
             let mut point = CompressedEdwardsY([rest; 32]);
@@ -64,14 +71,13 @@ fn encodings_around_zero_and_p_decode_as_in_the_library_in_every_lane() {
                 Some(it) => terms.extend([(Scalar::ONE, point), (Scalar::ONE, (-it).compress())]),
                 None => terms.push((Scalar::ZERO, point)),
             }
-            assert_eq!(sum_is_small_order(avx512, &terms), decoded.is_some(), "{point:?}");
+            assert_eq!(is_small_order(&terms), decoded.is_some(), "{point:?}");
         }
     }
 }
 
 #[test]
 fn extreme_words_of_a_scalar_carry_into_the_next() {
-    let Some(avx512) = fearless_simd::Level::new().as_avx512() else { return };
     let point = EdwardsPoint::mul_base(&Scalar::ONE) + EIGHT_TORSION[1];
     let edges = [0, 1, 0x7777_7777, 0x7777_7778, 0x8888_8888, u32::MAX];
     for (first, later) in edges.into_iter().flat_map(|it| edges.map(|later| (it, later))) {
@@ -82,7 +88,7 @@ fn extreme_words_of_a_scalar_carry_into_the_next() {
             let bytes = words.map(u32::to_le_bytes).as_flattened().try_into().unwrap();
             let scalar = Scalar::from_canonical_bytes(bytes).unwrap();
             let terms = [(scalar, point.compress()), (Scalar::ONE, (-scalar * point).compress())];
-            assert!(sum_is_small_order(avx512, &terms), "{words:x?}");
+            assert!(is_small_order(&terms), "{words:x?}");
         }
     }
 }
