@@ -29,6 +29,10 @@ fn verdicts(claims: &[Claim<'_>]) -> Vec<bool> {
         claims.iter().enumerate().filter_map(|(at, it)| Some((at, Equation::of(it)?))).collect();
     let (terms, all) = (combination(&equations), equations.iter().all(|(at, _)| plain[*at]));
     assert_eq!(portable_sum(&equations, &terms).is_some_and(|sum| sum.is_small_order()), all);
+    // `cairn_simd` reads only the terms. Its own tests compare it with this sum on every processor.
+    let points = terms.iter().map(|(_, point)| point.decompress());
+    let sum = EdwardsPoint::optional_multiscalar_mul(terms.iter().map(|term| term.0), points);
+    assert_eq!(sum.is_some_and(|sum| sum.is_small_order()), all);
     assert_ne!(cairn_simd::sum_is_small_order(&terms), Some(!all));
     plain
 }
