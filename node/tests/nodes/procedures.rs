@@ -134,7 +134,7 @@ impl World {
         self.recover();
         self.settle();
         if loses_move {
-            let delivered = &self.north.run("link carry south --lost")["delivered"];
+            let delivered = &self.north.run("link carry south --lost --no-lost-links")["delivered"];
             tell(format!("the lost moves are delivered again: {delivered}"));
         }
         for application in &mut held {

@@ -109,8 +109,14 @@ fn a_lost_move_arrives_again_unless_its_shares_have_gone_on() {
         });
     }
 
-    for (shell, link) in [(&home.shell, "north"), (&north.shell, "home")] {
+    let sides = [(&home.shell, "north"), (&north.shell, "home")];
+    for (shell, link) in sides {
         let said = shell.fails(1, &["link", "carry", link, "--lost"]);
+        assert!(said.contains("add --no-lost-links"), "{said}");
+        assert_eq!(assets.map(|it| home.balance(it)), [60; 3]);
+    }
+    for (shell, link) in sides {
+        let said = shell.fails(1, &["link", "carry", link, "--lost", "--no-lost-links"]);
         assert!(said.contains("shares of this asset have left for"), "{said}");
         assert_eq!(assets.map(|it| home.balance(it)), [100, 60, 60]);
     }

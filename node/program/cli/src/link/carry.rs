@@ -41,6 +41,10 @@ pub(crate) struct Carry {
     /// with all blocks, and takes no --timeout
     #[arg(long, conflicts_with = "timeout")]
     lost: bool,
+    /// With --lost: confirm that the restored ledger has every link that was elected in its lost blocks, or that there
+    /// was none. Otherwise shares can exist twice
+    #[arg(long, requires = "lost", conflicts_with = "timeout")]
+    no_lost_links: bool,
     #[command(flatten)]
     sides: BothSides,
 }
@@ -56,13 +60,14 @@ struct Run {
 }
 
 pub(crate) fn run(
-    Carry { timeout, lost, sides }: &Carry,
+    Carry { timeout, lost, no_lost_links, sides }: &Carry,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let own = Side::own(&sides.connection, context)?;
     let link = sides.link(&own)?;
     if *lost {
-        return super::lost::run(sides, (&own, &sides.other(&own, &link)?), context);
+        let other = sides.other(&own, &link)?;
+        return super::lost::run(sides, (&own, &other), *no_lost_links, context);
     }
     // The ledger of a closed link is gone.
     let other = (link.state != LinkState::Closed).then(|| sides.other(&own, &link)).transpose()?;

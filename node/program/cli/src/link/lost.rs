@@ -25,13 +25,14 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(super) fn run(
     sides: &BothSides,
     (own, other): (&Side, &Side),
+    no_lost_links: bool,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let differences = Comparison::of(own, other)?.differences;
     let mut lost: Vec<_> = differences.iter().filter(|it| it.harm == Harm::ArrivalGone).collect();
     lost.sort_by_key(|it| it.locked_at);
     let (mut delivered, mut problems) = (Vec::new(), Vec::new());
-    let mut departures = Departures { sides, own, known: BTreeMap::new() };
+    let mut departures = Departures { sides, own, no_lost_links, known: BTreeMap::new() };
     for difference in lost {
         let why = match departures.obstacle(difference) {
             Err(Obstacle::Overdue) => Some("its deadline has passed".to_owned()),
@@ -62,6 +63,8 @@ enum Obstacle {
 struct Departures<'a> {
     sides: &'a BothSides,
     own: &'a Side,
+    /// The person confirms that the restore has taken back no link.
+    no_lost_links: bool,
     /// By their source and their destination.
     known: BTreeMap<(ChainId, ChainId), Result<Vec<Move>, String>>,
 }
@@ -112,7 +115,14 @@ impl Departures<'_> {
                 result => result?,
             }
         }
-        Ok(())
+        let is_listed = self.own.client.shards().is_some_and(|all| all.of_chain(record.to).is_ok());
+        if is_listed || self.no_lost_links {
+            return Ok(());
+        }
+        Err(Obstacle::Unknown(format!(
+            "its shares may have gone on over a link that {} has elected in the lost blocks, and would then exist twice. If there was no such link, or once it is elected again, add --no-lost-links",
+            destination.name
+        )))
     }
 }
 
