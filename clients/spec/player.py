@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from cairn_client import SigningKey
+from cairn_client import Client, SigningKey, Threshold, Transfer
 
 from ledgers import Ledger, wait_for
 from proxies import Network
@@ -73,6 +73,8 @@ class Player:
     def operate(self, step: Step) -> None:
         if step["do"] == "prune":
             return self.ledger.prune(self.key_file("filler"))
+        if step["do"] == "give_nested":
+            return self.give_nested(step)
         before = len(self.network.sent)
         self.network.arm(step.get("fault"))
         result = self.perform(self.operation(step))
@@ -86,6 +88,12 @@ class Player:
         assert "gives" not in step or results[0] == step["gives"], f"it gave {results[0]}"
         if "as" in step:
             self.values |= dict(zip(step["as"].split(), results, strict=True))
+
+    def give_nested(self, step: Step) -> None:
+        """Pay one share under the condition `1 of [1 of [owner]]`, past the client that is tested."""
+        gift = Transfer(step["asset"], to=[(Threshold(1, [Threshold(1, [step["owner"]])]), 1)])
+        with Client(f"http://127.0.0.1:{self.ledger.ports[0]}") as client:
+            client.transfer(gift, SigningKey.read(self.key_file(step["by"])))
 
     def check(self, step: Step) -> None:
         match step.pop("check"):

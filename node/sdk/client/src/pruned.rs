@@ -5,7 +5,8 @@ use cairn_api_types::ClassVersion;
 use cairn_ledger::class::Class;
 
 use crate::{
-    Client, Error, Escrowed, Height, PublicKey, Query, Result, SealingError, TransactionId, Unspent,
+    Client, Error, Escrowed, Height, PublicKey, Query, Result, SealingError, TransactionId,
+    Unspent, unspent::Listed,
 };
 
 /// The HTTP status of `PRUNED`, in both versions of the API.
@@ -58,7 +59,7 @@ impl Client {
             let pages =
                 keys.iter().flat_map(|key| client.unspent_pages(key, Some(asset), Height(0)));
             let listed = pages.collect::<Result<Vec<_>>>()?.into_iter().flatten();
-            Ok(listed.filter(|it| !it.is_in_escrow).map(|it| it.output).collect())
+            Ok(listed.filter(Listed::is_free).map(|it| it.output).collect())
         };
         // The change goes to the listed owners. If that is the payer alone, a lie only gets the payment refused.
         let is_own = |it: &Unspent| {

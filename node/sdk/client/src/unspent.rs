@@ -26,8 +26,15 @@ pub struct Unspent {
 pub(crate) struct Listed {
     pub(crate) output: Unspent,
     pub(crate) is_in_escrow: bool,
-    /// False for a nested condition whose shape is pruned.
+    /// False for a nested condition whose shape is pruned. No signature fulfils the guess that stands for it.
     pub(crate) has_condition: bool,
+}
+
+impl Listed {
+    /// Whether a payment can choose it, if its owners sign.
+    pub(crate) fn is_free(&self) -> bool {
+        self.has_condition && !self.is_in_escrow
+    }
 }
 
 impl Client {
@@ -61,14 +68,25 @@ impl Client {
 
     /// The amount that a transfer by these keys can spend.
     pub(crate) fn spendable(&self, keys: &[PublicKey], asset: &TransactionId) -> Result<u64> {
-        let mut amounts = BTreeMap::new();
+        Ok(sum(&self.spendable_outputs(keys, asset)?))
+    }
+
+    /// The part of it that lists one key and no other.
+    pub(crate) fn spendable_alone(&self, key: PublicKey, asset: &TransactionId) -> Result<u64> {
+        let mut outputs = self.spendable_outputs(&[key], asset)?;
+        outputs.retain(|it| it.spend.owners.len() == 1);
+        Ok(sum(&outputs))
+    }
+
+    fn spendable_outputs(&self, keys: &[PublicKey], asset: &TransactionId) -> Result<Vec<Unspent>> {
+        let mut outputs = BTreeMap::new();
         for page in keys.iter().flat_map(|key| self.unspent_pages(key, Some(asset), Height(0))) {
             let free = page?
                 .into_iter()
-                .filter(|it| !it.is_in_escrow && can_spend(&it.output.spend.condition, keys));
-            amounts.extend(free.map(|it| (it.output.spend.output, it.output.amount)));
+                .filter(|it| it.is_free() && can_spend(&it.output.spend.condition, keys));
+            outputs.extend(free.map(|it| (it.output.spend.output, it.output)));
         }
-        Ok(amounts.into_values().fold(0, u64::saturating_add))
+        Ok(outputs.into_values().collect())
     }
 
     /// The same as [`Client::unspent`] page by page, at `min_height` or later.

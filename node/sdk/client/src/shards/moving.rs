@@ -67,8 +67,8 @@ impl Shards {
         let mut parts = Vec::new();
         for (source, _) in spread.amounts.iter().filter(|it| it.0.index() != shard.index()) {
             for key in keys {
-                let part =
-                    missing.min(source.balance(&key.public(), &self.id_on(source, &asset)?)?);
+                let part = missing
+                    .min(source.spendable_alone(key.public(), &self.id_on(source, &asset)?)?);
                 missing -= part;
                 parts.extend((part > 0).then_some((*source, *key, part)));
             }

@@ -59,21 +59,23 @@ impl Wallet<'_> {
         self.read(amount, room, min_height.max(current))
     }
 
-    /// Reads the outputs, until the oldest ones cover the amount within the room.
+    /// Reads the outputs, until the oldest ones cover the amount within the room. It leaves out those that these keys
+    /// cannot sign for because the condition is pruned: anybody can send one.
     fn read(&self, amount: Option<u64>, room: Room, min_height: Height) -> Result<Holdings> {
         let (mut held, mut seen) = (Holdings::default(), HashSet::new());
         for key in self.keys {
             for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
                 let new = page?.into_iter().filter(|it| seen.insert(it.output.spend.output));
-                for Listed { output, is_in_escrow, .. } in new {
+                for Listed { output, is_in_escrow, has_condition } in new {
                     if is_in_escrow {
                         held.in_escrow += u128::from(output.amount);
-                    } else if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
-                        held.own.push(output);
-                    } else if can_spend(&output.spend.condition, self.keys) {
-                        held.shared.push(output);
-                    } else {
+                    } else if !can_spend(&output.spend.condition, self.keys) {
                         held.locked.push(output);
+                    } else if has_condition {
+                        match output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
+                            true => held.own.push(output),
+                            false => held.shared.push(output),
+                        }
                     }
                 }
                 let oldest = &held.own[..room.takes(&held.own)];
@@ -204,9 +206,32 @@ mod tests {
         },
     };
     use cairn_testing::stub::Stub;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::client_of;
+
+    #[test]
+    fn an_output_whose_condition_is_pruned_pays_nothing() {
+        let (asset, keys) = (TransactionId([1; 32]), [SigningKey::from_seed([2; 32]).public()]);
+        let row = |index: u32, amount: &str, details: Value| {
+            json!({
+                "transaction_id": asset, "output_index": index, "asset_id": asset, "amount": amount,
+                "public_keys": keys, "condition": {"details": details}, "metadata": null,
+                "created": {"height": 1, "index": 0, "time_ms": 0}, "spent_by": null, "pruned": true,
+            })
+        };
+        let rows = [row(0, "1", Value::Null), row(1, "100", json!({"public_key": keys[0]}))];
+        let page = json!({"as_of": 1, "items": rows}).to_string();
+        let stub = Stub::start(vec![(200, page.as_str()); 4]);
+        let client = client_of(&[&stub]);
+        let wallet = Wallet { client: &client, keys: &keys, asset };
+        let held = wallet.read(None, Room::beside(0, 1), Height(0)).unwrap();
+        assert_eq!([&held.own, &held.shared, &held.locked].map(|it| sum(it)), [100, 0, 0]);
+        assert_eq!(client.spendable(&keys, &asset).unwrap(), 100);
+        assert_eq!(client.spendable_alone(keys[0], &asset).unwrap(), 100);
+        assert_eq!(sum(&client.spendable_from_state(&keys, &asset).unwrap()), 100);
+    }
 
     #[test]
     fn a_listed_output_is_spent_only_as_its_transaction_has_it() {
