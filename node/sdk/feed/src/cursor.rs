@@ -167,6 +167,10 @@ impl Cursor {
         let (ledger, from) = (self.ledger.clone(), self.position.height.next());
         let (source, known) =
             (&ledger.sources[at], self.greatest_height(&ledger.tips.borrow(), Some(at)));
+        // Former validators can certify blocks before the checkpoint.
+        if ledger.trust.checkpoint().is_some_and(|it| from <= it.block.height) {
+            source.check_checkpoint().await?;
+        }
         let page = self.download(at, wait).await?;
         let (head, headers) = source.outline(&page)?;
         self.check_order(head.as_ref(), &headers)?;

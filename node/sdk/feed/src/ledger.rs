@@ -52,7 +52,7 @@ pub(crate) type Tips = Vec<Option<Result<Position, Fault>>>;
 /// Which recoveries count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recoveries {
-    /// Those that the trust file names, or that lie before its checkpoint.
+    /// Those that the trust file names.
     Confirmed,
     /// All that a quorum of member keys has signed.
     Signed,
@@ -270,11 +270,8 @@ impl Ledger {
 
     /// Fails if a position rests on a recovery that does not count.
     pub(crate) fn confirm(&self, position: &Position) -> Result<(), SinkError> {
-        let checkpoint = self.trust.checkpoint().map_or(Height(0), |it| it.block.height);
         let counts = |it: &&BlockReference| {
-            self.recoveries == Recoveries::Signed
-                || it.height <= checkpoint
-                || self.trust.recoveries().contains(it)
+            self.recoveries == Recoveries::Signed || self.trust.blocks().any(|named| named == **it)
         };
         let Some(recovery) = position.membership.recoveries.iter().find(|it| !counts(it)) else {
             return Ok(());

@@ -44,9 +44,25 @@ impl Source {
     }
 
     /// The last block of this source. With `beyond`, it first waits for a block after that height.
+    ///
+    /// A source without the checkpoint has no tip, so its chain is never taken for a restored one.
     pub(crate) async fn tip(&self, beyond: Option<Height>) -> Result<Position, Fault> {
         let (from, wait) = beyond.map_or((Height(1), Duration::ZERO), |it| (it.next(), WAIT));
-        self.head(format!("from={from}"), wait).await
+        let tip = self.head(format!("from={from}"), wait).await?;
+        match self.trust.checkpoint().map(|it| it.block.height) {
+            Some(checkpoint) if tip.height < checkpoint => Err(Fault::Lagging(checkpoint)),
+            _ => self.check_checkpoint().await.map(|()| tip),
+        }
+    }
+
+    /// Fails unless this source has the block of the checkpoint. If it has pruned that block, only the
+    /// validators and the recoveries of its later headers are compared with the trust file.
+    pub(crate) async fn check_checkpoint(&self) -> Result<(), Fault> {
+        let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
+        match self.position_at(checkpoint.block.height).await {
+            Ok(_) | Err(Fault::Pruned(_)) => Ok(()),
+            Err(fault) => Err(fault),
+        }
     }
 
     pub(crate) async fn position_at(&self, height: Height) -> Result<Position, Fault> {

@@ -241,6 +241,55 @@ async fn a_trust_file_decides_which_recoveries_and_branches_count() {
     }
 }
 
+/// Trusts the last block of a chain as its checkpoint.
+fn checkpoint_at_end(chain: &Chain) -> Trust {
+    let mut trust = Trust::of(Arc::clone(&chain.genesis));
+    let block = chain.blocks.last().unwrap().header.reference();
+    let validators = Arc::clone(chain.federation.set());
+    trust.set_checkpoint(Checkpoint { block, validators }).unwrap();
+    trust
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_leaves_the_chain_before_the_checkpoint_is_passed_over() {
+    let early = Chain::new(3).grown(1);
+    let changed = early.grown(2).with_new_keys();
+    let (trust, chain) = (checkpoint_at_end(&changed.grown(1)), changed.grown(3));
+    let (position, end) = (end_of(&changed.grown(2)).await, end_of(&chain).await);
+    for (forged, kind) in [
+        (early.later().recovered().grown(1), "invalid"),
+        (early.later().recovered().grown(9), "invalid"),
+        (early.later().grown(1), "lagging"),
+        (changed.later().grown(9), "invalid"),
+    ] {
+        let (forger, honest) = (Node::honest(&forged), Node::honest(&chain));
+        for after in [None, Some(&position)] {
+            let sink =
+                TestSink::trusting(&[&forger, &honest], trust.clone(), Recoveries::Confirmed);
+            sink.assert_reads(after, &chain).await;
+            assert!(sink.faults(kind) > 0, "{kind}");
+            assert_eq!(sink.context.ledger.tip().await.as_ref(), Ok(&end));
+
+            // As the only source it gives neither a block nor a reason to rewind.
+            let mut sink = TestSink::trusting(&[&forger], trust.clone(), Recoveries::Confirmed);
+            sink.context.rewind = true;
+            let mut feed = sink.context.follow(after.unwrap_or(&sink.context.ledger.beginning()));
+            assert!(timeout(MINUTE, feed.next()).await.is_err());
+            assert_eq!(sink.context.reporter.status().state, SinkState::Failing);
+            assert!(sink.context.ledger.last_common_with(&position).await.is_err());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_after_the_checkpoint_is_noticed() {
+    let kept = Chain::new(3).grown(2);
+    let (lost, node) = (end_of(&kept.grown(2)).await, Node::honest(&kept.later().grown(1)));
+    let sink = TestSink::trusting(&[&node], checkpoint_at_end(&kept), Recoveries::Confirmed);
+    let restored = SinkError::Restored { height: Height(4), common: Some(Height(2)) };
+    assert_eq!(sink.read(Some(&lost)).await.1, Some(restored));
+}
+
 #[tokio::test(start_paused = true)]
 async fn rewind_does_not_cover_a_later_restore() {
     let kept = Chain::new(3).grown(1);

@@ -10,6 +10,7 @@ use cairn_ledger::{
     execution::Outcome,
     federation::FederationTip,
     ids::TransactionId,
+    recovery::is_recovery,
     refusal::RecordedRefusal,
     transaction::Parsed,
     trust::{Trust, TrustError},
@@ -85,12 +86,22 @@ impl Voters {
             let why = format!("its chain lacks the recovery {missed} of the trust file");
             return Err(Fault::in_block(height, why));
         }
-        match trust.checkpoint().filter(|it| (*changed..height).contains(&it.block.height)) {
-            Some(it) if it.validators != self.set => {
-                Err(Fault::invalid(TrustError::OtherValidators(it.block.height)))
-            }
-            _ => Ok(()),
+        let Some(checkpoint) = trust.checkpoint() else { return Ok(()) };
+        // The file names every recovery up to its checkpoint, so any other one begins another branch.
+        let own = is_recovery(header).then(|| header.reference());
+        let mut early =
+            recoveries.iter().copied().chain(own).filter(|it| it.height <= checkpoint.block.height);
+        if let Some(other) = early.find(|it| trust.blocks().all(|named| named != *it)) {
+            let why = format!(
+                "its chain has the recovery {other} before the checkpoint, and the trust file does not name it"
+            );
+            return Err(Fault::in_block(height, why));
         }
+        let follows_checkpoint = (*changed..height).contains(&checkpoint.block.height);
+        if follows_checkpoint && checkpoint.validators != self.set {
+            return Err(Fault::invalid(TrustError::OtherValidators(checkpoint.block.height)));
+        }
+        Ok(())
     }
 
     /// Verifies a block apart from its parent, and becomes the validators after it.
