@@ -19,6 +19,7 @@
 //! | source | a false block | One round trip a minute: the certificate and the header prove every byte. |
 //! | source | a late block, or none | Its turns take three times the usual time and 40 ms, until it is passed over. |
 //! | source | a low height | None: the observer is current only by a quorum. |
+//! | replaced machine | its old height | None: it lacks the consensus key that the observer's chain names. |
 //! | source | a high height | The same as by not answering. |
 //! | source | false addresses | The observer dials one more address for each validator. It judges by the key there. |
 //! | source | dropping transactions | They go to the next validator after three seconds. Only a block decides them. |

@@ -4,6 +4,9 @@
 //! later, and each named a block of the observer as its last. That quorum shares a correct validator with
 //! every other quorum. So the observer has every block that a quorum had stored at `t`.
 //!
+//! A source speaks for a validator only after it has shown the consensus key that the observer's own chain
+//! names. A replaced machine has the member key too, and may not know that it was replaced.
+//!
 //! A report counts from the time of its request. One that waited in a buffer, or for a stopped process,
 //! is therefore old when it is read.
 
@@ -22,7 +25,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-use crate::wire::Report;
+use crate::wire::{Report, SignedConfirmation};
 
 /// A source has stopped answering if its last report was requested so long ago.
 const SILENT_AFTER: Duration = Duration::from_secs(3);
@@ -58,8 +61,10 @@ pub(crate) struct Claim {
 /// The process at one address.
 #[derive(Debug, Default)]
 pub(crate) struct Source {
-    /// The key that it proved last.
+    /// The member key that it proved last.
     pub(crate) key: Option<PublicKey>,
+    /// The consensus key whose signature it has sent on this connection.
+    pub(crate) consensus_key: Option<PublicKey>,
     /// Its newest report on this connection.
     pub(crate) last: Option<Claim>,
     /// The blocks that it has sent.
@@ -153,6 +158,19 @@ impl Sources {
     pub(crate) fn connected(&mut self, address: &str, key: PublicKey) {
         let source = self.all.entry(address.to_owned()).or_default();
         (source.key, source.confirmed, source.disconnected) = (Some(key), None, None);
+        source.consensus_key = None;
+    }
+
+    /// Notes the consensus key of a source, if the key of its validator has signed the confirmation.
+    pub(crate) fn signed(&mut self, address: &str, confirmation: &SignedConfirmation) {
+        let Some(source) = self.all.get_mut(address) else { return };
+        let own =
+            (0..).zip(self.set.validators()).find(|(_, it)| Some(it.member_key) == source.key);
+        if let Some((peer, validator)) = own
+            && confirmation.is_by(&self.set, peer)
+        {
+            (source.consensus_key, source.confirmed) = (Some(validator.consensus_key), None);
+        }
     }
 
     pub(crate) fn disconnected(&mut self, address: &str, fault: Fault) {
@@ -182,7 +200,9 @@ impl Sources {
 
     fn settle(&mut self, now: Duration) {
         self.all.values_mut().for_each(|source| source.settle(&self.recent, now));
-        self.current_at = self.current_at.max(self.greatest(self.confirms, |it| it.confirmed));
+        let confirmed =
+            self.greatest(self.confirms, |it| it.confirmed.filter(|_| self.has_key(it)));
+        self.current_at = self.current_at.max(confirmed);
     }
 
     /// The height of the observer.
@@ -208,7 +228,7 @@ impl Sources {
 
     /// Whether validators that vote and answer are a quorum.
     pub(crate) fn reaches_quorum(&self, now: Duration) -> bool {
-        self.greatest(is_quorum, |it| it.report(now)?.votes.then_some(())).is_some()
+        self.greatest(is_quorum, |it| self.report(it, now)?.votes.then_some(())).is_some()
     }
 
     /// The greatest value that validators with enough power reach. Each counts once, however many
@@ -234,6 +254,16 @@ impl Sources {
     /// The validator whose key a source has.
     pub(crate) fn validator(&self, source: &Source) -> Option<&Validator> {
         self.set.validators().iter().find(|it| Some(it.member_key) == source.key)
+    }
+
+    /// Whether a source has shown the consensus key with which its validator votes on the next block.
+    pub(crate) fn has_key(&self, source: &Source) -> bool {
+        self.validator(source).is_some_and(|it| Some(it.consensus_key) == source.consensus_key)
+    }
+
+    /// As [`Source::report`], but a source without the key of its validator does not vote.
+    pub(crate) fn report(&self, source: &Source, now: Duration) -> Option<Report> {
+        source.report(now).map(|it| Report { votes: it.votes && self.has_key(source), ..it })
     }
 
     /// Why a source is asked only when no other one serves.

@@ -7,14 +7,16 @@ use cairn_ledger::{
     federation::Observer,
     ids::{BlockId, Height, PublicKey},
     quorum::includes_correct,
+    signature::SigningKey,
 };
 use cairn_store::testing::Federation;
+use cairn_verifier::read::Confirmation;
 
 use crate::{
     Writer,
     sources::{Claim, Sources},
     turns::{Turns, Undelivered},
-    wire::{Report, Request},
+    wire::{Report, Request, SignedConfirmation},
 };
 
 /// Times are in milliseconds.
@@ -77,11 +79,20 @@ fn claim(asked: u64, height: u64) -> Claim {
     Claim { asked: ms(asked), report }
 }
 
+/// The source at an address answers a request for a confirmation.
+fn sign(sources: &mut Sources, address: &str, key: &SigningKey) {
+    let statement = Confirmation { height: 0, time_ms: 0 };
+    let signature = key.sign(&statement.sign_bytes(&sources.set.chain().0));
+    sources.signed(address, &SignedConfirmation { statement, signature });
+}
+
 fn connected() -> Sources {
-    let set = Arc::clone(Federation::new(4).genesis.set());
+    let Federation { genesis, keys } = Federation::new(4);
+    let set = Arc::clone(genesis.set());
     let mut sources = Sources::new((Height(0), id(0)), Arc::clone(&set));
     for (at, validator) in set.validators().iter().enumerate() {
         sources.connected(&at.to_string(), validator.member_key);
+        sign(&mut sources, &at.to_string(), &keys[at]);
     }
     sources
 }
@@ -252,11 +263,42 @@ fn only_a_third_validator_that_votes_on_this_branch_completes_a_quorum() {
     for (key, third, expected, why) in table {
         let mut sources = connected();
         sources.connected("third", key);
+        for consensus_key in &Federation::new(4).keys {
+            sign(&mut sources, "third", consensus_key);
+        }
         for (address, report) in [("0", report), ("1", report), ("third", third)] {
             sources.reported(address, Claim { asked: ms(5), report }, ms(9));
         }
         assert_eq!(sources.current_at(), expected.then_some(ms(5)), "{why}");
     }
+}
+
+#[test]
+fn a_replaced_machine_completes_no_quorum() {
+    let (mut sources, old) = (connected(), Federation::new(4).keys);
+    let (new, mut validators) =
+        (SigningKey::from_seed([77; 32]), sources.set.validators().to_vec());
+    validators[2].consensus_key = new.public();
+    let set = Arc::new(sources.set.with(validators).unwrap());
+    sources.stored(id(1), &set, ms(1));
+    let confirm = |sources: &mut Sources, third: &str, asked: u64| {
+        for address in ["0", "1", third] {
+            sources.reported(address, claim(asked, 1), ms(asked));
+        }
+        (sources.current_at(), sources.reaches_quorum(ms(asked)))
+    };
+    assert_eq!(confirm(&mut sources, "2", 2), (None, false), "it has shown the earlier key");
+    for key in &old {
+        sign(&mut sources, "2", key);
+    }
+    assert_eq!(confirm(&mut sources, "2", 3), (None, false), "it signs with other keys");
+
+    let member_key = set.validators()[2].member_key;
+    sources.connected("new", member_key);
+    sign(&mut sources, "new", &new);
+    assert_eq!(confirm(&mut sources, "new", 4), (Some(ms(4)), true));
+    sources.connected("new", member_key);
+    assert_eq!(confirm(&mut sources, "new", 5), (Some(ms(4)), false), "another connection");
 }
 
 #[test]

@@ -10,7 +10,11 @@ use cairn_chain::{
     fetch::{BlockSource, Fetch, MANY_BLOCKS},
     shell::{CertifiedHeader, highest_of_a_quorum},
 };
-use cairn_ledger::ids::{Height, PublicKey};
+use cairn_ledger::{
+    encoding::Reader,
+    genesis::Validator,
+    ids::{Height, PublicKey},
+};
 use cairn_mesh::{AskError, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -24,7 +28,7 @@ use crate::{
     AddressBook, LocalLedger,
     addresses::Addresses,
     sources::{Claim, Fault, Source, Sources},
-    wire::{Report, Request},
+    wire::{Report, Request, SignedConfirmation},
 };
 
 /// The timeout of a request. On a thin connection its answer waits behind a block.
@@ -160,14 +164,16 @@ impl Upstream {
     async fn ask_quorum(&self) -> Option<Height> {
         let query = &self.ledger.query;
         let set = Arc::clone(&query.history().epoch().set);
-        let ask = |peer: Peer, key: PublicKey| async move {
-            let request = Request::Report(Height(0));
-            let answer = self.ask(&self.address_of(key)?, &request, PROMPTLY).await?.ok()?;
+        let ask = |peer: Peer, address: Option<String>| async move {
+            let (address, request) = (address?, Request::Report(Height(0)));
+            let answer = self.ask(&address, &request, PROMPTLY).await?.ok()?;
             let report = Report::decode(&answer).ok().filter(|it| it.votes)?;
             Some((peer, Height(report.height.0.saturating_add(report.is_deciding.into()))))
         };
-        let mut answers: FuturesUnordered<_> =
-            (0..).zip(set.validators()).map(|(peer, it)| ask(peer, it.member_key)).collect();
+        let mut answers: FuturesUnordered<_> = (0..)
+            .zip(set.validators())
+            .map(|(peer, it)| ask(peer, self.address_of_voter(it)))
+            .collect();
         let mut heard = Vec::new();
         loop {
             let found = highest_of_a_quorum(&set, &heard);
@@ -259,19 +265,47 @@ impl Upstream {
     pub(crate) fn validators(&self, select: fn(&Report) -> bool) -> Vec<(String, String)> {
         let (sources, now) = (self.sources.lock(), self.now());
         let selected = sources.all.iter().filter_map(|(address, source)| {
-            source.report(now).filter(select)?;
+            sources.report(source, now).filter(select)?;
             Some((sources.validator(source)?.name.clone(), address.clone()))
         });
         selected.collect()
     }
 
-    /// Of two processes with one member key, the one that votes is preferred.
+    /// Of two processes with one member key, the one that votes with the registered key is preferred.
     fn address_of(&self, key: PublicKey) -> Option<String> {
         let sources = self.sources.lock();
         let own = sources.all.iter().filter(|(_, source)| source.key == Some(key));
-        let best =
-            own.filter_map(|(at, it)| Some((it.last?.report.votes, it.last?.asked, at))).max();
+        let ranked = own.filter_map(|(at, source)| {
+            let Claim { asked, report } = source.last?;
+            Some((report.votes && sources.has_key(source), asked, at))
+        });
+        let best = ranked.max();
         Some(best?.2.clone())
+    }
+
+    /// The address of the process that has shown the consensus key of a validator.
+    fn address_of_voter(&self, validator: &Validator) -> Option<String> {
+        let address = self.address_of(validator.member_key)?;
+        let shown = self.sources.lock().all.get(&address)?.consensus_key;
+        (shown == Some(validator.consensus_key)).then_some(address)
+    }
+
+    /// Asks a validator for a signature, unless it has shown the consensus key that the chain names.
+    async fn ask_for_key(&self, address: &str) {
+        let is_due = {
+            let sources = self.sources.lock();
+            let source = sources.all.get(address);
+            source.is_some_and(|it| sources.validator(it).is_some() && !sources.has_key(it))
+        };
+        if !is_due {
+            return;
+        }
+        let request = Request::SignRead(Bytes::from_static(SignedConfirmation::REQUEST));
+        let Some(Ok(answer)) = self.ask(address, &request, ANSWER_WITHIN).await else { return };
+        let confirmation = SignedConfirmation::read(&mut Reader::new("confirmation", &answer));
+        if let Ok(confirmation) = confirmation {
+            self.sources.lock().signed(address, &confirmation);
+        }
     }
 
     async fn keep_dialling(self: Arc<Self>, address: String) {
@@ -311,6 +345,9 @@ impl Upstream {
             let Some(report) = answer.and_then(|it| Report::decode(&it.ok()?).ok()) else {
                 return (SourceState::Unreachable, "the connection has ended".to_owned());
             };
+            if report.votes {
+                self.ask_for_key(address).await;
+            }
             self.sources.lock().reported(address, Claim { asked, report }, self.now());
             if report.height > self.ledger.query.height() || wanted == Height(0) {
                 self.ahead.notify_one();

@@ -9,7 +9,11 @@ use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
     limits::{BATCH_TRANSACTIONS_MAX, TRANSACTION_BYTES_MAX},
+    signature::{Claim, holds},
+    validator_set::ValidatorSet,
 };
+use cairn_mesh::Peer;
+use cairn_verifier::read::Confirmation;
 
 /// How long a validator holds a request for a block that it lacks.
 pub(crate) const BLOCKS_WAIT: Duration = Duration::from_secs(2);
@@ -88,7 +92,8 @@ pub struct Report {
     pub height: Height,
     /// The id of that block.
     pub block: BlockId,
-    /// Whether it votes. One that has lost its volume does not, and its height proves nothing.
+    /// Whether it votes. One that has lost its volume does not, and its height proves nothing. A machine
+    /// that was replaced while it was cut off still says that it does.
     pub votes: bool,
     /// Whether it may have precommitted the next block.
     pub is_deciding: bool,
@@ -111,5 +116,41 @@ impl Report {
         let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
         let [votes, is_deciding, takes_writes] = reader.array::<3>()?.map(|flag| flag != 0);
         Ok(Self { height, block, votes, is_deciding, takes_writes })
+    }
+}
+
+/// A validator's confirmation of its height, for a certified read. It also shows an observer which
+/// consensus key the validator has.
+#[derive(Clone, Copy, Debug)]
+pub struct SignedConfirmation {
+    /// The height and the time.
+    pub statement: Confirmation,
+    /// The signature of the consensus key.
+    pub signature: [u8; 64],
+}
+
+impl SignedConfirmation {
+    /// The request for it. An observer sends it in [`Request::SignRead`].
+    pub const REQUEST: &[u8] = &[0];
+
+    /// The bytes that are sent.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.u64(self.statement.height).u64(self.statement.time_ms).raw(&self.signature);
+        writer.finish()
+    }
+
+    /// Reads what [`Self::encode`] has written.
+    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let statement = Confirmation { height: reader.u64()?, time_ms: reader.u64()? };
+        Ok(Self { statement, signature: reader.array()? })
+    }
+
+    /// Whether the consensus key of this validator has signed it.
+    pub fn is_by(&self, set: &ValidatorSet, validator: Peer) -> bool {
+        let (message, signature) = (self.statement.sign_bytes(&set.chain().0), self.signature);
+        let validator = set.validators().get(usize::from(validator));
+        validator
+            .is_some_and(|it| holds(&Claim { key: it.consensus_key, message: &message, signature }))
     }
 }

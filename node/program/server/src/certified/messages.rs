@@ -13,7 +13,8 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mesh::Peer;
-use cairn_verifier::read::{Confirmation, Question};
+pub(super) use cairn_observer::wire::SignedConfirmation;
+use cairn_verifier::read::Question;
 
 pub(super) enum ReadRequest {
     /// The answer is a [`SignedConfirmation`].
@@ -37,16 +38,10 @@ pub(super) struct ConfirmedRead {
 /// Confirmations by the indexes of their validators.
 pub(super) type Confirmations = BTreeMap<Peer, SignedConfirmation>;
 
-#[derive(Clone, Copy)]
-pub(super) struct SignedConfirmation {
-    pub(super) statement: Confirmation,
-    pub(super) signature: [u8; 64],
-}
-
 impl ReadRequest {
     pub(super) fn encode(&self) -> Bytes {
         let read = match self {
-            Self::Confirm => return Bytes::from_static(&[0]),
+            Self::Confirm => return Bytes::from_static(SignedConfirmation::REQUEST),
             Self::Sign(read) => read,
             Self::Erasure(it) => {
                 return [&[2][..], &it.chain.0, &it.erasure.0, &it.challenge.0].concat().into();
@@ -96,23 +91,6 @@ impl ConfirmedRead {
             confirmations.insert(reader.u16()?, SignedConfirmation::read(reader)?);
         }
         Ok(Self { latest, question, confirmations })
-    }
-}
-
-impl SignedConfirmation {
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
-        writer.u64(self.statement.height).u64(self.statement.time_ms).raw(&self.signature);
-        writer.finish()
-    }
-
-    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let statement = Confirmation { height: reader.u64()?, time_ms: reader.u64()? };
-        Ok(Self { statement, signature: reader.array()? })
-    }
-
-    pub(super) fn is_by(&self, set: &ValidatorSet, validator: Peer) -> bool {
-        has_signed(set, validator, &self.statement.sign_bytes(&set.chain().0), self.signature)
     }
 }
 
