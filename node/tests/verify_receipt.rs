@@ -154,6 +154,7 @@ fn several_files_are_judged_one_by_one() {
         "block        height 12, index 2\n",
         "time         Tue, 14 Nov 2023 22:13:20 GMT\n",
         "signed by    member-0, member-2, member-3 (3 of 4 voting power)\n",
+        "rests on     the genesis: a quorum of its validators",
     ] {
         assert!(said.out.contains(piece), "{piece}\nin:\n{}", said.out);
     }

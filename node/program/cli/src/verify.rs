@@ -1,5 +1,6 @@
 //! `cairn verify`: verifies proofs; the only trusted input is a trust file or a genesis.
 
+mod basis;
 mod file;
 mod read;
 mod summary;
@@ -10,16 +11,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{
-    exit::{ExitCode, Failure},
-    text::without_mark,
-};
+use cairn_base::{exit::Failure, text::without_mark};
 use cairn_tables::json::Json;
 use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 use clap::Subcommand;
 use serde_json::Value;
 
-use self::summary::Content;
+use self::{basis::Basis, summary::Content};
 use crate::{
     console::{
         Output,
@@ -97,19 +95,15 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 
 /// Reads a trust file or a genesis for the verifier.
 pub(super) fn read_trust(genesis: &Path) -> Result<Trust, Failure> {
-    let unsound = |why: &dyn std::fmt::Display| {
-        Failure::new(ExitCode::Genesis, format!("{}: {why}", genesis.display()))
-    };
-    let text = read(genesis).map_err(|why| unsound(&why))?;
-    Trust::read(&text).map_err(|invalid| unsound(&invalid))
+    Ok(Basis::read(genesis)?.0)
 }
 
 fn receipts(files: &[PathBuf], genesis: &Path, output: Output) -> Result<Printed, Failure> {
-    let trust = read_trust(genesis)?;
+    let (trust, basis) = Basis::read(genesis)?;
     let checks: Vec<ReceiptCheck> =
         files.iter().map(|file| ReceiptCheck::on(file, &trust)).collect();
     let bad: Vec<String> = checks.iter().filter_map(ReceiptCheck::complaint).collect();
-    let printed = print_all(&checks);
+    let printed = print_all(&checks, &basis);
     if bad.is_empty() {
         return Ok(printed);
     }
@@ -175,17 +169,19 @@ impl ReceiptCheck {
 }
 
 /// One result for one file, a list for several.
-fn print_all(checks: &[ReceiptCheck]) -> Printed {
+fn print_all(checks: &[ReceiptCheck], basis: &Basis) -> Printed {
     let tables: Vec<String> = checks
         .iter()
-        .filter_map(|check| Some(table(check, check.answer.as_ref().ok()?, checks.len() > 1)))
+        .filter_map(|check| {
+            Some(table(check, check.answer.as_ref().ok()?, basis, checks.len() > 1))
+        })
         .collect();
     let mut json: Vec<Value> = checks.iter().map(ReceiptCheck::json).collect();
     let json = if json.len() == 1 { json.pop() } else { Some(json.into()) };
     Printed { table: tables.join("\n"), json: json.map(Into::into) }
 }
 
-fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
+fn table(check: &ReceiptCheck, proven: &Proven, basis: &Basis, named: bool) -> String {
     let Proven { chain, chain_id: _, transaction_id, outcome, height, index, .. } = proven;
     let Proven { block_id: _, time_ms, signers, signed_power, total_power, .. } = proven;
     let mut fields = Vec::new();
@@ -219,6 +215,7 @@ fn table(check: &ReceiptCheck, proven: &Proven, named: bool) -> String {
     for recovery in &proven.recoveries {
         fields.push(("recovery", format!("{recovery}, which your trust file names")));
     }
+    fields.extend(basis.rows(signers, *signed_power, *total_power));
     Printed::fields(&fields, Value::Null).table
 }
 

@@ -263,7 +263,7 @@ impl Voter<'_> {
             }
             Ok(None) if is_committed => {
                 ended(client, election)?;
-                "\nThe change is in force.\n".to_owned()
+                format!("\nThe change is in force.\n{}", checkpoint_advice(change, &known))
             }
             Ok(None) | Err(_) => String::new(),
         };
@@ -305,6 +305,15 @@ impl Voter<'_> {
             std::thread::sleep(Duration::from_millis(200));
         }
     }
+}
+
+/// What verifiers must do after a change of the validators that were `known`. An address concerns none.
+fn checkpoint_advice(change: &Member, known: &Validators) -> &'static str {
+    if known.validators.contains(&change.validator) {
+        return "";
+    }
+    "Verifiers and sinks need a new checkpoint: until they set one with `cairn trust checkpoint`, a quorum of \
+     the earlier validators can forge receipts and certified reads for them.\n"
 }
 
 /// Names the other elections that propose the change for which a member votes.
@@ -369,4 +378,33 @@ fn ended(client: &Client, election: &Parsed) -> Result<Printed, Failure> {
     }
     let table = format!("Election {id} has ended, and needs no more votes.\n");
     Ok(Printed { table, json: Some(json!({ "election": id, "ended": true }).into()) })
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::ids::Height;
+
+    use super::*;
+
+    #[test]
+    fn every_change_but_that_of_an_address_asks_for_a_new_checkpoint() {
+        let validator = |name: &str, power: u64| Validator {
+            name: name.to_owned(),
+            consensus_key: PublicKey([1; 32]),
+            member_key: PublicKey([2; 32]),
+            power,
+        };
+        let known = Validators {
+            height: Height(1),
+            total_power: 1,
+            quorum: 1,
+            validators: vec![validator("alice", 1)],
+            addresses: Default::default(),
+        };
+        for (name, power, asks) in [("bob", 1, true), ("alice", 2, true), ("alice", 1, false)] {
+            let change = Member { validator: validator(name, power), address: "new:1".to_owned() };
+            let advice = checkpoint_advice(&change, &known);
+            assert_eq!(advice.contains("cairn trust checkpoint"), asks, "{name} with {power}");
+        }
+    }
 }

@@ -9,7 +9,7 @@ use cairn_verifier::{Outcome, Trust};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{ReceiptCheck, read_trust, table};
+use super::{Basis, ReceiptCheck, table};
 use crate::{
     console::{
         pasted::pasted,
@@ -49,7 +49,7 @@ pub(crate) struct Arguments {
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let path = arguments.file.display();
     let fail = |why: String| Failure::general(harmless(&format!("{path}: {why}")));
-    let trust = read_trust(&arguments.genesis)?;
+    let (trust, basis) = Basis::read(&arguments.genesis)?;
     let file =
         attachment(&arguments.file).map_err(|error| fail(format!("cannot be read: {error}")))?;
     let checks = match &arguments.receipt {
@@ -60,7 +60,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let content = format!("{path} has {size} bytes with SHA-256 {sha256}, and is attached to:");
     let (mut tables, mut attachments) = (vec![harmless(&content) + "\n"], Vec::new());
     for check in &checks {
-        let (table, json) = proof(check, &file).map_err(fail)?;
+        let (table, json) = proof(check, &file, &basis).map_err(fail)?;
         tables.push(table);
         attachments.push(json);
     }
@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 }
 
 /// The verdict on a receipt if it proves the file, or why it does not.
-fn proof(check: &ReceiptCheck, file: &File) -> Result<(String, Value), String> {
+fn proof(check: &ReceiptCheck, file: &File, basis: &Basis) -> Result<(String, Value), String> {
     let proven = check.answer.as_ref().map_err(|_| check.complaint().unwrap_or_default())?;
     let (source, content) = (&check.source, &check.content);
     if proven.outcome != Outcome::Committed {
@@ -96,7 +96,7 @@ fn proof(check: &ReceiptCheck, file: &File) -> Result<(String, Value), String> {
     };
     let mut json = proven.to_json();
     (json["name"], json["asset_id"]) = (json!(attached.name), json!(content.asset()));
-    Ok((table(check, proven, false), json))
+    Ok((table(check, proven, basis, false), json))
 }
 
 /// The receipts of the transactions that are said to have the file, at least one. Revoked statements are

@@ -4,11 +4,14 @@ use std::path::PathBuf;
 
 use cairn_base::{clock::unix_ms, exit::Failure};
 use cairn_tables::json::Json;
-use cairn_verifier::read::{Expected, MaxAge, ProvenRead, Question, READ_BYTES_MAX};
+use cairn_verifier::{
+    Trust,
+    read::{Expected, MaxAge, ProvenRead, Question, READ_BYTES_MAX},
+};
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
-use super::{read_trust, read_up_to};
+use super::{Basis, read_up_to};
 use crate::{
     certified::signers,
     console::{
@@ -49,7 +52,8 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
-    let pages = verify(arguments)?;
+    let (trust, basis) = Basis::read(&arguments.genesis)?;
+    let pages = verify(arguments, &trust)?;
     let (first, last) = (&pages[0], &pages[pages.len() - 1]);
     let missing = match (first.is_first_page(), &last.next_cursor) {
         (false, _) => Some("the first page".to_owned()),
@@ -67,6 +71,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
         ("latest block", format!("{} at {}", claim.latest.height, dates::utc(claim.time_ms))),
         ("signed by", signers(first)),
     ];
+    fields.extend(basis.rows(&first.signers, first.signed_power, first.total_power));
     fields.extend(missing.as_ref().map(|page| ("not complete", format!("it lacks {page}"))));
     let results = pages.iter().map(|page| page.claim.result.as_deref());
     fields
@@ -83,8 +88,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     Ok(Printed::fields(&fields, json))
 }
 
-fn verify(arguments: &Arguments) -> Result<Vec<ProvenRead>, Failure> {
-    let (trust, mut pages) = (read_trust(&arguments.genesis)?, Vec::new());
+fn verify(arguments: &Arguments, trust: &Trust) -> Result<Vec<ProvenRead>, Failure> {
+    let mut pages = Vec::<ProvenRead>::new();
     for file in &arguments.files {
         let fail = |why: String| Failure::general(harmless(&format!("{}: {why}", file.display())));
         let text = read_up_to(READ_BYTES_MAX, file).map_err(fail)?;
