@@ -59,7 +59,7 @@ def transfer(ledger: Any, step: Step) -> cairn.Transfer:
     elif amount == "everything":
         fields |= {"to": (), "everything_to": owner}
     asset = step["asset"] if len(step["asset"]) == 64 else ledger.resolve(step["asset"])
-    return cairn.Transfer(asset, retire=step.get("retire", 0), **fields)
+    return cairn.Transfer(asset, retire=step.get("retire", 0), merge_metadata=step.get("merge_metadata"), **fields)
 
 
 def swap(step: Step, paid: str) -> cairn.Swap:

@@ -106,7 +106,8 @@ impl Ledger {
             .shards
             .as_ref()
             .map_or_else(|| self.client.resolve(&name), |all| all.resolve(&name))?;
-        let mut it = Transfer::of(asset).metadata(&step["metadata"]).seals(seals(step)?);
+        let it = Transfer::of(asset).metadata(&step["metadata"]).seals(seals(step)?);
+        let mut it = it.merge_metadata(&step["merge_metadata"]);
         for share in list(&step["to"]) {
             let (owner, amount) = (public(&share[0])?, number(&share[1]));
             it = match step["escrow_until"].as_u64() {

@@ -24,9 +24,9 @@ const draft = ({ to, metadata, key, seal = {}, file }) => ({
 })
 const create = (step) => ({ ...draft(step), data: step.data, class: step.class, issue: step.issue })
 
-async function transfer({ asset: name, retire, escrow_until: until, ...step }) {
+async function transfer({ asset: name, retire, escrow_until: until, merge_metadata: mergeMetadata, ...step }) {
   const [asset, [to, amount]] = [name.length === 64 ? name : await ledger.resolve(name), step.to?.[0] ?? []]
-  const rest = { ...draft({ ...step, to: undefined }), asset, retire: retire && BigInt(retire) }
+  const rest = { ...draft({ ...step, to: undefined }), asset, mergeMetadata, retire: retire && BigInt(retire) }
   if (until) return { ...rest, escrow: { receiver: to, amount: BigInt(amount), until } }
   return amount === 'everything' ? { ...rest, to, amount } : { ...rest, ...draft(step) }
 }

@@ -1,5 +1,6 @@
 // The metadata of a merge or a move that the client makes on its own, where a class requires some. A copy of the
-// payment's metadata would outlast the payment's erasure. So each required field is blank.
+// payment's metadata would outlast the payment's erasure. So the caller gives separate metadata, or each required field
+// is blank.
 import type { Schema } from './definitions.js'
 import { hasCode, PaymentError } from './errors.js'
 import { fieldsOf } from './fields.js'
@@ -8,24 +9,28 @@ import { pathsOf, type Seal } from './seal-paths.js'
 
 const LENGTH_MAX = 65_536
 
-/** Writes without metadata, or else with blank metadata and the part of `seal` that applies to it. */
+/** Writes with `mergeMetadata`; else without metadata; else with blank metadata. */
 export async function withLeastMetadata<T>(
   client: Reads,
-  { asset, seal = {} }: { asset: string; seal?: Seal },
+  { asset, mergeMetadata, seal = {} }: { asset: string; mergeMetadata?: object | null; seal?: Seal },
   write: (metadata?: object, seal?: Seal) => Promise<T>,
 ): Promise<T> {
+  const writeSealed = (metadata: Record<string, unknown>) => {
+    const fields = fieldsOf({ asset: null, metadata })
+    const present = Object.entries(seal).filter(([name]) => pathsOf(name).some((it) => fields.has(it)))
+    return write(metadata, Object.fromEntries(present))
+  }
+  if (Object.keys(mergeMetadata ?? {}).length > 0) return writeSealed(Object(mergeMetadata))
   try {
     return await write()
   } catch (error) {
     if (!hasCode(error, 'CLASS_SCHEMA')) throw error
   }
   const metadata = Object(blank({ ...Object((await classOfAsset(client, asset)).metadata_schema), type: 'object' }))
-  const fields = fieldsOf({ asset: null, metadata })
-  const present = Object.entries(seal).filter(([name]) => pathsOf(name).some((it) => fields.has(it)))
-  return write(metadata, Object.fromEntries(present)).catch((cause) => {
+  return writeSealed(metadata).catch((cause) => {
     const message =
       'the shares have to be merged or moved first, and their class requires metadata that cannot be blank: ' +
-      'transfer or move them to yourself, up to 100 outputs at a time and with metadata of your choice'
+      'give a transfer or a move mergeMetadata, or first transfer or move them to yourself'
     throw hasCode(cause, 'CLASS_SCHEMA') ? new PaymentError(message, { code: 'NEEDS_METADATA', cause }) : cause
   })
 }

@@ -28,6 +28,8 @@ export interface Move extends Omit<WriteOptions, 'files'> {
   amount: bigint | 'everything'
   /** How long a call waits for a hop. The default is a minute. */
   timeoutMs?: number
+  /** For the merges that have to come first. */
+  mergeMetadata?: object | null
 }
 
 /** A move whose lock is committed. */
@@ -43,12 +45,13 @@ export interface Moved {
 
 /** Checks the options, and adds a random idempotency key, with which signing again is safe. */
 export function checkedMove(move: Move): Move & { idempotencyKey: string } {
-  checkOptions(move, ['asset', 'toLedger', 'to', 'amount', 'until', 'timeoutMs', 'idempotencyKey', 'metadata', 'seal'])
+  const own = ['asset', 'toLedger', 'timeoutMs', 'mergeMetadata']
+  checkOptions(move, [...own, 'to', 'amount', 'until', 'idempotencyKey', 'metadata', 'seal'])
   const { asset, toLedger, to, amount, timeoutMs, idempotencyKey = randomSalt() } = move
   if (!asset || !toLedger || !to) throw new TypeError('a move needs asset, toLedger, to and amount')
   if (!((timeoutMs ?? 0) >= 0)) throw new TypeError('timeoutMs is in milliseconds')
   outputOf({ to, amount: amount === 'everything' ? 1n : amount })
-  return { ...checkedWrite(move, ['asset', 'toLedger', 'timeoutMs']), toLedger: toLedger.toLowerCase(), idempotencyKey }
+  return { ...checkedWrite(move, own), toLedger: toLedger.toLowerCase(), idempotencyKey }
 }
 
 export async function lock(

@@ -8,7 +8,7 @@ import { instantMs } from './times.js'
 export type Deadline = number | Date | string
 
 export const OF_CREATIONS = ['data', 'class', 'issue', 'about', 'parents']
-export const OF_TRANSFERS = ['asset', 'retire', 'escrow', 'spend']
+export const OF_TRANSFERS = ['asset', 'retire', 'escrow', 'spend', 'mergeMetadata']
 const OF_WRITES = ['to', 'amount', 'shares', 'metadata', 'idempotencyKey', 'until', 'files', 'seal']
 
 /** A copy with all members as its own. A spread would lose those that are inherited, or getters of a class. */

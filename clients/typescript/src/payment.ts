@@ -6,7 +6,7 @@ import { InvalidAnswer, PaymentError, unlessPruned } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
-import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_TRANSFERS } from './options.js'
+import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_TRANSFERS, ownMetadata } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
@@ -38,6 +38,8 @@ export interface Transfer extends WriteOptions {
   escrow?: { receiver: PublicKey; amount: bigint; until: Deadline }
   /** Spends exactly these outputs. The same call then makes the same transaction. */
   spend?: readonly OutputReference[]
+  /** For the merges and moves that have to come first. An erasure of the payment leaves it. */
+  mergeMetadata?: object | null
 }
 
 export class Payment {
@@ -248,7 +250,9 @@ export class Payment {
 }
 
 export function checkedTransfer(transfer: Transfer): Transfer {
-  return checkedWrite(transfer, OF_TRANSFERS)
+  const checked = checkedWrite(transfer, OF_TRANSFERS)
+  if (checked.mergeMetadata !== undefined) checked.mergeMetadata = ownMetadata(checked.mergeMetadata)
+  return checked
 }
 
 export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {

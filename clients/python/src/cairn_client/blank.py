@@ -1,9 +1,10 @@
 """The metadata of a merge or a move that the client makes on its own, where a class requires some.
 
-A copy of the payment's metadata would outlast the payment's erasure. So each required field is blank.
+A copy of the payment's metadata would outlast the payment's erasure. So the caller gives separate metadata,
+or each required field is blank.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from . import reads
@@ -14,14 +15,26 @@ from .errors import PaymentError, Rejected
 from .fields import fields_of
 from .seal_paths import Seal, paths_of
 from .session import Session
+from .terms import own_metadata
 
 _LENGTH_MAX = 65_536
 
 
 def with_least_metadata(
-    session: Session, asset: str, seal: Seal, write: Callable[[Json | None, Seal], Flow[T]]
+    session: Session,
+    asset: str,
+    given: Mapping[str, Any] | None,
+    seal: Seal,
+    write: Callable[[Json | None, Seal], Flow[T]],
 ) -> Flow[T]:
-    """Write without metadata, or else with blank metadata and the part of `seal` that applies to it."""
+    """Write with the given metadata; else without any; else with blank metadata."""
+
+    def write_sealed(metadata: Json) -> Flow[T]:
+        paths = fields_of({"asset": None, "metadata": metadata}).keys()
+        return write(metadata, {name: it for name, it in seal.items() if paths & paths_of(name)})
+
+    if own := own_metadata(given):
+        return (yield from write_sealed(own))
     try:
         return (yield from write(None, {}))
     except Rejected as error:
@@ -29,15 +42,14 @@ def with_least_metadata(
             raise
     definition = yield from reads.class_of_asset(session, asset)
     metadata = _blank(keywords(definition.get("metadata_schema")) | {"type": "object"})
-    paths = fields_of({"asset": None, "metadata": metadata}).keys()
     try:
-        return (yield from write(metadata, {name: it for name, it in seal.items() if paths & paths_of(name)}))
+        return (yield from write_sealed(metadata))
     except Rejected as error:
         if error.code != "CLASS_SCHEMA":
             raise
         raise PaymentError(
             "the shares have to be merged or moved first, and their class requires metadata that cannot be blank: "
-            "transfer or move them to yourself, up to 100 outputs at a time and with metadata of your choice",
+            "give a transfer or a move `merge_metadata`, or first transfer or move them to yourself",
             "NEEDS_METADATA",
         ) from error
 

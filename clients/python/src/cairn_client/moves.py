@@ -47,6 +47,7 @@ class Move:
     seal: Seal = field(default_factory=dict)
     until: Deadline | None = None
     timeout: float = 60
+    merge_metadata: Mapping[str, Any] | None = None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "to", checked_condition(self.to))
@@ -144,6 +145,7 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
         to=[(move.to, move.amount)] if move.amount else (),
         everything_to=None if move.amount else move.to,
         metadata=move.metadata,
+        merge_metadata=move.merge_metadata,
         seal=move.seal,
         idempotency_key=move.idempotency_key,
     )

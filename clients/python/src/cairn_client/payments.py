@@ -3,8 +3,9 @@
 import random
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
+from typing import Any
 
 from . import reads
 from .addresses import public_key
@@ -51,6 +52,7 @@ class Transfer(Draft):
     """A payment. `retire` is an amount that leaves circulation; `spend` names the inputs.
 
     `everything_to` gets all that the keys can spend, or all of `spend`.
+    `merge_metadata` is for the merges and moves that have to come first.
     """
 
     asset: str
@@ -59,6 +61,7 @@ class Transfer(Draft):
     retire: int = 0
     escrow: Escrow | None = None
     spend: Sequence[OutputReference] = _ANY_OUTPUTS
+    merge_metadata: Mapping[str, Any] | None = None
 
 
 def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
@@ -179,7 +182,9 @@ class _Payment:
             return (yield from sign_and_send(session, protection.apply(merge), keys))
 
         try:
-            yield from with_least_metadata(session, asset, self.transfer.seal, send)
+            yield from with_least_metadata(
+                session, asset, self.transfer.merge_metadata, self.transfer.seal, send
+            )
         except OutcomeUnknown as error:
             raise Transient(f"a merge of outputs before the payment failed: {error}") from error
 
@@ -202,6 +207,7 @@ def payment_of(
     is_keyed: bool = True,
     lock: Json | None = None,
 ) -> Flow[_Payment]:
+    own_metadata(transfer.merge_metadata)
     # Named outputs identify a payment by themselves.
     if is_keyed and not transfer.spend:
         transfer = with_key(transfer)

@@ -99,7 +99,7 @@ export class ShardedWallet {
 
   /** Moves shares, and returns when they have arrived. Vouchers go through their home, in two hops. */
   async move(given: ShardMove): Promise<Moved[]> {
-    const { from, ...wanted } = ownOptions(given, ['asset', 'toLedger', 'timeoutMs', 'from'])
+    const { from, ...wanted } = ownOptions(given, ['asset', 'toLedger', 'timeoutMs', 'mergeMetadata', 'from'])
     const move = checkedMove(wanted)
     const home = await this.shards.home(move.asset)
     // A wrong name must not leave the shares half way.
@@ -194,10 +194,10 @@ export class ShardedWallet {
   async #moveFirst(part: ShardMove, payment: Transfer): Promise<Moved[]> {
     const [home, asset] = await locate(this.#set, part.asset)
     // A payment that cannot be sealed must not move shares.
-    await Payment.of(home, { ...ownMembers(payment), asset }, this.#keys, {})
+    const { transfer } = await Payment.of(home, { ...ownMembers(payment), asset }, this.#keys, {})
     try {
-      return await withLeastMetadata(home, { asset, seal: payment.seal }, (metadata, seal) =>
-        this.move({ ...part, metadata, seal }),
+      return await withLeastMetadata(home, transfer, (metadata, seal) =>
+        this.move({ ...part, metadata, mergeMetadata: transfer.mergeMetadata, seal }),
       )
     } catch (cause) {
       // Another payment was faster, and this one finds out what is left.

@@ -37,7 +37,7 @@ pub(super) use self::{
     quantity::Quantity,
     sending::{Sending, Wait, send, send_advising, sent_as},
     show::{owners, required_signers, signers_of},
-    writing::{Annotations, Delivery, placed},
+    writing::{Annotations, Delivery, Merges, placed},
 };
 use crate::{
     console::{pasted::pasted, print::Printed},

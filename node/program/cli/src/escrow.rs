@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::{
     accounts::when_indexed,
     asset::{
-        Annotations, Delivery, Idempotency, Quantity, Sending, json_text, only_signer,
+        Annotations, Delivery, Idempotency, Merges, Quantity, Sending, json_text, only_signer,
         send_advising,
     },
     certified::ReadSource,
@@ -60,6 +60,8 @@ pub(super) struct Create {
     signer: Signer,
     #[command(flatten)]
     annotations: Annotations,
+    #[command(flatten)]
+    merges: Merges,
     #[command(flatten)]
     idempotency: Idempotency,
     #[command(flatten)]
@@ -110,8 +112,17 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 }
 
 fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
-    let Create { quantity, to, until, signer, annotations, idempotency, delivery, connection } =
-        arguments;
+    let Create {
+        quantity,
+        to,
+        until,
+        signer,
+        annotations,
+        merges,
+        idempotency,
+        delivery,
+        connection,
+    } = arguments;
     let (ledgers, key) = (Ledgers::open(connection, context)?, only_signer(signer, context)?);
     if key.public() == *to {
         return Err(Failure::general(TermsError::OneParty(*to)));
@@ -119,6 +130,7 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
     let (asset, amount) = quantity.resolve(&ledgers)?;
     let escrow =
         annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, *until))?;
+    let escrow = escrow.merge_metadata(merges.metadata()?);
     let escrow = idempotency.idempotency_key.iter().fold(escrow, Transfer::idempotency_key);
     let mut printed = delivery.transfer(&ledgers, escrow, &[key])?;
     if let Some(json) = &mut printed.json {

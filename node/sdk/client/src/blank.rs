@@ -1,13 +1,32 @@
 //! The metadata of a merge or a move that the client makes on its own, where a class requires some.
 //!
-//! A copy of the payment's metadata would outlast the payment's erasure. So each required field is blank.
+//! A copy of the payment's metadata would outlast the payment's erasure. So the caller gives separate metadata, or each
+//! required field is blank.
 
 use serde_json::{Value, json};
 
-use crate::{Client, PaymentError, Result, Seals, TransactionId, seal::free_form, terms::value_of};
+use crate::{
+    Client, PaymentError, Result, Seals, TransactionId, Transfer, seal::free_form,
+    sending::has_members, terms::value_of,
+};
 
 /// No transaction has room for a longer text.
 const LENGTH_MAX: u64 = 65_536;
+
+impl Transfer {
+    /// Its merge metadata, if it has any, and those of its seals that apply to it.
+    pub(crate) fn for_merges(&self) -> Result<Option<(String, Seals)>> {
+        let (what, text) = ("merge metadata", &self.merge_metadata);
+        if !has_members(what, text)? {
+            return Ok(None);
+        }
+        // Terms could retire the merged output.
+        if value_of(what, text)?.get("$cairn").is_some() {
+            return Err(PaymentError::TermsInMergeMetadata.into());
+        }
+        Ok(Some((text.clone(), self.seals.within(&free_form("null", text)))))
+    }
+}
 
 impl Client {
     /// Blank metadata for an asset, and those of `seals` that apply to it.
@@ -69,6 +88,21 @@ fn blank(schema: &Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn merges_get_only_their_own_metadata_with_its_seals_and_no_terms() {
+        let readers = [crate::SigningKey::from_seed([2; 32]).public()];
+        let payment = Transfer::of(TransactionId([1; 32]))
+            .metadata(json!({"customer": "Ann", "price": 7}))
+            .seal("customer", readers)
+            .seal("price", readers);
+        let given = |text: &str| payment.clone().merge_metadata(text).for_merges();
+        assert!(payment.for_merges().unwrap().is_none() && given("{}").unwrap().is_none());
+        assert!(given("[]").is_err() && given(r#"{"$cairn":{"retire":0}}"#).is_err());
+        let (metadata, seals) = given(r#"{"price":0}"#).unwrap().unwrap();
+        assert_eq!(metadata, r#"{"price":0}"#);
+        assert_eq!(format!("{seals:?}"), format!("{:?}", Seals::default().field("price", readers)));
+    }
 
     #[test]
     fn a_blank_number_is_zero_or_the_minimum() {

@@ -35,6 +35,7 @@ pub struct Move {
     pub(crate) from: Option<String>,
     pub(crate) idempotency_key: Option<String>,
     pub(crate) metadata: String,
+    pub(crate) merge_metadata: String,
     pub(crate) seals: Seals,
     pub(crate) until: Option<u64>,
     pub(crate) timeout: Duration,
@@ -78,6 +79,7 @@ impl Move {
             from: None,
             idempotency_key: None,
             metadata: "null".to_owned(),
+            merge_metadata: "null".to_owned(),
             seals: Seals::default(),
             until: None,
             timeout: Duration::from_secs(60),
@@ -104,6 +106,11 @@ impl Move {
         Self { metadata: metadata.to_string(), seals, ..self }
     }
 
+    /// The metadata of the merges that have to come first: see [`Transfer::merge_metadata`].
+    pub fn merge_metadata(self, metadata: impl Display) -> Self {
+        Self { merge_metadata: metadata.to_string(), ..self }
+    }
+
     /// The deadline for the arrival, in milliseconds since 1970: at most a day ahead, by default 15 minutes.
     pub fn until(self, unix_ms: u64) -> Self {
         Self { until: Some(unix_ms), ..self }
@@ -122,7 +129,8 @@ impl Move {
             None => transfer.everything_to(condition),
         };
         let key = self.idempotency_key.clone().unwrap_or_else(crate::idempotency::random_name);
-        transfer.metadata(&self.metadata).seals(self.seals.clone()).idempotency_key(key)
+        let transfer = transfer.metadata(&self.metadata).merge_metadata(&self.merge_metadata);
+        transfer.seals(self.seals.clone()).idempotency_key(key)
     }
 }
 

@@ -25,6 +25,7 @@ pub struct Transfer {
     everything: Option<Condition>,
     pub(crate) named: Vec<OutputReference>,
     pub(crate) metadata: String,
+    pub(crate) merge_metadata: String,
     pub(crate) seals: Seals,
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<String>,
@@ -40,6 +41,7 @@ impl Transfer {
             everything: None,
             named: Vec::new(),
             metadata: "null".to_owned(),
+            merge_metadata: "null".to_owned(),
             seals: Seals::default(),
             terms: Terms::default(),
             idempotency_key: None,
@@ -108,6 +110,12 @@ impl Transfer {
     /// The metadata of the transaction: a JSON object, as a `serde_json::Value` or as text.
     pub fn metadata(self, metadata: impl Display) -> Self {
         Self { metadata: metadata.to_string(), ..self }
+    }
+
+    /// The metadata of the merges and moves that have to come first, for a class that requires some. An erasure of
+    /// the payment leaves it. The seals of the payment apply to its fields of the same names.
+    pub fn merge_metadata(self, metadata: impl Display) -> Self {
+        Self { merge_metadata: metadata.to_string(), ..self }
     }
 
     /// Seals a field for the signing keys of its readers: see [`Seals::field`]. The signer is a reader only if it is named.

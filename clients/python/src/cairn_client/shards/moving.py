@@ -119,13 +119,14 @@ def _spendable(shard: Shard, keys: Sequence[str], asset: str, enough: int | None
 
 def _move_first(source: Shard, key: Signer, part: Move, payment: Transfer) -> Flow[list[Moved]]:
     def send(metadata: Json | None, seal: Seal) -> Flow[list[Moved]]:
-        return move(source.shards, replace(part, metadata=metadata, seal=seal), key, from_=source.shard)
+        described = replace(part, metadata=metadata, merge_metadata=payment.merge_metadata, seal=seal)
+        return move(source.shards, described, key, from_=source.shard)
 
     home, asset = yield from locate(source.shards, part.asset)
     # A payment that cannot be sealed must not move shares.
     yield from payment_of(home, replace(payment, asset=asset), [key.public])
     try:
-        return (yield from with_least_metadata(home, asset, payment.seal, send))
+        return (yield from with_least_metadata(home, asset, payment.merge_metadata, payment.seal, send))
     except Insufficient:
         # Another payment was faster, and this one finds out what is left.
         return []

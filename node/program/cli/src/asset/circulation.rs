@@ -4,7 +4,9 @@ use cairn_base::exit::Failure;
 use cairn_client::{Create, Share, Transfer};
 use clap::Args;
 
-use super::{Delivery, Quantity, only_signer, recipient::Recipient, signers, writing::Details};
+use super::{
+    Delivery, Merges, Quantity, only_signer, recipient::Recipient, signers, writing::Details,
+};
 use crate::{
     console::{number, print::Printed},
     context::{
@@ -34,6 +36,8 @@ pub(crate) struct Retire {
     #[command(flatten)]
     quantity: Quantity,
     #[command(flatten)]
+    merges: Merges,
+    #[command(flatten)]
     options: Options,
 }
 
@@ -59,12 +63,13 @@ pub(super) fn issue(arguments: &Issue, context: &Context) -> Result<Printed, Fai
 }
 
 pub(super) fn retire(
-    Retire { quantity, options }: &Retire,
+    Retire { quantity, merges, options }: &Retire,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let ledgers = Ledgers::open(&options.connection, context)?;
     let keys = signers(&options.signer, context)?;
     let (asset, amount) = quantity.resolve(&ledgers)?;
-    let retire = Transfer::of(asset).retire(keys[0].public(), amount);
+    let retire =
+        Transfer::of(asset).retire(keys[0].public(), amount).merge_metadata(merges.metadata()?);
     options.delivery.transfer(&ledgers, options.details.on_transfer(retire)?, &keys)
 }

@@ -7,7 +7,7 @@ use cairn_client::{Error, Move, Moved};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{Idempotency, json_text, recipient::Recipient, signers};
+use super::{Idempotency, Merges, json_text, recipient::Recipient, signers};
 use crate::{
     console::{number, print::Printed},
     context::{
@@ -51,6 +51,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
     #[command(flatten)]
+    merges: Merges,
+    #[command(flatten)]
     idempotency: Idempotency,
     #[command(flatten)]
     sealed: SealFlags,
@@ -72,6 +74,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let wanted =
         Move::to_owners(asset.resolve(&client)?, &arguments.to_ledger, to.condition.clone())
             .metadata(json_text("--metadata", &arguments.metadata)?, arguments.sealed.seals()?)
+            .merge_metadata(arguments.merges.metadata()?)
             .timeout(Duration::from_millis(arguments.timeout));
     let wanted = amount.or(to.amount).into_iter().fold(wanted, Move::amount);
     let wanted = arguments.until.into_iter().fold(wanted, Move::until);

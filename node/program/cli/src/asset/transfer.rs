@@ -4,7 +4,7 @@ use cairn_base::{exit::Failure, text::bare};
 use cairn_client::{OutputReference, Share, Transfer};
 use clap::Args;
 
-use super::{Delivery, recipient::Recipient, signers, writing::Details};
+use super::{Delivery, Merges, recipient::Recipient, signers, writing::Details};
 use crate::{
     console::{number, print::Printed},
     context::{
@@ -21,6 +21,8 @@ pub(crate) struct Arguments {
     signer: Signer,
     #[command(flatten)]
     change: Change,
+    #[command(flatten)]
+    merges: Merges,
     #[command(flatten)]
     delivery: Delivery,
     #[command(flatten)]
@@ -49,10 +51,11 @@ pub(crate) struct Change {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let Arguments { signer, change, delivery, connection } = arguments;
+    let Arguments { signer, change, merges, delivery, connection } = arguments;
     let ledgers = Ledgers::open(connection, context)?;
     let keys = signers(signer, context)?;
-    delivery.transfer(&ledgers, change.transfer(&ledgers)?, &keys)
+    let transfer = change.transfer(&ledgers)?.merge_metadata(merges.metadata()?);
+    delivery.transfer(&ledgers, transfer, &keys)
 }
 
 impl Change {

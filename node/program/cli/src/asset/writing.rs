@@ -48,6 +48,15 @@ pub(super) struct Details {
     idempotency: Idempotency,
 }
 
+/// What the transactions say that have to come before a payment.
+#[derive(Debug, Args)]
+pub(crate) struct Merges {
+    /// Metadata of the merges and moves that have to come first, for a class that requires some: a JSON object, or
+    /// @FILE. An erasure of the payment leaves it
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    merge_metadata: String,
+}
+
 /// Whether a transaction is sent, or printed with or without signatures.
 #[derive(Debug, Args)]
 pub(crate) struct Delivery {
@@ -85,6 +94,12 @@ impl Annotations {
                 .map_err(|why| Failure::general(format!("--attach {}: {why}", path.display())))
         };
         self.attach.iter().map(read).collect()
+    }
+}
+
+impl Merges {
+    pub(crate) fn metadata(&self) -> Result<String, Failure> {
+        json_text("--merge-metadata", &self.merge_metadata)
     }
 }
 

@@ -198,9 +198,12 @@ pub enum PaymentError {
     Invalid(Refusal, ErrorCode),
     /// The payer's shares have to be merged or moved first, and the class takes no blank metadata for that.
     #[error(
-        "the shares have to be merged or moved first, and their class requires metadata that cannot be blank: transfer or move them to yourself, up to 100 outputs at a time and with metadata of your choice"
+        "the shares have to be merged or moved first, and their class requires metadata that cannot be blank: give a transfer or a move `merge_metadata` (--merge-metadata), or first transfer or move them to yourself"
     )]
     NeedsMetadata,
+    /// The text of [`crate::Transfer::merge_metadata`] has the member `$cairn`.
+    #[error("$cairn in the merge metadata is reserved for the terms")]
+    TermsInMergeMetadata,
 }
 
 /// How the transaction of an idempotency key differs from a call with the same key.

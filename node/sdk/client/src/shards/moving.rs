@@ -79,6 +79,7 @@ impl Shards {
         // A payment that cannot be sealed must not move shares.
         let (home, id) = self.locate(&asset)?;
         home.protection_for(&id, &transfer.metadata, &transfer.seals)?;
+        let given = transfer.for_merges()?;
         for (source, key, amount) in parts {
             shard.notify(&Notice::MovingFirst {
                 amount,
@@ -87,6 +88,10 @@ impl Shards {
             });
             let part =
                 Move::of(asset, shard.label(), key.public()).amount(amount).from(source.label());
+            let part = match given.clone() {
+                Some((text, seals)) => part.merge_metadata(&text).metadata(text, seals),
+                None => part,
+            };
             self.move_first(part, transfer, key).map_err(MoveError::BeforePayment)?;
         }
         Ok(local)
@@ -111,9 +116,10 @@ impl Shards {
     }
 
     fn move_first(&self, part: Move, payment: &Transfer, key: &SigningKey) -> Result<()> {
+        let has_metadata = part.metadata != "null";
         match self.move_asset(&part, &[key]) {
             // The class of the asset asks for metadata in every transaction.
-            Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => {
+            Err(error) if !has_metadata && error.code() == Some(&ErrorCode::ClassSchema) => {
                 let (home, asset) = self.locate(&payment.asset)?;
                 let (metadata, seals) = home.blank_metadata(&asset, &payment.seals)?;
                 self.move_asset(&part.metadata(metadata, seals), &[key]).map(drop)

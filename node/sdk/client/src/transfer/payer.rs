@@ -179,12 +179,17 @@ impl<'a> Payer<'a> {
             return Err(too_many(outputs, self.payment.room()));
         }
         self.wallet.client.notify(&Notice::Merging(outputs.len()));
+        let Wallet { client, asset, .. } = self.wallet;
+        let given = self.payment.transfer.for_merges()?;
+        let (metadata, protection) = match &given {
+            Some((text, seals)) => (text.as_str(), client.protection_for(&asset, text, seals)?),
+            None => ("null", Protection::default()),
+        };
         for listed in merges {
             let spent = self.wallet.confirm(listed)?;
-            let outcome = match self.send_merge("null", &Protection::default(), &spent) {
+            let outcome = match self.send_merge(metadata, &protection, &spent) {
                 // The class of the asset asks for metadata in every transaction.
-                Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => {
-                    let Wallet { client, asset, .. } = self.wallet;
+                Err(error) if given.is_none() && error.code() == Some(&ErrorCode::ClassSchema) => {
                     let (metadata, seals) =
                         client.blank_metadata(&asset, &self.payment.transfer.seals)?;
                     self.send_merge(

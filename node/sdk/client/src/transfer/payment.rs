@@ -42,6 +42,7 @@ impl<'a> Payment<'a> {
         if let Some(at) = (1..named.len()).find(|at| named[..*at].contains(&named[*at])) {
             return Err(PaymentError::NamedTwice(named[at]).into());
         }
+        transfer.for_merges()?;
         let metadata =
             &client.with_terms(checked_metadata(&transfer.metadata)?, &transfer.terms)?;
         let key = key_of(client, payer, transfer.idempotency_key.as_deref())?;
