@@ -70,6 +70,18 @@ fn verifier_and_validators_accept_the_same_files() {
     assert_eq!(taken("{}"), (false, false));
 }
 
+#[test]
+fn a_chain_can_begin_with_protocols_1_to_4() {
+    let mut genesis: Value =
+        serde_json::from_str(&Chain::new("bicycles", &[1]).genesis.to_json()).unwrap();
+    without_hash(&mut genesis);
+    for format in 0..=5_u16 {
+        genesis["format"] = format.into();
+        let read = cairn_verifier::Genesis::read(genesis.to_string().as_bytes());
+        assert_eq!(read.is_ok(), (1..=4).contains(&format), "format {format}");
+    }
+}
+
 /// Without the hash, so that the intended fault is reported and not a wrong hash.
 fn without_hash(genesis: &mut Value) {
     genesis.as_object_mut().unwrap().remove("chain_id");

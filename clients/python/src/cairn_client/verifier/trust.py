@@ -177,7 +177,7 @@ class Trust:
 
     def _read_genesis(self, file: Field) -> None:
         format, name, salt, chain_id, validators = file.members("format name salt chain_id validators")
-        protocol, self._name = format.number(1, 3), name.text()
+        protocol, self._name = format.number(1, 4), name.text()
         name.require(
             re.fullmatch(r"[^\x00-\x1f\x7f-\x9f]+", self._name) and len(self._name.encode()) <= 63,
             "must be 1 to 63 bytes without control characters",
