@@ -11,14 +11,20 @@ use crate::{
     certificate::{self, Certificate, Signers, is_quorum},
     genesis::{Validator, Validators},
     header::{Header, take},
-    receipt::Receipt,
 };
 
 /// Domain tags of the federation's record, and of the part with the validators.
 const TAG: &[u8] = b"cairn/federation/1";
 const SET_TAG: &[u8] = b"cairn/validators/1";
 
-const CERTIFICATE: &str = "receipt.certificate";
+/// The fields of a receipt or a certified digest which prove that its header was decided.
+pub(crate) struct Decision {
+    pub(crate) certificate: Certificate,
+    /// The validators that voted on the block. Only with a header of version 3.
+    pub(crate) voters: Option<Vec<u8>>,
+    /// Empty with a header of version 1.
+    pub(crate) changes: Vec<Change>,
+}
 
 /// A block that changed the validators.
 pub(crate) struct Change {
@@ -80,21 +86,23 @@ pub(crate) fn follow(
 }
 
 /// Follows the changes after the checkpoint, whose headers are `made`, and checks the certificate of the
-/// receipt's own header.
+/// file's own header. `file` is the first part of the paths in errors.
 pub(crate) fn signers(
-    receipt: &Receipt,
+    decision: &Decision,
     (made, header): (&[Header], &Header),
+    file: &str,
     trust: &Trust,
 ) -> Result<Signers, VerifyError> {
-    let trusted = follow((&receipt.changes, made), "receipt.changes", trust)?;
-    let check = |voters| certificate::check(&receipt.certificate, header, voters, CERTIFICATE);
+    let trusted = follow((&decision.changes, made), &format!("{file}.changes"), trust)?;
+    let path = format!("{file}.certificate");
+    let check = |voters| certificate::check(&decision.certificate, header, voters, &path);
     let Some(lineage) = &header.lineage else { return check(&trusted) };
 
     // Precommits of former validators do not make a decision: the voters of the block must be a
     // quorum too.
-    let voters = receipt.voters.as_ref().filter(|it| lineage.voters == *Sha256::digest(it));
+    let voters = decision.voters.as_ref().filter(|it| lineage.voters == *Sha256::digest(it));
     let voters = voters.and_then(|bytes| read(bytes)).ok_or_else(|| {
-        VerifyError::field("receipt.voters", "not the validators that the header names")
+        VerifyError::field(&format!("{file}.voters"), "not the validators that the header names")
     })?;
     let signers = check(&voters)?;
     let trusted_power = |name: &String| {
@@ -107,7 +115,7 @@ pub(crate) fn signers(
         let wanted = format!(
             "signers hold {have} of the {total} voting power that is trusted, more than two thirds are needed"
         );
-        return Err(VerifyError::field(&format!("{CERTIFICATE}.signatures"), wanted));
+        return Err(VerifyError::field(&format!("{path}.signatures"), wanted));
     }
     Ok(signers)
 }

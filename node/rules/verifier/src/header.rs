@@ -24,6 +24,8 @@ pub(crate) struct Header {
     pub(crate) transactions: u32,
     /// The root of the Merkle tree over the transactions with their outcomes.
     pub(crate) outcomes_root: [u8; 32],
+    /// The hash of the state after the parent. From protocol 4 on it also covers all earlier blocks.
+    pub(crate) state_root: [u8; 32],
     /// The id of the block: SHA-256 of the layout. Validators vote on it.
     pub(crate) id: [u8; 32],
     /// The hash of the federation's record after the block; `None` in protocol 1.
@@ -74,7 +76,7 @@ impl Header {
         let transactions = u32::from_be_bytes(take(rest)?);
         let _committed = take::<4>(rest)?;
         let outcomes_root = take::<32>(rest)?;
-        let _state_root = take::<32>(rest)?;
+        let state_root = take::<32>(rest)?;
         let (mut next_federation, mut is_recovery) = (None, false);
         if version >= 2 {
             let _current = take::<32>(rest)?;
@@ -94,6 +96,7 @@ impl Header {
             time_ms,
             transactions,
             outcomes_root,
+            state_root,
             id,
             next_federation,
             is_recovery,

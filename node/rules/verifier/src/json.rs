@@ -142,6 +142,11 @@ impl Field {
         let bytes = from_hex(self.text(&wanted)?).and_then(|bytes| bytes.try_into().ok());
         bytes.ok_or_else(|| self.wrong(&wanted))
     }
+
+    /// A list of hashes.
+    pub(crate) fn hashes(self) -> Result<Vec<[u8; 32]>, VerifyError> {
+        self.list()?.iter().map(Self::bytes).collect()
+    }
 }
 
 /// Decodes lowercase hexadecimal digits. Capitals are rejected, so that every value has one

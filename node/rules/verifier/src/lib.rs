@@ -17,6 +17,7 @@
 //! 7. `recoveries`: blocks that count only if the trust file names them.
 //! 8. `json`: strict JSON parsing, in which every field occurs once and none is unknown.
 //! 9. [`read`]: certified reads, which prove the result of a question instead of a transaction.
+//! 10. [`digest`]: short texts that bind all blocks up to a height.
 //!
 //! A receipt is untrusted input; the trust file must come from another source than the
 //! receipt. The signatures *inside* the transaction are not verified here. The certificate
@@ -24,6 +25,7 @@
 
 mod certificate;
 mod changes;
+pub mod digest;
 mod genesis;
 mod header;
 mod json;
@@ -43,6 +45,8 @@ pub use recoveries::Plant;
 pub use trust::{BlockReference, Trust};
 pub use verdict::{Proven, verdict};
 
+use crate::{certificate::Signers, changes::Decision, header::Header};
+
 /// Maximum size of a receipt or trust file, in bytes. A receipt without changes of the validators is
 /// smaller than two thirds of it.
 pub const FILE_BYTES_MAX: usize = 1 << 20;
@@ -53,7 +57,7 @@ pub enum VerifyError {
     /// The file is not JSON.
     #[error("{file}: not JSON: {why}")]
     Syntax {
-        /// `receipt` or `genesis`.
+        /// The kind of file, such as `receipt` or `genesis`.
         file: &'static str,
         /// The parser's message, with line and column.
         why: String,
@@ -94,36 +98,24 @@ impl Trust {
     pub fn verify(&self, receipt: &[u8]) -> Result<Proven, VerifyError> {
         // 1. The file has every field once, in the right form, and no other field.
         let receipt = receipt::Receipt::read(receipt)?;
-        let header = header::Header::read(&receipt.header, "receipt.header")?;
-        if receipt.format != header.version {
-            let wanted =
-                format!("format {0} is for a header with `cairn/header/{0}`", header.version);
-            return Err(VerifyError::field("receipt.format", wanted));
-        }
+        let header = receipt.header()?;
 
         // 2. The receipt belongs to the trusted chain.
-        self.check_chain(receipt.chain_id, &header)?;
+        self.check_chain("receipt.chain_id", receipt.chain_id)?;
+        self.check_header("receipt.header", &header)?;
 
         // 3. The transaction, with this outcome and index, leads to the root in the header.
-        let leaf = parts::leaf(&receipt)?;
-        let root = merkle::root_from_path(leaf, receipt.index, header.transactions, &receipt.path);
-        if root != Some(header.outcomes_root) {
-            let wanted = "the transaction with this outcome is not in the block at that index";
-            return Err(VerifyError::field("receipt.path", wanted));
-        }
+        receipt.check_path(&header)?;
 
         // 4. Trusted validators with more than two thirds of the voting power signed the header.
-        let made =
-            changes::headers(&receipt.changes, "receipt.changes", header.chain_id, header.height)?;
-        let signed = changes::signers(&receipt, (&made, &header), self)
-            .map_err(|error| self.explain(error, header.height))?;
+        let (made, signed) = self.check_decision("receipt", &receipt.decision, &header)?;
 
         // 5. The transaction's id counts only when the federation has checked it.
         let transaction_id = receipt::checked_id(&receipt.transaction, &receipt.outcome)?;
 
         // 6. The trust file names the recoveries on the way. This is last, so that only an otherwise
         // valid receipt asks for a confirmation.
-        let recoveries = recoveries::confirmed((&made, &header), self)?;
+        let recoveries = recoveries::confirmed((&made, &header), ("receipt", "changes"), self)?;
         Ok(Proven {
             chain: self.genesis.name().to_owned(),
             chain_id: self.genesis.chain_id(),
@@ -140,20 +132,36 @@ impl Trust {
         })
     }
 
-    fn check_chain(&self, chain_id: [u8; 32], header: &header::Header) -> Result<(), VerifyError> {
-        for (field, chain) in [("receipt.chain_id", chain_id), ("receipt.header", header.chain_id)]
-        {
-            if chain != self.genesis.chain_id() {
-                let (theirs, ours) = (hex::encode(chain), hex::encode(self.genesis.chain_id()));
-                let wanted = format!(
-                    "of chain {theirs}, and the genesis is of chain {ours}: take the genesis of that chain"
-                );
-                return Err(VerifyError::field(field, wanted));
-            }
+    fn check_chain(&self, field: &str, chain_id: [u8; 32]) -> Result<(), VerifyError> {
+        if chain_id == self.genesis.chain_id() {
+            return Ok(());
         }
+        let (theirs, ours) = (hex::encode(chain_id), hex::encode(self.genesis.chain_id()));
+        let wanted = format!(
+            "of chain {theirs}, and the genesis is of chain {ours}: take the genesis of that chain"
+        );
+        Err(VerifyError::field(field, wanted))
+    }
+
+    fn check_header(&self, field: &str, header: &Header) -> Result<(), VerifyError> {
+        self.check_chain(field, header.chain_id)?;
         self.contradicts(header.reference()).map_or(Ok(()), |named| {
             let wanted = format!("the trust file names another block at this height: {named}");
-            Err(VerifyError::field("receipt.header", wanted))
+            Err(VerifyError::field(field, wanted))
         })
+    }
+
+    /// Returns the headers of the changes, and the signers of `header`.
+    fn check_decision(
+        &self,
+        file: &str,
+        decision: &Decision,
+        header: &Header,
+    ) -> Result<(Vec<Header>, Signers), VerifyError> {
+        let path = format!("{file}.changes");
+        let made = changes::headers(&decision.changes, &path, header.chain_id, header.height)?;
+        let signed = changes::signers(decision, (&made, header), file, self)
+            .map_err(|error| self.explain(error, file, header.height))?;
+        Ok((made, signed))
     }
 }

@@ -1,4 +1,5 @@
-//! The Merkle tree of RFC 6962 over SHA-256: from a transaction to the root in the header.
+//! The Merkle tree of RFC 6962 over SHA-256: from a transaction to the root in the header, and from
+//! a block to the root in a digest.
 
 use sha2::{Digest, Sha256};
 
@@ -55,8 +56,8 @@ pub(crate) fn length(bytes: &[u8]) -> [u8; 4] {
 /// `None` when the path does not have the length that index and count require.
 pub(crate) fn root_from_path(
     leaf: [u8; 32],
-    index: u32,
-    count: u32,
+    index: u64,
+    count: u64,
     path: &[[u8; 32]],
 ) -> Option<[u8; 32]> {
     if index >= count {
@@ -78,6 +79,48 @@ pub(crate) fn root_from_path(
     siblings.next().is_none().then_some(hash)
 }
 
+/// The leaf hash of a block in the tree of a digest.
+pub(crate) fn block_leaf(block_id: &[u8; 32]) -> [u8; 32] {
+    Sha256::new().chain_update([LEAF_PREFIX]).chain_update(block_id).finalize().into()
+}
+
+/// The root of a tree without its last leaf, from the path of that leaf. That path consists of the
+/// complete subtrees to its left, smallest first.
+pub(crate) fn root_before_last(path: &[[u8; 32]]) -> [u8; 32] {
+    let root = path.iter().copied().reduce(|hash, sibling| node(&sibling, &hash));
+    root.unwrap_or_else(|| Sha256::digest(b"").into())
+}
+
+/// Whether the `new` tree begins with the leaves of the `old` one (RFC 9162 §2.1.4.2). Each is a
+/// number of leaves and a root.
+pub(crate) fn is_consistent(
+    (old_count, old_root): (u64, [u8; 32]),
+    (new_count, new_root): (u64, [u8; 32]),
+    path: &[[u8; 32]],
+) -> bool {
+    if old_count == 0 || old_count >= new_count {
+        return old_count == new_count && old_root == new_root && path.is_empty();
+    }
+    // Begin at the last complete subtree of the old tree. The path omits it if it is the whole tree.
+    let level = old_count.trailing_zeros();
+    let (mut at, mut last) = ((old_count - 1) >> level, (new_count - 1) >> level);
+    let mut hashes = (at == 0).then_some(&old_root).into_iter().chain(path);
+    let Some(&first) = hashes.next() else { return false };
+    let (mut old, mut new) = (first, first);
+    while last > 0 {
+        if at % 2 == 1 {
+            let Some(left) = hashes.next() else { return false };
+            (old, new) = (node(left, &old), node(left, &new));
+        } else if at < last {
+            let Some(right) = hashes.next() else { return false };
+            new = node(&new, right);
+        }
+        at /= 2;
+        last /= 2;
+    }
+    hashes.next().is_none() && old == old_root && new == new_root
+}
+
 fn node(left: &[u8; 32], right: &[u8; 32]) -> [u8; 32] {
     Sha256::new()
         .chain_update([NODE_PREFIX])
@@ -93,13 +136,13 @@ mod tests {
 
     use super::*;
 
-    fn leaves(count: u32) -> Vec<Hash> {
+    fn leaves(count: u64) -> Vec<Hash> {
         (0..count).map(|i| Hash(Sha256::digest(i.to_be_bytes()).into())).collect()
     }
 
     #[test]
     fn a_path_leads_to_the_root_only_unchanged_and_from_its_own_leaf() {
-        for count in 1..=70_u32 {
+        for count in 1..=70_u64 {
             let leaves = leaves(count);
             let root = merkle::root(&leaves).0;
             for index in 0..count {
@@ -134,12 +177,36 @@ mod tests {
     }
 
     #[test]
+    fn the_path_of_the_last_leaf_gives_the_root_before_it() {
+        let empty: [u8; 32] = Sha256::digest(b"").into();
+        assert_eq!(root_before_last(&[]), empty);
+        let leaves = leaves(70);
+        for last in 1..leaves.len() {
+            let path: Vec<[u8; 32]> =
+                merkle::path(&leaves[..=last], last).iter().map(|hash| hash.0).collect();
+            assert_eq!(root_before_last(&path), merkle::root(&leaves[..last]).0);
+        }
+    }
+
+    #[test]
+    fn a_tree_is_consistent_without_a_path_only_with_itself() {
+        let (root, other) = ([7; 32], [8; 32]);
+        assert!(is_consistent((3, root), (3, root), &[]));
+        assert!(!is_consistent((3, root), (3, root), &[root]));
+        assert!(!is_consistent((3, root), (3, other), &[]));
+        for (old, new) in [(0, 1), (1, 2), (3, 4), (4, 3), (1, u64::MAX), (u64::MAX - 1, u64::MAX)]
+        {
+            assert!(!is_consistent((old, root), (new, root), &[]), "{old} to {new}");
+        }
+    }
+
+    #[test]
     fn an_impossible_index_count_or_path_gives_no_root() {
         let leaf = [7; 32];
-        for (index, count) in [(0, 0), (1, 1), (u32::MAX, u32::MAX), (0, u32::MAX), (5, 2)] {
+        for (index, count) in [(0, 0), (1, 1), (u64::MAX, u64::MAX), (0, u64::MAX), (5, 2)] {
             assert_eq!(root_from_path(leaf, index, count, &[]), None, "{index} of {count}");
         }
-        let last = root_from_path(leaf, u32::MAX - 1, u32::MAX, &[leaf; 32]);
+        let last = root_from_path(leaf, u64::MAX - 1, u64::MAX, &[leaf; 64]);
         assert_eq!(last, None, "the last leaf of an uneven tree has a shorter path");
     }
 }

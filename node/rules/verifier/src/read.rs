@@ -111,13 +111,7 @@ impl Trust {
 
     fn check_recoveries(&self, file: &ReadFile) -> Result<(), VerifyError> {
         let Some((last, before)) = file.headers.split_last() else { return Ok(()) };
-        recoveries::confirmed((before, last), self).map(drop).map_err(|error| match error {
-            VerifyError::Field { field, wanted } => VerifyError::field(
-                &field.replace("receipt.changes", "read.blocks"),
-                wanted.replace("receipt", "read"),
-            ),
-            other => other,
-        })
+        recoveries::confirmed((before, last), ("read", "blocks"), self).map(drop)
     }
 }
 

@@ -3,8 +3,10 @@
 use crate::{
     VerifyError,
     certificate::{Certificate, Signature},
-    changes::Change,
+    changes::{Change, Decision},
+    header::Header,
     json::{Field, from_hex},
+    merkle, parts,
 };
 
 /// The versions of the file format. The second one has changes of the validators, the third one
@@ -46,11 +48,7 @@ pub(crate) struct Receipt {
     pub(crate) outcome: Outcome,
     pub(crate) path: Vec<[u8; 32]>,
     pub(crate) header: Vec<u8>,
-    pub(crate) certificate: Certificate,
-    /// The validators that voted on the block. Only in format 3.
-    pub(crate) voters: Option<Vec<u8>>,
-    /// Empty in format 1.
-    pub(crate) changes: Vec<Change>,
+    pub(crate) decision: Decision,
 }
 
 impl Receipt {
@@ -118,12 +116,32 @@ impl Receipt {
             kept_hash: kept_hash.as_ref().map(Field::bytes).transpose()?,
             index: index.number()?,
             outcome: read_outcome(outcome)?,
-            path: path.list()?.iter().map(Field::bytes).collect::<Result<_, _>>()?,
+            path: path.hashes()?,
             header: header.digits()?,
-            certificate: read_certificate(certificate)?,
-            voters,
-            changes,
+            decision: Decision { certificate: read_certificate(certificate)?, voters, changes },
         })
+    }
+
+    /// Reads the header, whose version must be the format.
+    pub(crate) fn header(&self) -> Result<Header, VerifyError> {
+        let header = Header::read(&self.header, "receipt.header")?;
+        if self.format != header.version {
+            let wanted =
+                format!("format {0} is for a header with `cairn/header/{0}`", header.version);
+            return Err(VerifyError::field("receipt.format", wanted));
+        }
+        Ok(header)
+    }
+
+    /// Checks that the transaction, with this outcome and index, leads to the root in the header.
+    pub(crate) fn check_path(&self, header: &Header) -> Result<(), VerifyError> {
+        let (index, count) = (self.index.into(), header.transactions.into());
+        let root = merkle::root_from_path(parts::leaf(self)?, index, count, &self.path);
+        if root != Some(header.outcomes_root) {
+            let wanted = "the transaction with this outcome is not in the block at that index";
+            return Err(VerifyError::field("receipt.path", wanted));
+        }
+        Ok(())
     }
 }
 
@@ -180,7 +198,7 @@ fn read_outcome(outcome: Field) -> Result<Outcome, VerifyError> {
     Ok(Outcome::Refused { number: number.number()?, text: words.to_owned() })
 }
 
-fn read_certificate(certificate: Field) -> Result<Certificate, VerifyError> {
+pub(crate) fn read_certificate(certificate: Field) -> Result<Certificate, VerifyError> {
     let [round, signatures] = certificate.members(["round", "signatures"])?;
     let mut read = Vec::new();
     for signature in signatures.list()? {

@@ -48,12 +48,14 @@ impl Trust {
     }
 }
 
-/// The recoveries up to the block of a receipt, oldest first. `made` are the headers of its changes.
+/// The recoveries up to the block of a file, oldest first. `made` are the headers of its changes.
+/// Errors have the name of the `file`, and of its `list` of changes.
 ///
 /// # Errors
 /// When they are not exactly those that the trust file names up to that height.
 pub(crate) fn confirmed(
     (made, header): (&[Header], &Header),
+    (file, list): (&str, &str),
     trust: &Trust,
 ) -> Result<Vec<BlockReference>, VerifyError> {
     let named: Vec<_> =
@@ -66,8 +68,11 @@ pub(crate) fn confirmed(
     passed.sort_unstable();
     passed.dedup();
 
-    let checks =
-        [are_passed(&named, &passed), are_all(&passed, header), are_named(&passed, &named)];
+    let checks = [
+        are_passed(&named, &passed, file),
+        are_all(&passed, header, (file, list)),
+        are_named(&passed, &named, file),
+    ];
     #[cfg(feature = "planted-bugs")]
     let checks = trust.unplanted(
         [Plant::AbandonedBranchCounts, Plant::RecoveryHidden, Plant::MemberKeysSuffice],
@@ -78,16 +83,24 @@ pub(crate) fn confirmed(
 }
 
 /// The keys that a recovery replaced may sign on, on a branch that the members have abandoned.
-fn are_passed(named: &[BlockReference], passed: &[BlockReference]) -> Result<(), VerifyError> {
+fn are_passed(
+    named: &[BlockReference],
+    passed: &[BlockReference],
+    file: &str,
+) -> Result<(), VerifyError> {
     let Some(missed) = named.iter().find(|it| !passed.contains(it)) else { return Ok(()) };
     let wanted = format!(
-        "the receipt does not pass through the recovery {missed}: it is of a branch that the members have abandoned, or it was made for a checkpoint that the trust file lacks, or the trust file is wrong"
+        "the {file} does not pass through the recovery {missed}: it is of a branch that the members have abandoned, or it was made for a checkpoint that the trust file lacks, or the trust file is wrong"
     );
     Err(VerifyError::field(FIELD, wanted))
 }
 
 /// From protocol 3 on, a header has the hash of all recoveries before it.
-fn are_all(passed: &[BlockReference], header: &Header) -> Result<(), VerifyError> {
+fn are_all(
+    passed: &[BlockReference],
+    header: &Header,
+    (file, list): (&str, &str),
+) -> Result<(), VerifyError> {
     let Some(lineage) = &header.lineage else { return Ok(()) };
     let mut hash = Sha256::new().chain_update(TAG);
     for BlockReference { height, block_id } in passed.iter().filter(|it| it.height < header.height)
@@ -98,18 +111,24 @@ fn are_all(passed: &[BlockReference], header: &Header) -> Result<(), VerifyError
     if lineage.recoveries == *hash.finalize() {
         return Ok(());
     }
-    let wanted = "the header commits to other recoveries than the receipt shows, together with those before the checkpoint of the trust file";
-    Err(VerifyError::field("receipt.changes", wanted))
+    let wanted = format!(
+        "the header commits to other recoveries than the {file} shows, together with those before the checkpoint of the trust file"
+    );
+    Err(VerifyError::field(&format!("{file}.{list}"), wanted))
 }
 
-fn are_named(passed: &[BlockReference], named: &[BlockReference]) -> Result<(), VerifyError> {
+fn are_named(
+    passed: &[BlockReference],
+    named: &[BlockReference],
+    file: &str,
+) -> Result<(), VerifyError> {
     let unnamed = passed.iter().filter(|it| !named.contains(it));
     let unnamed: Vec<_> = unnamed.map(BlockReference::to_string).collect();
     if unnamed.is_empty() {
         return Ok(());
     }
     let wanted = format!(
-        "the receipt rests on a recovery, which member keys signed and the trust file does not name. Ask the members of the federation, not the sender of the receipt, whether they continued the chain with this height and block id. If so, run `cairn trust add trust.json --recovery {}`, after `cairn trust new trust.json --genesis genesis.json` if you have only the genesis, and verify with trust.json",
+        "the {file} rests on a recovery, which member keys signed and the trust file does not name. Ask the members of the federation, not the sender of the {file}, whether they continued the chain with this height and block id. If so, run `cairn trust add trust.json --recovery {}`, after `cairn trust new trust.json --genesis genesis.json` if you have only the genesis, and verify with trust.json",
         unnamed.join(" --recovery ")
     );
     Err(VerifyError::field(FIELD, wanted))

@@ -104,8 +104,13 @@ impl Trust {
     }
 
     /// Adds to a failed check of signers what the checkpoint has to do with it. `height` is that of
-    /// the receipt.
-    pub(crate) fn explain(&self, error: VerifyError, height: u64) -> VerifyError {
+    /// the `file`, which is `receipt` or `digest`.
+    pub(crate) fn explain(&self, error: VerifyError, file: &str, height: u64) -> VerifyError {
+        // Commands that fetch a digest take the checkpoint from the trust file.
+        let how = |from| match file {
+            "receipt" => format!("with `--checkpoint {from}`"),
+            _ => "with this trust file".to_owned(),
+        };
         match (self.checkpoint().map(|block| block.height), error) {
             (Some(from), error) if height <= from => VerifyError::field(
                 "trust.checkpoint",
@@ -116,7 +121,8 @@ impl Trust {
             (Some(from), VerifyError::Field { field, wanted }) => VerifyError::field(
                 &field,
                 format!(
-                    "{wanted}; the trust file begins at height {from}, so fetch the receipt with `--checkpoint {from}`"
+                    "{wanted}; the trust file begins at height {from}, so fetch the {file} {}",
+                    how(from)
                 ),
             ),
             (_, error) => error,

@@ -49,13 +49,8 @@ impl Proven {
     pub fn to_json(&self) -> serde_json::Value {
         let Self { chain, chain_id, transaction_id, outcome, height, index, .. } = self;
         let Self { block_id, time_ms, signers, signed_power, total_power, .. } = self;
-        let (outcome, refusal) = match outcome {
-            Outcome::Committed => ("committed", None),
-            Outcome::Refused { number, text } => {
-                ("refused", Some(serde_json::json!({ "number": number, "text": text })))
-            }
-        };
-        let mut json = serde_json::json!({
+        let (outcome, refusal) = outcome_json(outcome);
+        let json = serde_json::json!({
             "valid": true,
             "chain": chain,
             "chain_id": hex::encode(chain_id),
@@ -70,11 +65,7 @@ impl Proven {
             "signed_power": signed_power,
             "total_power": total_power,
         });
-        if !self.recoveries.is_empty() {
-            let fields = |it: &BlockReference| serde_json::json!({ "height": it.height, "block_id": hex::encode(it.block_id) });
-            json["recoveries"] = self.recoveries.iter().map(fields).collect();
-        }
-        json
+        with_recoveries(json, &self.recoveries)
     }
 }
 
@@ -87,4 +78,26 @@ impl VerifyError {
         };
         serde_json::json!({ "valid": false, "field": field, "reason": reason })
     }
+}
+
+/// The values of `outcome` and `refusal` in a result.
+pub(crate) fn outcome_json(outcome: &Outcome) -> (&'static str, Option<serde_json::Value>) {
+    match outcome {
+        Outcome::Committed => ("committed", None),
+        Outcome::Refused { number, text } => {
+            ("refused", Some(serde_json::json!({ "number": number, "text": text })))
+        }
+    }
+}
+
+/// Adds `recoveries` to a result, if there are any.
+pub(crate) fn with_recoveries(
+    mut json: serde_json::Value,
+    recoveries: &[BlockReference],
+) -> serde_json::Value {
+    if !recoveries.is_empty() {
+        let fields = |it: &BlockReference| serde_json::json!({ "height": it.height, "block_id": hex::encode(it.block_id) });
+        json["recoveries"] = recoveries.iter().map(fields).collect();
+    }
+    json
 }
