@@ -45,7 +45,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
 use self::{catalog::Catalog, notes::Files, scan::Scan, work::Backlog};
-pub use self::{handover::ExpiringPage, plan::PlanError, reports::Selection};
+pub use self::{handover::ExpiringPage, marks::ProvenMarks, plan::PlanError, reports::Selection};
 
 const LOG_TARGET: &str = "cairn_node::erasure";
 
@@ -108,6 +108,8 @@ pub struct Eraser {
     catalog: RwLock<Catalog>,
     backlog: Mutex<Backlog>,
     wake_scan: Notify,
+    /// Ends the pause after a round of the scan, because a request waits for the next.
+    end_pause: Notify,
     wake_work: Notify,
     /// Changes after each round of the scan.
     rounds: watch::Sender<()>,
@@ -133,12 +135,17 @@ impl Eraser {
             catalog: RwLock::default(),
             backlog: Mutex::default(),
             wake_scan: Notify::new(),
+            end_pause: Notify::new(),
             wake_work: Notify::new(),
             rounds: watch::Sender::new(()),
         };
         pruned.into_iter().for_each(|erasure| eraser.take(erasure));
         if eraser.scan.lock().notes.skipped > Height(0) {
             eraser.queue_leftovers();
+        }
+        let hidden = eraser.scan.lock().hidden_in(|_| true);
+        if !hidden.is_empty() {
+            eraser.queue_copies(hidden);
         }
         Arc::new(eraser)
     }

@@ -3,12 +3,15 @@
 //!
 //! A restore to an earlier height leaves *abandoned* marks, whose erasures the chain has taken back. They cannot
 //! be proven, so the node keeps them only if no peer has a better copy.
+//!
+//! A block passes from `unchecked` to `claims`, and with a false mark on to `hidden` in the notes. It enters each
+//! before it leaves the one before. Until it has left them all, the node certifies no read.
 
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
-    block::{Block, Place},
+    block::Block,
     erasure::{Erasable, Mark},
     execution::Outcome,
     ids::Height,
@@ -16,7 +19,7 @@ use cairn_ledger::{
 };
 use cairn_store::StoreError;
 
-use crate::{Eraser, LOG_TARGET, catalog::FIRST};
+use crate::{Eraser, LOG_TARGET, catalog::FIRST, scan::Scan};
 
 /// A mark that names a later block is false once the node has been current for this long.
 const CURRENT_FOR: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 });
@@ -33,7 +36,57 @@ pub(crate) struct Claim {
     since: Stopwatch,
 }
 
+/// The finding that no unproven mark affects a read. If the findings before and after a read are equal, that also
+/// held in between.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProvenMarks {
+    unproven_repairs: u64,
+}
+
+impl Scan {
+    /// Why an unproven mark may affect a read of the blocks after one height and up to another.
+    fn doubt(&self, after: Height, to: Height) -> Option<String> {
+        let is_read = |height: &Height| after < *height && *height <= to;
+        let unscanned = self.notes.scanned.max(after).next();
+        if let Some(height) =
+            self.unchecked.after(after).into_iter().chain([unscanned]).find(is_read)
+        {
+            return Some(format!(
+                "it has not yet checked block {height} for false marks of erasure"
+            ));
+        }
+        if let Some(height) = self.claims.keys().copied().find(is_read) {
+            return Some(format!(
+                "its block {height} has a mark that no committed erasure has proven"
+            ));
+        }
+        let height = self.notes.hidden.iter().map(|it| it.0).find(is_read)?;
+        Some(if self.distrusted.contains(&height) {
+            format!("its block {height} has a false mark of erasure, and waits for a repair")
+        } else {
+            format!("its search index lacks the repaired block {height}")
+        })
+    }
+}
+
 impl Eraser {
+    /// Waits until no unproven mark can affect a read up to a stored block, also through the search index.
+    ///
+    /// # Errors
+    /// Why one can, after the timeout.
+    pub async fn proven_marks(
+        &self,
+        height: Height,
+        timeout: Duration,
+    ) -> Result<ProvenMarks, String> {
+        let pruned_to = self.store.pruned_to();
+        let check = |scan: &Scan| {
+            let proven = ProvenMarks { unproven_repairs: scan.unproven_repairs };
+            scan.doubt(pruned_to, height).map_or(Ok(proven), Err)
+        };
+        self.wait_for_scan(height, timeout, check).await
+    }
+
     /// Stores a peer's copy of a damaged or absent block, without the data that is erased.
     ///
     /// # Errors
@@ -49,7 +102,8 @@ impl Eraser {
             let rejected = unproven.iter().find(|(_, mark)| {
                 scan.doubted.contains_key(&height) || !self.is_abandoned(height, mark)
             });
-            if let Some((index, _)) = rejected.filter(|_| scan.distrusted.contains_key(&height)) {
+            let is_distrusted = scan.distrusted.contains(&height);
+            if let Some((index, _)) = rejected.filter(|_| is_distrusted) {
                 let why =
                     format!("block {height}: no committed erasure covers transaction {index}");
                 return Err(StoreError::Foreign(why));
@@ -57,6 +111,11 @@ impl Eraser {
             if !unproven.is_empty() {
                 scan.notes.notable.insert(height);
                 scan.notes.abandoned.remove(height);
+                scan.unchecked.insert(height);
+                scan.unproven_repairs += 1;
+            }
+            // After the repair, only the notes say what the search index lacks.
+            if is_distrusted || !unproven.is_empty() {
                 files.save(&scan.notes)?;
             }
         }
@@ -82,12 +141,12 @@ impl Eraser {
         drop(scan);
         self.wake_scan.notify_one();
         self.store.repair(block)?;
-        self.scan.lock().doubted.remove(&height);
-        let restored = self.scan.lock().distrusted.remove(&height);
+        let scan = &mut *self.scan.lock();
+        scan.doubted.remove(&height);
         // The damaged record may have data, and the search index lacks what a false mark has hidden.
-        if restored.is_some() || !self.catalog.read().erasures.is_empty() {
+        if scan.distrusted.remove(&height) || !self.catalog.read().erasures.is_empty() {
             self.queue(&[FIRST], Some(height));
-            self.queue_copies(restored.unwrap_or_default());
+            self.queue_copies(scan.hidden_in(|it| it == height));
         }
         Ok(())
     }
@@ -159,9 +218,12 @@ impl Eraser {
             self.metrics.erasure_false_marks.inc();
         }
         let hidden = unproven.iter().filter_map(|&(index, _)| {
-            Some((claimed_id(&block.body[index as usize])?, Place { height, index }))
+            Some((height, index, claimed_id(&block.body[index as usize])?))
         });
-        self.scan.lock().distrusted.insert(height, hidden.collect());
+        let mut scan = self.scan.lock();
+        scan.notes.hidden.extend(hidden);
+        scan.distrusted.insert(height);
+        drop(scan);
         self.store.distrust(height);
         self.query.forget_blocks([]);
     }

@@ -3,7 +3,7 @@
 //! period. Each file is JSON after its SHA-256, and none has free-form data.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, Write as _},
     path::{Path, PathBuf},
@@ -39,6 +39,9 @@ pub(crate) struct Notes {
     pub(crate) refusals: Heights,
     /// The blocks whose abandoned marks are accepted.
     pub(crate) abandoned: Heights,
+    /// The places and ids of transactions that false marks have hidden, until the search index has them again.
+    #[serde(default)]
+    pub(crate) hidden: BTreeSet<(Height, u32, TransactionId)>,
     /// Whether a class has a period of retention.
     pub(crate) has_periods: bool,
     /// By a period in seconds, the blocks with data that is to be erased after it.

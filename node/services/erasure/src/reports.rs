@@ -16,6 +16,7 @@ use cairn_telemetry::metrics::value_of;
 use crate::{
     Eraser,
     catalog::{FIRST, Known, Slot},
+    scan::Scan,
 };
 
 /// A page ends after so many targets, which have 3 MB as JSON.
@@ -55,12 +56,29 @@ impl Eraser {
     /// # Errors
     /// Why they are not, after the timeout.
     pub async fn reaches(&self, height: Height, timeout: Duration) -> Result<(), String> {
-        let (mut rounds, lacks) = (self.rounds.subscribe(), || self.scan.lock().lacks(height));
-        let wait = async { while lacks().is_some() && rounds.changed().await.is_ok() {} };
-        match tokio::time::timeout(timeout, wait).await {
-            Ok(()) => Ok(()),
-            Err(_) => lacks().map_or(Ok(()), Err),
-        }
+        self.wait_for_scan(height, timeout, |scan| scan.lacks(height).map_or(Ok(()), Err)).await
+    }
+
+    /// Repeats a check after each round of the scan until it passes. The scan does not pause before `height`.
+    pub(crate) async fn wait_for_scan<T>(
+        &self,
+        height: Height,
+        timeout: Duration,
+        check: impl Fn(&Scan) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let (mut rounds, checked) = (self.rounds.subscribe(), || check(&self.scan.lock()));
+        let wait = async {
+            loop {
+                let result = checked();
+                if self.scan.lock().can_advance_to(height) {
+                    self.end_pause.notify_one();
+                }
+                if result.is_ok() || rounds.changed().await.is_err() {
+                    return result;
+                }
+            }
+        };
+        tokio::time::timeout(timeout, wait).await.unwrap_or_else(|_| checked())
     }
 
     /// The height up to which no file has data that this erasure or an earlier one covers.

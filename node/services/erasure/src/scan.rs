@@ -41,6 +41,10 @@ pub(crate) struct Scan {
     pub(crate) notes: Notes,
     /// Blocks up to `notes.scanned` that must be read again.
     pub(crate) unread: Heights,
+    /// Those of them that may have unproven marks.
+    pub(crate) unchecked: Heights,
+    /// The number of repairs that have stored an unproven mark up to `notes.scanned`.
+    pub(crate) unproven_repairs: u64,
     /// Until an erasure or a plan needs them, only the heights of refusals are noted.
     indexes_refusals: bool,
     /// Targets that were not looked up yet.
@@ -52,8 +56,8 @@ pub(crate) struct Scan {
     next_lookup: Option<(Stopwatch, Duration)>,
     /// The blocks with marks whose erasures are not known.
     pub(crate) claims: BTreeMap<Height, Claim>,
-    /// The blocks with false marks until they are repaired, and the transactions that have these.
-    pub(crate) distrusted: BTreeMap<Height, Vec<(TransactionId, Place)>>,
+    /// The blocks with false marks until they are repaired.
+    pub(crate) distrusted: BTreeSet<Height>,
     /// Those of them with only abandoned marks, and the node's own copies.
     pub(crate) doubted: BTreeMap<Height, (Stopwatch, Arc<Block>)>,
     /// By a period, the file with the pruned block that expires next, which each round looks at.
@@ -68,7 +72,8 @@ pub(crate) struct Scan {
 
 impl From<Notes> for Scan {
     fn from(notes: Notes) -> Self {
-        Self { unread: notes.notable.clone(), saved: notes.scanned, notes, ..Self::default() }
+        let (unread, unchecked) = (notes.notable.clone(), notes.notable.clone());
+        Self { unread, unchecked, saved: notes.scanned, notes, ..Self::default() }
     }
 }
 
@@ -85,6 +90,20 @@ impl Scan {
             None => "it looks for the copies".to_owned(),
         };
         Some(self.problem.as_ref().map_or(why.clone(), |problem| format!("{why}: {problem}")))
+    }
+
+    /// Whether it has yet to read a block, and its last round has not failed.
+    pub(crate) fn can_advance_to(&self, height: Height) -> bool {
+        self.notes.scanned < height && self.problem.is_none()
+    }
+
+    /// The transactions that false marks have hidden in some blocks.
+    pub(crate) fn hidden_in(
+        &self,
+        is_wanted: impl Fn(Height) -> bool,
+    ) -> Vec<(TransactionId, Place)> {
+        let hidden = self.notes.hidden.iter().filter(|it| is_wanted(it.0));
+        hidden.map(|&(height, index, id)| (id, Place { height, index })).collect()
     }
 
     /// Whether there is anything to do without a new block.
@@ -175,14 +194,16 @@ impl Eraser {
             match block {
                 Ok(block) => self.examine(&block, &files)?,
                 Err(StoreError::Pruned { .. }) => {
-                    let Scan { notes, unread, .. } = &mut *self.scan.lock();
-                    [&mut notes.notable, &mut notes.refusals, unread]
+                    let Scan { notes, unread, unchecked, .. } = &mut *self.scan.lock();
+                    [&mut notes.notable, &mut notes.refusals, unread, unchecked]
                         .into_iter()
                         .for_each(|it| it.remove(height));
                 }
                 Err(error @ StoreError::Damaged { .. }) => {
                     damaged.get_or_insert_with(|| self.store.damaged().into_iter().collect());
-                    let Scan { notes, unread, .. } = &mut *self.scan.lock();
+                    let Scan { notes, unread, unchecked, .. } = &mut *self.scan.lock();
+                    // No read can use it, and its repair checks the marks.
+                    unchecked.remove(height);
                     notes.scanned = notes.scanned.max(height);
                     notes.notable.insert(height);
                     unread.insert(height);
@@ -214,6 +235,7 @@ impl Eraser {
         self.note_expiring(block)?;
         let scan = &mut *self.scan.lock();
         scan.unread.remove(height);
+        scan.unchecked.remove(height);
         if is_notable {
             scan.notes.notable.insert(height);
         }

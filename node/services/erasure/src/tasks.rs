@@ -41,7 +41,7 @@ impl Eraser {
             {
                 expire_at_ms = self.round(host, |it, host| it.expire(host, unix_ms())).await;
             }
-            sleep(SCAN_PAUSE).await;
+            let _ = tokio::time::timeout(SCAN_PAUSE, self.end_pause.notified()).await;
             let needs_timer = self.scan.lock().needs_timer();
             let needs_timer = needs_timer || self.backlog.lock().jobs().next().is_some();
             if !has_more {

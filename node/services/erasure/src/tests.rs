@@ -1,6 +1,6 @@
 //! The eraser on an embedded store, one round at a time.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api_types::erasures::{PlanRequest, PlanState};
 use cairn_ledger::{
@@ -25,11 +25,18 @@ const ALL: Height = Height(u64::MAX);
 struct Host {
     obstacle: Mutex<Option<String>>,
     submitted: Mutex<Vec<Arc<[u8]>>>,
+    purged: Mutex<Vec<TransactionId>>,
 }
 
 impl ErasureHost for Host {
-    fn purge(&self, _: &[CommittedErasure], _: &[(TransactionId, Place)]) -> Result<(), String> {
-        self.obstacle.lock().clone().map_or(Ok(()), Err)
+    fn purge(
+        &self,
+        _: &[CommittedErasure],
+        copies: &[(TransactionId, Place)],
+    ) -> Result<(), String> {
+        self.obstacle.lock().clone().map_or(Ok(()), Err)?;
+        self.purged.lock().extend(copies.iter().map(|(id, _)| *id));
+        Ok(())
     }
 
     fn is_current(&self) -> bool {
@@ -142,6 +149,11 @@ impl World {
         self.eraser.store.repair(block).unwrap();
     }
 
+    /// Why no read up to a block is signed now; empty if it is.
+    async fn doubt(&self, height: u64) -> String {
+        self.eraser.proven_marks(Height(height), Duration::ZERO).await.err().unwrap_or_default()
+    }
+
     async fn confirms(&self, Mark { erasure, .. }: Mark) -> bool {
         self.scan();
         let (chain, challenge) = (self.federation.genesis.chain(), Hash([0; 32]));
@@ -227,6 +239,62 @@ fn a_block_with_a_false_mark_is_replaced_only_by_a_true_copy() {
         world.work();
         assert!(store.damaged().is_empty() && world.stores("Bob Lee") && !world.stores("Ann Lee"));
     }
+}
+
+#[tokio::test]
+async fn no_read_is_signed_from_a_false_mark_until_the_search_index_has_the_repaired_block() {
+    for restarts in [false, true] {
+        let mut world = World::new(&format!("reads-{restarts}"), &json!({"by": ["issuer"]}));
+        world.scan();
+        let ann = world.order("Ann Lee");
+        let whole = world.commit(&ann.bytes);
+        let (mut censored, erasure) = (Block::clone(&whole), TransactionId([9; 32]));
+        censored.erase(0, Mark { erasure, height: Height(999), time_ms: 999_000 }).unwrap();
+        world.put(&censored);
+        assert!(world.doubt(2).await.contains("not yet checked block 2"));
+        while world.eraser.scan_round(false) {}
+        assert!(world.doubt(2).await.contains("no committed erasure has proven"));
+        assert_eq!(world.doubt(1).await, "");
+        world.restart();
+        assert!(world.doubt(2).await.contains("not yet checked block 2"));
+        world.work();
+        assert!(world.doubt(2).await.contains("waits for a repair"));
+
+        world.eraser.repair(&whole).unwrap();
+        if restarts {
+            // A kill saves no notes.
+            let store = world.eraser.store.clone();
+            world.eraser = eraser_on(store, &world.federation, world.data.clone());
+        }
+        *world.host.obstacle.lock() = Some("an index is busy".to_owned());
+        world.work();
+        assert!(world.doubt(2).await.contains("search index lacks"), "{restarts}");
+        *world.host.obstacle.lock() = None;
+        world.work();
+        assert!(world.host.purged.lock().contains(&ann.id), "{restarts}");
+        assert_eq!(world.doubt(2).await, "", "{restarts}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_repair_with_an_unproven_mark_holds_up_reads_among_true_erasures() {
+    let world = World::new("true-reads", &json!({"by": ["issuer"]}));
+    let ann = world.order("Ann Lee");
+    let mut censored = Block::clone(&world.commit(&world.order("Bob Lee").bytes));
+    let whole = world.commit(&ann.bytes);
+    let mark = world.erase(Ground::Issuer, ann.id);
+    world.scan();
+    let proven = || world.eraser.proven_marks(mark.height, Duration::ZERO);
+    let before = proven().await.unwrap();
+    world.work();
+    world.eraser.store.distrust(Height(3));
+    world.eraser.repair(&whole).unwrap();
+    assert_eq!(proven().await, Ok(before));
+
+    censored.erase(0, mark).unwrap();
+    world.eraser.store.distrust(Height(2));
+    world.eraser.repair(&censored).unwrap();
+    assert!(proven().await.is_err());
 }
 
 #[test]

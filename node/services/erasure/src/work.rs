@@ -13,6 +13,7 @@ use cairn_store::StoreError;
 use crate::{
     Eraser, ErasureHost, LOG_TARGET,
     catalog::{FIRST, Slot},
+    scan::Scan,
 };
 
 /// Work that is done together.
@@ -77,6 +78,7 @@ impl Eraser {
 
     pub(crate) fn queue_copies(&self, copies: Vec<(TransactionId, Place)>) {
         self.backlog.lock().waiting(FIRST).copies.extend(copies);
+        self.wake_work.notify_one();
     }
 
     /// Takes each job as far as it goes now. Returns whether work is left.
@@ -137,6 +139,17 @@ impl Eraser {
             };
             host.purge(&erasures, &job.copies)?;
             self.backlog.lock().in_holders.pop_front();
+            self.forget_hidden();
         }
+    }
+
+    /// Forgets the hidden transactions that are repaired and in the search index again.
+    fn forget_hidden(&self) {
+        let Scan { notes, distrusted, .. } = &mut *self.scan.lock();
+        let backlog = self.backlog.lock();
+        notes.hidden.retain(|(height, ..)| {
+            let mut queued = backlog.jobs().flat_map(|job| &job.copies);
+            distrusted.contains(height) || queued.any(|(_, place)| place.height == *height)
+        });
     }
 }

@@ -1,6 +1,6 @@
 //! Confirms this validator's height, and signs the results that it has computed.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use bytes::Bytes;
@@ -33,6 +33,9 @@ const OPEN_MAX: usize = 64;
 
 /// The results of one share that are computed at a time.
 const COMPUTING_MAX: usize = 4;
+
+/// How long a read waits for the eraser to check the marks in its blocks.
+const MARKS_WITHIN: Duration = Duration::from_secs(2);
 
 const PRUNED: &str = "it prunes, and this read needs validators with all blocks and more than a third of the power; \
     `cairn asset list --certified` needs none";
@@ -98,7 +101,8 @@ impl ReadSigner {
         Ok(SignedConfirmation { statement, signature })
     }
 
-    /// The claim that follows from the blocks here, which include the latest one of the read.
+    /// The claim that follows from the blocks here, which include the latest one of the read. There is none while
+    /// a peer may have hidden data in them behind a false mark of erasure.
     pub(super) async fn claim(&self, read: &ConfirmedRead) -> Result<ReadClaim, Uncertified> {
         let (latest, chain_id) = (read.latest, self.query.genesis().chain().0);
         let block_id = match latest {
@@ -108,8 +112,15 @@ impl ReadSigner {
         let results = self.results.read().clone();
         let results =
             results.ok_or_else(|| Uncertified::Unavailable("it does not serve".to_owned()))?;
+        let proven_marks = || self.eraser.proven_marks(latest, MARKS_WITHIN);
+        let before = proven_marks().await.map_err(Uncertified::Unavailable)?;
         let At { height, found } =
             results.of(&read.question, latest).await.map_err(Uncertified::Failed)?;
+        if proven_marks().await.map_err(Uncertified::Unavailable)? != before {
+            return Err(Uncertified::Unavailable(
+                "a block was replaced during the read".to_owned(),
+            ));
+        }
         Ok(ReadClaim {
             chain_id,
             latest: BlockReference { height: latest.0, block_id },
