@@ -16,7 +16,7 @@ use cairn_ledger::{
 pub(crate) type Slot = (Height, u32);
 
 pub(crate) const FIRST: Slot = (Height(0), 0);
-const LAST: Slot = (Height(u64::MAX), u32::MAX);
+pub(crate) const LAST: Slot = (Height(u64::MAX), u32::MAX);
 
 pub(crate) struct Known {
     pub(crate) erasure: Arc<CommittedErasure>,

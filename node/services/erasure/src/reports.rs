@@ -15,8 +15,9 @@ use cairn_telemetry::metrics::value_of;
 
 use crate::{
     Eraser,
-    catalog::{FIRST, Known, Slot},
+    catalog::{FIRST, Known},
     scan::Scan,
+    work::Undone,
 };
 
 /// A page ends after so many targets, which have 3 MB as JSON.
@@ -97,13 +98,15 @@ impl Eraser {
         let pruned = || self.query.committed_at(&request.erasure, self.store.pruned_to()).ok()?;
         let slot = known.or_else(|| pruned().map(|it| (it.height, it.index)));
         let slot = slot.ok_or_else(|| format!("it is at block {tip}, and lacks this erasure"))?;
-        match self.first_undone() {
-            Some((first, why)) if first <= slot => {
-                Err(why.unwrap_or_else(|| "it is erasing".to_owned()))
-            }
-            _ if searched < slot.0 => Err("it looks for the copies".to_owned()),
-            _ => Ok(searched),
+        let (undone, why) = self.undone();
+        if undone.contains(slot) {
+            return Err(why.unwrap_or_else(|| "it is erasing".to_owned()));
         }
+        if searched < slot.0 {
+            return Err("it looks for the copies".to_owned());
+        }
+        let before_late_copies = undone.late.range(..slot).map(|(_, copy)| Height(copy.0 - 1));
+        Ok(before_late_copies.fold(searched, Ord::min))
     }
 
     /// A committed erasure.
@@ -111,8 +114,8 @@ impl Eraser {
     /// # Errors
     /// [`StoreError::Pruned`] if the id is of a block that this node lacks.
     pub fn entry(&self, id: &TransactionId) -> Result<Option<ErasureEntry>, StoreError> {
-        let undone = self.first_undone().map(|(first, _)| first);
-        let found = self.catalog.read().get(id).map(|known| entry_of(known, undone));
+        let (undone, _) = self.undone();
+        let found = self.catalog.read().get(id).map(|known| entry_of(known, &undone));
         let to = self.store.pruned_to();
         if found.is_none() && self.query.committed_at(id, to)?.is_some() {
             return Err(StoreError::Pruned { to });
@@ -122,7 +125,7 @@ impl Eraser {
 
     /// A page, and whether another follows. `None` if `after` is no erasure.
     pub fn entries(&self, selection: &Selection) -> Option<(Vec<ErasureEntry>, bool)> {
-        let (undone, catalog) = (self.first_undone().map(|(first, _)| first), self.catalog.read());
+        let ((undone, _), catalog) = (self.undone(), self.catalog.read());
         let after = match &selection.after {
             Some(id) => Bound::Excluded(*catalog.slots.get(id)?),
             None => Bound::Unbounded,
@@ -137,7 +140,7 @@ impl Eraser {
                 return Some((page, true));
             }
             targets += known.erasure.erasure.targets.len();
-            page.push(entry_of(known, undone));
+            page.push(entry_of(known, &undone));
         }
         Some((page, false))
     }
@@ -156,34 +159,36 @@ impl Eraser {
     /// Also sets the gauges. `None` while the chain has no erasure.
     pub(crate) fn progress(&self) -> Option<ErasureProgress> {
         (!self.catalog.read().erasures.is_empty()).then_some(())?;
-        let (first, problem) = self.first_undone().unzip();
-        let pending = first.map_or(0, |first| self.catalog.read().erasures.range(first..).count());
+        let (Undone { from, late }, problem) = self.undone();
+        let pending =
+            self.catalog.read().erasures.range(from..).count() + late.range(..from).count();
         let oldest = self.backlog.lock().jobs().next().map(|job| job.since);
         let scan = &mut *self.scan.lock();
-        let blocked =
-            (first == Some(FIRST)).then(|| scan.blocked_since.unwrap_or_else(Stopwatch::start));
+        let blocked = (from == FIRST).then(|| scan.blocked_since.unwrap_or_else(Stopwatch::start));
         scan.blocked_since = blocked;
         let waited = oldest.into_iter().chain(blocked).map(|it| it.elapsed().as_secs()).max();
         self.metrics.erasures_pending.set(value_of(pending));
         self.metrics.erasure_pending_seconds.set(value_of(waited.unwrap_or(0)));
-        Some(ErasureProgress { scanned: scan.notes.scanned, pending, problem: problem.flatten() })
+        Some(ErasureProgress { scanned: scan.notes.scanned, pending, problem })
     }
 
-    /// The first erasure that is not carried out, and the obstacle if there is one. Work moves from the store's
+    /// The erasures that are not carried out, and the obstacle if there is one. Work moves from the store's
     /// damage to the scan and on to the backlog, so they are read in this order.
-    fn first_undone(&self) -> Option<(Slot, Option<String>)> {
+    fn undone(&self) -> (Undone, Option<String>) {
         let damaged =
             self.store.damaged().first().map(|it| format!("its block {it} waits for a repair"));
         let why = damaged.or_else(|| self.store.incomplete_because());
         if let Some(why) = why.or_else(|| self.scan.lock().lacks(Height(0))) {
-            return Some((FIRST, Some(why)));
+            return (Undone::ALL, Some(why));
         }
-        let backlog = self.backlog.lock();
-        Some((backlog.jobs().map(|job| job.first).min()?, backlog.problem.clone()))
+        let (backlog, mut undone) = (self.backlog.lock(), Undone::NONE);
+        backlog.jobs().for_each(|job| undone.absorb(&job.undone));
+        let problem = backlog.jobs().next().and(backlog.problem.clone());
+        (undone, problem)
     }
 }
 
-fn entry_of(Known { erasure: it, heights }: &Known, undone: Option<Slot>) -> ErasureEntry {
+fn entry_of(Known { erasure: it, heights }: &Known, undone: &Undone) -> ErasureEntry {
     let targets = it.erasure.targets.iter();
     ErasureEntry {
         id: it.mark.erasure,
@@ -196,6 +201,6 @@ fn entry_of(Known { erasure: it, heights }: &Known, undone: Option<Slot>) -> Era
             .map(|it| ErasureTarget { asset_id: it.asset, transaction_id: it.transaction })
             .collect(),
         heights: heights.iter().copied().collect(),
-        done: undone.is_none_or(|first| (it.mark.height, it.index) < first),
+        done: !undone.contains((it.mark.height, it.index)),
     }
 }

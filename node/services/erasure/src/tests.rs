@@ -219,6 +219,27 @@ async fn an_erasure_is_confirmed_only_while_no_copy_exists() {
     }
 }
 
+#[tokio::test]
+async fn a_new_copy_holds_up_only_its_own_erasure_and_those_after_it() {
+    let world = World::new("late-copies", &json!({"by": ["issuer"]}));
+    let orders = ["Ann Lee", "Bob Lee", "Cy Lee"].map(|it| world.order(it));
+    orders.iter().for_each(|it| drop(world.commit(&it.bytes)));
+    let [of_ann, of_bob] = [0, 1].map(|it| world.erase(Ground::Issuer, orders[it].id));
+    world.work();
+    world.commit(&orders[0].bytes);
+    let of_cy = world.erase(Ground::Issuer, orders[2].id);
+    for (mark, is_done) in [(of_ann, false), (of_bob, true), (of_cy, false)] {
+        assert_eq!(world.confirms(mark).await, is_done, "{mark:?}");
+        assert_eq!(world.eraser.entry(&mark.erasure).unwrap().unwrap().done, is_done);
+    }
+    assert_eq!(world.eraser.progress().unwrap().pending, 2);
+    let (chain, challenge) = (world.federation.genesis.chain(), Hash([0; 32]));
+    let request = ConfirmationRequest { chain, erasure: of_bob.erasure, challenge };
+    assert_eq!(world.eraser.carried_out(&request).await, Ok(of_bob.height), "not up to the copy");
+    world.work();
+    assert_eq!(world.eraser.carried_out(&request).await, Ok(of_cy.height));
+}
+
 #[test]
 fn a_block_with_a_false_mark_is_replaced_only_by_a_true_copy() {
     let world = World::new("marks", &json!({"by": ["issuer"]}));

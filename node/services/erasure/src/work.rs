@@ -1,6 +1,6 @@
 //! Purges copies in two stages: the store rewrites its blocks, and then the other holders drop theirs.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
@@ -12,15 +12,50 @@ use cairn_store::StoreError;
 
 use crate::{
     Eraser, ErasureHost, LOG_TARGET,
-    catalog::{FIRST, Slot},
+    catalog::{FIRST, LAST, Slot},
     scan::Scan,
 };
+
+/// The erasures that cannot be confirmed before some work is done.
+///
+/// A *late* copy is in a block after its erasure. Only that erasure and those from the copy's block on wait for it,
+/// so a stream of copies holds up no other erasure.
+#[derive(Clone)]
+pub(crate) struct Undone {
+    /// All erasures from here on wait.
+    pub(crate) from: Slot,
+    /// The erasures with late copies, and the first block with one.
+    pub(crate) late: BTreeMap<Slot, Height>,
+}
+
+impl Undone {
+    pub(crate) const NONE: Self = Self { from: LAST, late: BTreeMap::new() };
+    pub(crate) const ALL: Self = Self { from: FIRST, late: BTreeMap::new() };
+
+    pub(crate) fn contains(&self, erasure: Slot) -> bool {
+        self.from <= erasure || self.late.contains_key(&erasure)
+    }
+
+    pub(crate) fn absorb(&mut self, other: &Self) {
+        self.from = self.from.min(other.from);
+        other.late.iter().for_each(|(erasure, copy)| self.add(*erasure, Some(*copy)));
+    }
+
+    fn add(&mut self, erasure: Slot, copy: Option<Height>) {
+        let late = copy.filter(|copy| erasure != FIRST && *copy > erasure.0);
+        self.from = self.from.min(late.map_or(erasure, |copy| (copy, 0)));
+        if let Some(copy) = late {
+            self.late.entry(erasure).and_modify(|it| *it = copy.min(*it)).or_insert(copy);
+        }
+    }
+}
 
 /// Work that is done together.
 #[derive(Clone)]
 pub(crate) struct Job {
-    /// The first erasure that waits for it.
-    pub(crate) first: Slot,
+    /// The first erasure that it carries out.
+    first: Slot,
+    pub(crate) undone: Undone,
     pub(crate) since: Stopwatch,
     heights: BTreeSet<Height>,
     copies: Vec<(TransactionId, Place)>,
@@ -31,6 +66,7 @@ pub(crate) struct Job {
 impl Job {
     fn absorb(&mut self, later: Self) {
         (self.first, self.newest) = (self.first.min(later.first), self.newest.max(later.newest));
+        self.undone.absorb(&later.undone);
         self.heights.extend(later.heights);
         self.copies.extend(later.copies);
     }
@@ -51,21 +87,31 @@ impl Backlog {
         self.in_holders.iter().chain(&self.in_store).chain(&self.waiting)
     }
 
-    fn waiting(&mut self, first: Slot) -> &mut Job {
+    /// The job that has not begun, after adding an erasure and the block of its copy.
+    fn add(&mut self, erasure: Slot, copy: Option<Height>) -> &mut Job {
         let job = self.waiting.get_or_insert_with(|| {
             let (heights, copies, newest) = Default::default();
-            Job { first, since: Stopwatch::start(), heights, copies, newest }
+            Job {
+                first: erasure,
+                undone: Undone::NONE,
+                since: Stopwatch::start(),
+                heights,
+                copies,
+                newest,
+            }
         });
-        job.first = job.first.min(first);
+        job.first = job.first.min(erasure);
+        job.undone.add(erasure, copy);
+        job.heights.extend(copy);
         job
     }
 }
 
 impl Eraser {
-    /// Adds a block to the work of some erasures, which are in ascending order.
+    /// Adds a block to the work of some erasures.
     pub(crate) fn queue(&self, erasures: &[Slot], height: Option<Height>) {
-        if let Some(first) = erasures.first() {
-            self.backlog.lock().waiting(*first).heights.extend(height);
+        for erasure in erasures {
+            self.backlog.lock().add(*erasure, height);
             self.wake_work.notify_one();
         }
     }
@@ -77,7 +123,7 @@ impl Eraser {
     }
 
     pub(crate) fn queue_copies(&self, copies: Vec<(TransactionId, Place)>) {
-        self.backlog.lock().waiting(FIRST).copies.extend(copies);
+        self.backlog.lock().add(FIRST, None).copies.extend(copies);
         self.wake_work.notify_one();
     }
 
