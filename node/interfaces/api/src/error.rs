@@ -59,7 +59,7 @@ pub enum ApiError {
     Busy(Busy),
     #[error("{0}")]
     Group(GroupError),
-    #[error("the transaction is not committed, and {0}")]
+    #[error("the transaction {0}")]
     NotCertifiable(&'static str),
     #[error("the read cannot be certified now: {0}")]
     NotCertified(String),

@@ -12,10 +12,11 @@ use std::{sync::Arc, time::Duration};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::Block,
-    erasure::{Erasable, Mark},
+    erasure::{Erasable, Mark, refused_names},
     execution::Outcome,
     ids::Height,
-    transaction::claimed_id,
+    refusal::Refusal,
+    transaction::{Parsed, claimed_id},
 };
 use cairn_store::StoreError;
 
@@ -130,6 +131,15 @@ impl Eraser {
             catalog.erase_in(Arc::make_mut(&mut block), &mut Vec::new());
         }
         block
+    }
+
+    /// Whether a known erasure would cover the copy in a block that refuses a transaction for this reason.
+    pub fn covers_refused(&self, transaction: &Parsed, refusal: &Refusal) -> bool {
+        let outcome = Outcome::Refused(refusal.record_in(self.query.history().rules()));
+        let names = refused_names(transaction.bytes(), &outcome);
+        let asset = Some(transaction.asset()).filter(|it| *it != transaction.id());
+        let copy = Erasable::Refused { names: names.clone(), asset };
+        self.catalog.read().cover(&names, &copy).is_some()
     }
 
     fn replace(&self, block: &Block) -> Result<(), StoreError> {

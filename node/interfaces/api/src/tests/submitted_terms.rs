@@ -1,7 +1,10 @@
 //! Submits transactions with terms. Block `n` has the time `1000 * n`, far behind the clock.
 
+use cairn_api_types::erasures::{ConfirmationRequest, ErasureProgress, ErasureValidator};
+use cairn_erasure::{Confirmers, Eraser, EraserParts, ErasureHost};
 use cairn_ledger::{
-    erasure::{Erasure, Ground, Target},
+    block::Place,
+    erasure::{CommittedErasure, Erasure, Ground, Target},
     transaction::{
         build::{self, Share, Spend},
         group,
@@ -267,4 +270,65 @@ async fn only_an_expired_or_committed_transaction_is_certified_and_at_a_limited_
     assert_eq!(certified(&plain).await, (3, json!(29)));
     world.api.certify_limit.take(1_000_000).unwrap();
     assert_eq!(world.post(CERTIFY, text(&expired)).await.json()["code"], "RATE_LIMITED");
+}
+
+/// The surroundings of an eraser in a node that has only its store.
+#[derive(Debug)]
+struct OnlyStore;
+
+impl ErasureHost for OnlyStore {
+    fn purge(&self, _: &[CommittedErasure], _: &[(TransactionId, Place)]) -> Result<(), String> {
+        Ok(())
+    }
+    fn is_current(&self) -> bool {
+        true
+    }
+    fn rank(&self) -> Option<u16> {
+        None
+    }
+    fn submit(&self, _: Vec<u8>) {}
+    fn show(&self, _: Option<ErasureProgress>) {}
+}
+
+#[async_trait::async_trait]
+impl Confirmers for OnlyStore {
+    async fn ask_all(&self, _: ConfirmationRequest) -> Vec<ErasureValidator> {
+        Vec::new()
+    }
+}
+
+#[tokio::test]
+async fn erased_data_is_not_put_into_a_block_to_be_certified() {
+    let world = world();
+    let eraser = Eraser::open(EraserParts {
+        store: Arc::clone(&world.store) as _,
+        query: Arc::clone(&world.api.query),
+        metrics: Arc::clone(&world.api.metrics),
+        // It writes nothing.
+        data: std::env::temp_dir().join(format!("cairn-api-erased-{}", std::process::id())),
+        prunes: false,
+    });
+    world.api.erase_with(Arc::clone(&eraser), Arc::new(OnlyStore));
+    let (_running, stop) = tokio::sync::watch::channel(false);
+    tokio::spawn(eraser.run(Arc::new(OnlyStore), stop));
+
+    let [ann, bob] = ["Ann", "Bob"].map(|it| signed(creation(json!({"name": it}), json!({}))));
+    let expired = signed(creation(json!({"name": "Cy"}), json!({"until": 500})));
+    decide(&world, &[&ann, &bob, &expired]);
+    let (federation, chain) = (&world.federation, world.federation.genesis.chain());
+    for id in [ann.id, expired.id] {
+        let erasure = Erasure::split(Ground::Election, vec![Target::new(id, id)], None).remove(0);
+        let votes = (0..3).map(|it| erasure.vote(chain, &federation.member(it)).unwrap());
+        for bytes in votes.chain([erasure.declaration(chain, &[&key(1)]).unwrap()]) {
+            federation.commit(&*world.store, &[bytes.into()]);
+        }
+    }
+    let height = world.api.query.height();
+    for erased in [&ann, &ann.with_second_id(), &expired] {
+        let reply = world.post(CERTIFY, text(erased)).await;
+        assert_eq!(reply.json()["code"], "NOT_CERTIFIABLE", "{}", reply.text);
+        assert!(reply.text.contains("erased"), "{}", reply.text);
+    }
+    assert_eq!(world.api.query.height(), height);
+    assert_eq!(world.post(CERTIFY, text(&bob)).await.status, StatusCode::OK);
 }

@@ -53,7 +53,13 @@ pub(super) async fn certify(
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
     check_open(api)?;
-    let admitted = admit(api, bytes).await?;
+    let (admitted, refusal) = admit(api, bytes).await?;
+    if api.erasing.get().is_some() {
+        let (eraser, _) = api.erasing(api.query.height()).await?;
+        if eraser.covers_refused(&admitted, &refusal) {
+            return Err(ApiError::NotCertifiable(ERASED));
+        }
+    }
     api.certify_limit.take(1)?;
     let (id, timeout) = (admitted.id(), api.settings.commit_timeout);
     submission.set_transactions(id, 1);
@@ -74,10 +80,14 @@ pub(super) async fn certify(
     Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
 }
 
-const NOT_EXPIRED: &str = "its deadline has not passed; ask again after it";
-const NO_DEADLINE: &str = "it has no deadline, so it never expires";
+const NOT_EXPIRED: &str = "is not committed, and its deadline has not passed; ask again after it";
+const NO_DEADLINE: &str = "is not committed, and it has no deadline, so it never expires";
+const ERASED: &str = "is erased, and a block that refuses it would have its data again";
 
-async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Arc<Admitted>, ApiError> {
+/// A transaction, and why a block will refuse it.
+type Certifiable = Result<(Arc<Admitted>, Refusal), ApiError>;
+
+async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Certifiable {
     let ask = |bytes| {
         api.read(move |query| Ok(At { height: query.height(), found: check(query, bytes)? }))
     };
@@ -91,7 +101,7 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Arc<Admitted>, ApiErr
 }
 
 /// Admits a transaction that a block with the time of the clock would refuse for good.
-fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Result<Arc<Admitted>, ApiError>, StoreError> {
+fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, StoreError> {
     let admitted = match candidates(&[bytes], |_| None).remove(0) {
         Candidate::Admitted(admitted) => admitted,
         Candidate::Refused { bytes, refusal, .. } => {
@@ -105,7 +115,7 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Result<Arc<Admitted>, ApiErr
         checks.rules.check(view, &admitted)
     })?;
     Ok(match (checked, admitted.terms().and_then(|terms| terms.until)) {
-        (Err(refusal), _) if ErrorCode::named(refusal.code()).is_final() => Ok(admitted),
+        (Err(refusal), _) if ErrorCode::named(refusal.code()).is_final() => Ok((admitted, refusal)),
         (Err(refusal @ (Refusal::KeyName { .. } | Refusal::Rule { rule: Rule::Chain, .. })), _) => {
             Err(ApiError::Refused(refusal))
         }

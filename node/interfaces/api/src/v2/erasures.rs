@@ -38,7 +38,7 @@ impl Api {
     }
 
     /// The eraser, once it knows all erasures up to a height.
-    async fn erasing(&self, height: Height) -> Result<Erasing, ApiError> {
+    pub(super) async fn erasing(&self, height: Height) -> Result<Erasing, ApiError> {
         let erasing = self.erasing.get().cloned().ok_or(ApiError::NotFound)?;
         let caught_up = erasing.0.reaches(height, self.settings.height_timeout).await;
         caught_up.map(|()| erasing).map_err(ApiError::StoreUnavailable)
