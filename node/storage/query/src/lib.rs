@@ -19,7 +19,8 @@ use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     refusal::RecordedRefusal,
-    transaction::{Operation, operation_of},
+    rules::{OutputState, Reads},
+    transaction::{Operation, operation_of, parse_stored},
 };
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
@@ -311,13 +312,44 @@ impl Query {
     }
 
     /// Outputs with `owner` among their public keys, in chain order: all, or one more than
-    /// [`LIST_MAX`].
+    /// [`LIST_MAX`]. A locked output is left out, because its keys are those of the receiver on another ledger.
     pub fn outputs_of(
         &self,
         owner: &PublicKey,
         spent: Spent,
     ) -> Result<At<Vec<OutputReference>>, StoreError> {
-        self.at(|| self.store.outputs_of(owner, spent, self.list_max + 1))
+        self.at(|| {
+            let outputs = self.store.outputs_of(owner, spent, self.list_max + 1)?;
+            // A list that is cut must stay too long.
+            if matches!(spent, Spent::No) || outputs.len() > self.list_max || !self.is_linked()? {
+                return Ok(outputs);
+            }
+            self.without_locked(outputs)
+        })
+    }
+
+    fn without_locked(
+        &self,
+        outputs: Vec<OutputReference>,
+    ) -> Result<Vec<OutputReference>, StoreError> {
+        let reads = Reads { transactions: Vec::new(), outputs };
+        let (view, mut kept) = (self.store.view(&reads)?, Vec::new());
+        for output in reads.outputs {
+            // Only locks and retirements spend their own outputs, so few transactions are read.
+            let is_withdrawn =
+                view.outputs.get(&output) == Some(&OutputState::Spent(output.transaction));
+            if is_withdrawn
+                && let Some(Located::Committed(place)) = self.store.locate(&output.transaction)?
+            {
+                let parsed =
+                    parse_stored(self.body_of(place)?).map_err(|why| unreadable(place, why))?;
+                if parsed.locked() == Some(output) {
+                    continue;
+                }
+            }
+            kept.push(output);
+        }
+        Ok(kept)
     }
 
     /// Blocks from a height on with their certificates, as records of an exported stream. They have at least

@@ -5,12 +5,14 @@ use cairn_erasure::{Confirmers, Eraser, EraserParts, ErasureHost};
 use cairn_ledger::{
     block::Place,
     erasure::{CommittedErasure, Erasure, Ground, Target},
+    terms::Declares,
     transaction::{
         build::{self, Share, Spend},
         group,
         prepared::Prepared,
     },
 };
+use cairn_store::testing::Draft;
 
 use super::*;
 
@@ -331,4 +333,41 @@ async fn erased_data_is_not_put_into_a_block_to_be_certified() {
     }
     assert_eq!(world.api.query.height(), height);
     assert_eq!(world.post(CERTIFY, text(&bob)).await.status, StatusCode::OK);
+}
+
+#[tokio::test]
+async fn api_v1_lists_no_locked_output_under_the_key_of_its_receiver() {
+    let (world, other) = (world(), "ab".repeat(32));
+    let (federation, chain) = (&world.federation, world.federation.genesis.chain());
+    let link = json!({
+        "name": "other", "chain": other, "number": 1, "urls": [], "validators": other,
+        "recoveries": other, "height": 0, "state": "open", "shard": false, "classes": false,
+    });
+    let declare = |member: u8, kind: Declares, data: Value| {
+        let draft = Draft::create(&Arc::new(federation.member(member)), data);
+        draft.with(|it| (it.chain, it.declares) = (Some(chain), Some(kind))).sign()
+    };
+    let mut story = Vec::from_iter((0..3).map(|it| declare(it, Declares::LinkVote, link.clone())));
+    story.push(declare(0, Declares::Link, json!({"link": link, "index": 1})));
+    let (payer, shop) = (key(1).public(), key(2).public());
+    let lock = json!({"move": {"to": other, "output": 0, "until": 600_000, "refund": payer}});
+    let [paid, _locked, retired] = [json!({}), lock, json!({"retire": 0})].map(|terms| {
+        let made = signed(creation(json!({"number": story.len()}), json!({})));
+        let (spends, shares) = ([Spend::of(payer, made.output(0))], [Share::to(shop, 1)]);
+        let sent = signed(build::prepare(made.id, &metadata(terms), &spends, &shares).unwrap());
+        let id = sent.id;
+        story.extend([made, sent]);
+        id
+    });
+    for step in story {
+        let block = federation.commit(&*world.store, &[step.bytes]);
+        assert_eq!(block.header.committed, 1, "{:?}", block.outcomes);
+    }
+    let table =
+        [("", vec![paid, retired]), ("&spent=true", vec![retired]), ("&spent=false", vec![paid])];
+    for (filter, ids) in table {
+        let rows = ids.iter().map(|id| json!({"output_index": 0, "transaction_id": id}));
+        let reply = world.get(&format!("/api/v1/outputs?public_key={shop}{filter}")).await;
+        assert_eq!(reply.json(), Value::Array(rows.collect()), "{filter}");
+    }
 }
