@@ -6,6 +6,7 @@
 //! [`streams`] turns stored blocks into events for the clients of the API.
 
 use std::{
+    cell::LazyCell,
     collections::VecDeque,
     sync::{Arc, atomic::Ordering::SeqCst},
     time::Duration,
@@ -213,8 +214,8 @@ impl Query {
 
     /// Committed transactions of an asset in chain order; optionally only those of one operation, or
     /// only the newest. As in BigchainDB, the id of a transaction that created no asset returns that
-    /// transaction. The list is complete unless it exceeds [`LIST_MAX`] or reaches
-    /// [`ROWS_BYTES_MAX`].
+    /// transaction. A VOTE on an asset that is no election counts as a TRANSFER. The list is complete
+    /// unless it exceeds [`LIST_MAX`] or reaches [`ROWS_BYTES_MAX`].
     pub fn transactions_of(
         &self,
         asset: &TransactionId,
@@ -232,7 +233,11 @@ impl Query {
                 }
                 return self.bodies_of(places);
             };
-            let is_wanted = |bytes: &Arc<[u8]>| operation_of(bytes) == Some(operation);
+            let is_election = LazyCell::new(|| self.is_election(asset));
+            let is_wanted = |bytes: &Arc<[u8]>| match operation_of(bytes) {
+                Some(Operation::Vote) if operation == Operation::Transfer => !*is_election,
+                found => found == Some(operation),
+            };
             if last && let Some(place) = self.store.last_transaction_of(asset)? {
                 let newest = self.body_of(place)?;
                 if is_wanted(&newest) {
@@ -254,6 +259,15 @@ impl Query {
             }
             up_to(ROWS_BYTES_MAX, wanted)
         })
+    }
+
+    /// False if the asset's first transaction cannot be read, so that no change of an owner is missed.
+    fn is_election(&self, asset: &TransactionId) -> bool {
+        let first = self.transaction(asset).ok().and_then(|it| it.found);
+        matches!(
+            first.and_then(|bytes| operation_of(&bytes)),
+            Some(Operation::ValidatorElection | Operation::ChainMigrationElection)
+        )
     }
 
     /// The wanted transactions of an asset whose CREATEs may be anywhere among its transfers. If the asset has

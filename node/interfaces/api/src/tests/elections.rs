@@ -68,6 +68,21 @@ async fn elections_and_votes_are_accepted_and_read() {
 }
 
 #[tokio::test]
+async fn a_vote_on_an_asset_that_is_no_election_is_found_as_a_transfer() {
+    let (world, made) = (World::new(), asset("a"));
+    let (spend, share) =
+        (Spend::of(key(1).public(), made.output(0)), Share::to(key(2).public(), 1));
+    let vote = signed(build::vote(made.id, &[spend], &[share], &[&key(1)]).unwrap());
+    world.commit(&made).await;
+    world.commit(&vote).await;
+    let table = [("TRANSFER", &vote), ("TRANSFER&last_tx=true", &vote), ("CREATE", &made)];
+    for (operation, found) in table {
+        let path = format!("/api/v1/transactions?asset_id={}&operation={operation}", made.id);
+        assert_eq!(world.get(&path).await.text, format!("[{}]", text(found)), "{operation}");
+    }
+}
+
+#[tokio::test]
 async fn invalid_elections_have_the_messages_of_bigchaindb() {
     let world = World::new();
     let federation = &world.federation;
