@@ -104,3 +104,31 @@ fn changes_of_the_federation_are_no_history_to_keep() {
         assert_eq!(found, [true, is_change, false]);
     }
 }
+
+#[test]
+fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
+    let federation = Federation::newest(4);
+    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let sink = |_: Height| vec![(Height(2), "a sink".to_owned())];
+    let facts = Facts {
+        history: &history,
+        ranges: Vec::new(),
+        all_answered: true,
+        is_observer: false,
+        holds: &sink,
+    };
+    let total_power = federation.genesis.set().total_power();
+    let copies = OtherCopies { ranges: Vec::new(), total_power, backup: Ok(Height(10)) };
+    for (unavailable_to, expected) in [(None, 2), (Some(Height(7)), 7)] {
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        (0..KEPT_BLOCKS + 10).for_each(|_| drop(federation.commit(&*store, &[])));
+        let retention = Retention { age: Some(Duration::ZERO), ..Retention::default() };
+        let metrics = Arc::new(Metrics::new());
+        let pruner = Pruner::new(Arc::clone(&store) as _, chain, Some(retention), metrics).unwrap();
+        let mut progress = Progress::default();
+        progress.joins(unavailable_to, || false);
+        let held = pruner.step(&facts, &copies, &mut progress).unwrap();
+        assert_eq!(store.pruned_to(), Height(expected));
+        assert_eq!(held, Some((10 - expected, "a sink".to_owned())));
+    }
+}
