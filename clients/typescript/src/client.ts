@@ -3,6 +3,7 @@ import { sendAll } from './batches.js'
 import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
 import { type ClassDefinition, type Create, creationOf } from './create.js'
 import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
+import { type Digest, type DigestProof, fetchDigest, fetchExtension, fetchInclusion, type InclusionProof } from './digests.js'
 import type { SealedField } from './envelope.js'
 import { type Erase, erasureStatus, planErasure } from './erasure.js'
 import { Rejected } from './errors.js'
@@ -170,6 +171,21 @@ export class Client extends Reads {
   /** Proves all pages of a list. It is complete when the iteration ends. */
   certifiedItems<T>(path: string, query: object, how: Certification): AsyncGenerator<T> {
     return certifiedItems<T>(this.http, ...parted(path, query), how)
+  }
+
+  /** The digest of the chain up to a validator's latest block. */
+  digest(trust: Trust): Promise<DigestProof> {
+    return fetchDigest(this.http, trust)
+  }
+
+  /** Proves that the block of a receipt lies under a digest. Check `outcome` in the result. */
+  verifyInclusion(receipt: string | Uint8Array, digest: Digest): Promise<InclusionProof> {
+    return fetchInclusion(this.http, receipt, digest)
+  }
+
+  /** Proves that the chain begins with the blocks that an old digest binds. Gives the new digest. */
+  verifyExtension(old: Digest, trust: Trust): Promise<DigestProof> {
+    return fetchExtension(this.http, old, trust)
   }
 
   /** Proves that the federation has committed a transaction. Throws `Rejected` if the receipt proves a refusal. */

@@ -4,6 +4,7 @@ export { Client } from './client.js'
 export { allOf, type Condition } from './conditions.js'
 export type { ClassDefinition, Create, WriteOptions } from './create.js'
 export type { ClassChanges, Policy } from './declarations.js'
+export { type CertifiedDigest, Digest, type DigestProof, type Included, type InclusionProof } from './digests.js'
 export { type Grant, openFields, type SealedField } from './envelope.js'
 export type { Erase, Erasures } from './erasure.js'
 export {

@@ -2,6 +2,7 @@
 import { base64 } from '@scure/base'
 import type { Answer } from './answer.js'
 import type { Api } from './api.js'
+import type { CertifiedDigest, Digest } from './digests.js'
 import { InvalidAnswer } from './errors.js'
 import { load } from './generated/verifier.mjs'
 import type { ApiRequest, Http } from './http.js'
@@ -45,10 +46,20 @@ const FINAL_REFUSALS = [TX_DUPLICATE, BODY_DUPLICATE, EXPIRED]
 
 let verifier: ReturnType<typeof load> | undefined
 
-async function loaded(): ReturnType<typeof load> {
+export async function loaded(): ReturnType<typeof load> {
   const { MODULE } = await import('./generated/module.js')
   verifier ??= load(base64.decode(MODULE))
   return verifier
+}
+
+/** The verdict of the verifier, if the file is valid. */
+export function valid<T extends object>(file: string, verdict: T | Api['Fault']): T {
+  if ('reason' in verdict) throw new InvalidAnswer(`invalid ${file}: ${verdict.field}: ${verdict.reason}`, verdict)
+  return verdict
+}
+
+export function textOf(file: string | Uint8Array): string {
+  return typeof file === 'string' ? file : new TextDecoder().decode(file)
 }
 
 /** A trust file or a genesis. Get it from the federation's members, not from the validator that is asked. */
@@ -56,7 +67,7 @@ export class Trust {
   readonly #text: string
 
   constructor(file: string | Uint8Array) {
-    this.#text = typeof file === 'string' ? file : new TextDecoder().decode(file)
+    this.#text = textOf(file)
   }
 
   get checkpoint(): number | undefined {
@@ -65,16 +76,22 @@ export class Trust {
 
   /** What the receipt proves, which may be a refusal. Throws `InvalidAnswer` with the field that fails. */
   async verify(receipt: string | Uint8Array): Promise<Api['Proof']> {
-    const verdict: Api['Verdict'] = (await loaded()).verify(receipt, this.#text)
-    if ('reason' in verdict) throw new InvalidAnswer(`invalid receipt: ${verdict.field}: ${verdict.reason}`, verdict)
-    return verdict
+    return valid('receipt', (await loaded()).verify(receipt, this.#text))
   }
 
   /** What a certified read proves. Throws `InvalidAnswer` with the field that fails. */
   async verifyRead(read: string | Uint8Array, expected: ExpectedRead): Promise<ProvenRead> {
-    const verdict: ProvenRead | Api['Fault'] = (await loaded()).verifyRead(read, this.#text, expected)
-    if ('reason' in verdict) throw new InvalidAnswer(`invalid read: ${verdict.field}: ${verdict.reason}`, verdict)
-    return verdict
+    return valid('read', (await loaded()).verifyRead(read, this.#text, expected))
+  }
+
+  /** What a certified digest proves. Throws `InvalidAnswer` with the field that fails. */
+  async verifyDigest(certified: string | Uint8Array): Promise<CertifiedDigest> {
+    return valid('digest', (await loaded()).verifyDigest(certified, this.#text))
+  }
+
+  /** Proves that a chain begins with the blocks that `old` binds, and gives its digest. Throws as `verifyDigest`. */
+  async verifyExtension(old: Digest, proof: string | Uint8Array): Promise<CertifiedDigest> {
+    return valid('extension', (await loaded()).verifyExtension(String(old), proof, this.#text))
   }
 }
 

@@ -5,6 +5,7 @@ from .certified_reads import CertifiedRead
 from .client import AsyncClient, Client
 from .conditions import Condition, Threshold
 from .creation import Create
+from .digests import DigestProof, InclusionProof
 from .envelope import SealedField, open_fields
 from .erasure import Erase, ErasureWarning
 from .errors import (
@@ -35,17 +36,20 @@ from .sending import Sent
 from .shards import AsyncShards, Merged, OnShard, Shards
 from .terms import File, attachment
 from .transaction import OutputReference, Parsed, Prepared, Share, Unspent, voucher_id
-from .verifier import Expected, Proven, ProvenRead, Trust
+from .verifier import CertifiedDigest, Digest, Expected, Included, Proven, ProvenRead, Trust
 
 __all__ = [
     "AsyncClient",
     "AsyncOutbox",
     "AsyncShards",
     "CairnError",
+    "CertifiedDigest",
     "CertifiedRead",
     "Client",
     "Condition",
     "Create",
+    "Digest",
+    "DigestProof",
     "Entry",
     "Erase",
     "ErasureWarning",
@@ -53,6 +57,8 @@ __all__ = [
     "Expected",
     "File",
     "Group",
+    "Included",
+    "InclusionProof",
     "Insufficient",
     "InvalidAnswer",
     "Merged",

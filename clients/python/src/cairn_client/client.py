@@ -5,6 +5,7 @@ from . import (
     certified_reads,
     creation,
     declarations,
+    digests,
     erasure,
     events,
     exchange,
@@ -76,6 +77,9 @@ class Client(Transport):
     certify = blocking(receipts.certify)
     verify = blocking(receipts.verify)
     verify_file = blocking(files.verify_file)
+    digest = blocking(digests.digest)
+    verify_inclusion = blocking(digests.verify_inclusion)
+    verify_extension = blocking(digests.verify_extension)
     certified = blocking(certified_reads.certified)
     certified_items = blocking_items(certified_reads.certified_items)
     get = blocking(reads.get)
@@ -152,6 +156,9 @@ class AsyncClient(AsyncTransport):
     certify = awaitable(receipts.certify)
     verify = awaitable(receipts.verify)
     verify_file = awaitable(files.verify_file)
+    digest = awaitable(digests.digest)
+    verify_inclusion = awaitable(digests.verify_inclusion)
+    verify_extension = awaitable(digests.verify_extension)
     certified = awaitable(certified_reads.certified)
     certified_items = async_items(certified_reads.certified_items)
     get = awaitable(reads.get)

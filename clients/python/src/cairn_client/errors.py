@@ -59,7 +59,7 @@ class SealError(CairnError):
 
 
 class VerifyError(CairnError):
-    """A receipt or a trust file is invalid."""
+    """A receipt, a digest, a proof or a trust file is invalid."""
 
 
 class OutcomeUnknown(CairnError):

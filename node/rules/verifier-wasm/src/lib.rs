@@ -10,7 +10,8 @@
 //! const verdict = new Uint8Array(memory.buffer, verdict_at(), length);
 //! ```
 //!
-//! A certified read takes `read_room`, `genesis_room`, `expected_room` and `judge_read`.
+//! A certified read takes `read_room`, `genesis_room`, `expected_room` and `judge_read`. The three
+//! checks of digests name their buffers.
 //!
 //! The module imports nothing, so its result depends on the files alone.
 
@@ -22,7 +23,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cairn_verifier::{
-    FILE_BYTES_MAX,
+    FILE_BYTES_MAX, Trust, VerifyError,
+    digest::Digest,
     read::{READ_BYTES_MAX, read_verdict},
 };
 
@@ -32,6 +34,8 @@ static RECEIPT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static GENESIS: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static READ: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static EXPECTED: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+static DIGEST: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+static PROOF: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static VERDICT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 
 /// Allocates the buffer for a receipt of `bytes` bytes and returns its address. For more than
@@ -70,6 +74,50 @@ pub extern "C" fn expected_room(bytes: usize) -> usize {
 #[unsafe(no_mangle)]
 pub extern "C" fn judge_read() -> usize {
     keep(read_verdict(&lock(&READ), &lock(&GENESIS), &lock(&EXPECTED)))
+}
+
+/// Allocates the buffer for the text of a digest.
+#[unsafe(no_mangle)]
+pub extern "C" fn digest_room(bytes: usize) -> usize {
+    allocate(&DIGEST, bytes, FILE_BYTES_MAX)
+}
+
+/// Allocates the buffer for a certified digest, or a proof of inclusion or extension.
+#[unsafe(no_mangle)]
+pub extern "C" fn proof_room(bytes: usize) -> usize {
+    allocate(&PROOF, bytes, FILE_BYTES_MAX)
+}
+
+/// As [`judge`], for the certified digest in [`proof_room`].
+#[unsafe(no_mangle)]
+pub extern "C" fn judge_digest() -> usize {
+    keep_result(|| Ok(trust()?.verify_digest(&lock(&PROOF))?.to_json().to_string()))
+}
+
+/// As [`judge`], with [`digest_room`] and [`proof_room`] in place of the trust file.
+#[unsafe(no_mangle)]
+pub extern "C" fn judge_inclusion() -> usize {
+    keep_result(|| {
+        Ok(digest()?.verify_receipt(&lock(&RECEIPT), &lock(&PROOF))?.to_json().to_string())
+    })
+}
+
+/// As [`judge_digest`], and the chain must extend the old digest in [`digest_room`].
+#[unsafe(no_mangle)]
+pub extern "C" fn judge_extension() -> usize {
+    keep_result(|| Ok(trust()?.verify_extension(&digest()?, &lock(&PROOF))?.to_json().to_string()))
+}
+
+fn trust() -> Result<Trust, VerifyError> {
+    Trust::read(&lock(&GENESIS))
+}
+
+fn digest() -> Result<Digest, VerifyError> {
+    String::from_utf8_lossy(&lock(&DIGEST)).parse()
+}
+
+fn keep_result(verify: impl FnOnce() -> Result<String, VerifyError>) -> usize {
+    keep(verify().unwrap_or_else(|invalid| invalid.to_json().to_string()))
 }
 
 fn keep(verdict: String) -> usize {

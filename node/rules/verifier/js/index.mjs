@@ -26,6 +26,9 @@ export async function load(module) {
   return {
     verify: (receipt, trust) => verdictOn(exports, exports.judge, { receipt, genesis: trust }),
     verifyRead: (read, trust, expected) => verdictOn(exports, exports.judge_read, { read, genesis: trust, expected: expectedText(expected) }),
+    verifyDigest: (certified, trust) => verdictOn(exports, exports.judge_digest, { proof: certified, genesis: trust }),
+    verifyInclusion: (receipt, digest, proof) => verdictOn(exports, exports.judge_inclusion, { receipt, digest, proof }),
+    verifyExtension: (old, proof, trust) => verdictOn(exports, exports.judge_extension, { digest: old, proof, genesis: trust }),
   }
 }
 

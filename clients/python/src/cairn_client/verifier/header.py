@@ -20,6 +20,7 @@ class Header:
         self.time_ms = int.from_bytes(data[86:94])
         self.transactions = int.from_bytes(data[112:116])
         self.outcomes_root = data[120:152]
+        self.state_root = data[152:184]
         self.next_federation = data[216:248]
         self.is_recovery = data[256:272] == b"cairn/recovery/1"
         self.voters = data[272:304]

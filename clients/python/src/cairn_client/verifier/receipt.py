@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ..canonical import checked_id
 from .fields import Field, invalid
 from .header import Header, sha256, sized
+from .merkle import root_from_path
 from .validators import Certificate
 
 # Refusals with lower numbers are found before the id is checked.
@@ -51,19 +52,12 @@ class ReceiptFile:
         self.certificate, self.header = Certificate(file["certificate"]), Header(file["header"])
         file["format"].require(format == self.header.version, "must be the version of the header")
 
-    def is_included(self) -> bool:
-        """Follow the Merkle path (RFC 9162, 2.1.3.2)."""
-        node, path = self._leaf(), self.path[::-1]
-        at, last = self.index, self.header.transactions - 1
-        if at > last:
-            return False
-        while last:
-            if at % 2 or at < last:
-                if not path:
-                    return False
-                node = sha256(b"\1", path.pop() + node if at % 2 else node + path.pop())
-            at, last = at // 2, last // 2
-        return not path and node == self.header.outcomes_root
+    def check_path(self) -> None:
+        root = root_from_path(self._leaf(), self.index, self.header.transactions, self.path)
+        if root != self.header.outcomes_root:
+            raise invalid(
+                "receipt.path", "the transaction with this outcome is not in the block at that index"
+            )
 
     def transaction_id(self) -> str | None:
         """The id, if the federation has checked it."""

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Self
 
 from ..errors import VerifyError
+from .digest import CertifiedDigest, Digest, DigestFile
 from .fields import Field, invalid
 from .header import Header, sha256, sized
 from .read import Expected, ProvenRead, ReadFile
@@ -54,19 +55,10 @@ class Trust:
         """Verify a receipt offline. Raises `VerifyError` at the first check that fails."""
         file = ReceiptFile(receipt)
         header = file.header
-        self._check_chain(file)
-        if not file.is_included():
-            raise invalid(
-                "receipt.path", "the transaction with this outcome is not in the block at that index"
-            )
-        try:
-            voters = self._check_signers(file)
-        except VerifyError as error:
-            if 0 < header.height <= self.checkpoint_height:
-                raise invalid(
-                    "trust.checkpoint", f"the block needs an earlier checkpoint ({error})"
-                ) from error
-            raise
+        self._check_chain("receipt.chain_id", file.chain_id)
+        self._check_header("receipt.header", file)
+        file.check_path()
+        voters = self._check_decision(file)
         return Proven(
             chain=self._name,
             chain_id=self._chain_id.hex(),
@@ -99,14 +91,53 @@ class Trust:
         expected.check(proven)
         return proven
 
-    def _check_chain(self, file: ReceiptFile) -> None:
+    def verify_digest(self, certified: bytes) -> CertifiedDigest:
+        """Verify a certified digest offline. Raises `VerifyError` at the first check that fails."""
+        return self._certified(DigestFile(certified))
+
+    def verify_extension(self, old: Digest, proof: bytes) -> CertifiedDigest:
+        """Verify offline that a chain begins with the blocks that `old` binds. Gives its digest."""
+        self._check_chain("old", bytes.fromhex(old.chain_id))
+        file = DigestFile(proof)
+        certified = self._certified(file)
+        file.check_extends(old)
+        return certified
+
+    def _certified(self, file: DigestFile) -> CertifiedDigest:
+        self._check_chain("digest.digest", bytes.fromhex(file.digest.chain_id))
+        self._check_header("digest.header", file)
+        voters = self._check_decision(file)
+        file.check_root()
+        return CertifiedDigest(
+            digest=file.digest,
+            chain=self._name,
+            time_ms=file.header.time_ms,
+            signers=file.certificate.signers,
+            signed_power=sum(voters[it].power for it in file.certificate.signers),
+            total_power=sum(it.power for it in voters.values()),
+            recoveries=self._check_recoveries(file.changes, file.header, "digest.changes"),
+        )
+
+    def _check_chain(self, path: str, chain: bytes) -> None:
+        if chain != self._chain_id:
+            raise invalid(path, f"of chain {chain.hex()}, not that of the genesis")
+
+    def _check_header(self, path: str, file: ReceiptFile | DigestFile) -> None:
         header = file.header
-        for name, chain in (("chain_id", file.chain_id), ("header", header.chain_id)):
-            if chain != self._chain_id:
-                raise invalid(f"receipt.{name}", f"of chain {chain.hex()}, not that of the genesis")
+        self._check_chain(path, header.chain_id)
         if self._blocks.get(header.height, header.id) != header.id:
-            raise invalid("receipt.header", "the trust file names another block at this height")
+            raise invalid(path, "the trust file names another block at this height")
         self._check_order(file.changes, header.height)
+
+    def _check_decision(self, file: ReceiptFile | DigestFile) -> Validators:
+        try:
+            return self._check_signers(file)
+        except VerifyError as error:
+            if 0 < file.header.height <= self.checkpoint_height:
+                raise invalid(
+                    "trust.checkpoint", f"the block needs an earlier checkpoint ({error})"
+                ) from error
+            raise
 
     def _check_order(self, changes: list[Change], end: int) -> None:
         height = 0
@@ -129,7 +160,7 @@ class Trust:
                 trusted = decode(change.validators, change.record == change.header.next_federation)
         return trusted
 
-    def _check_signers(self, file: ReceiptFile) -> Validators:
+    def _check_signers(self, file: ReceiptFile | DigestFile) -> Validators:
         trusted, header = self._follow(file.changes), file.header
         voters = decode(file.voters, file.voters_hash == header.voters) if header.voters else trusted
         file.certificate.check(header, voters)
@@ -147,7 +178,7 @@ class Trust:
         passed = {(it.height, it.id) for it in shown if it.is_recovery}
         passed |= {it for it in named if it[0] <= self.checkpoint_height}
         if named - passed:
-            raise invalid("trust.recoveries", "the receipt bypasses a recovery: its branch may be abandoned")
+            raise invalid("trust.recoveries", "the file bypasses a recovery: its branch may be abandoned")
         before = (height.to_bytes(8) + id for height, id in sorted(passed) if height < header.height)
         if header.recoveries and header.recoveries != sha256(b"cairn/recoveries/1", *before):
             raise invalid(path, "the header commits to other recoveries")
@@ -155,7 +186,7 @@ class Trust:
             height, id = min(passed - named)
             raise invalid(
                 "trust.recoveries",
-                f"lacks the recovery {height}:{id.hex()}: ask the members, not the sender of the receipt",
+                f"lacks the recovery {height}:{id.hex()}: ask the members, not the sender of the file",
             )
         return [(height, id.hex()) for height, id in sorted(passed)]
 
