@@ -12,3 +12,82 @@ fn a_digest_has_one_spelling_apart_from_the_space_around_it() {
         assert!(wrong.parse::<Digest>().is_err(), "{wrong}");
     }
 }
+
+fn vector(name: &str) -> Vec<u8> {
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/digest-vectors");
+    std::fs::read(format!("{directory}/{name}.json")).unwrap()
+}
+
+fn hashes(list: &Value) -> Vec<[u8; 32]> {
+    let hash =
+        |it: &Value| -> [u8; 32] { from_hex(it.as_str().unwrap()).unwrap().try_into().unwrap() };
+    list.as_array().unwrap().iter().map(hash).collect()
+}
+
+/// Checks a path, and each one that is longer, shorter or has another hash.
+fn assert_holds_only_unchanged(proof: &Value, holds: impl Fn(&[[u8; 32]]) -> bool) {
+    let path = hashes(&proof["path"]);
+    assert!(holds(&path), "{proof}");
+    let mut longer = path.clone();
+    longer.push([0; 32]);
+    assert!(!holds(&longer), "{proof}");
+    for at in 0..path.len() {
+        let mut changed = path.clone();
+        changed[at][0] ^= 1;
+        assert!(!holds(&changed) && !holds(&path[..at]), "{proof}");
+    }
+}
+
+#[test]
+fn each_path_of_the_published_trees_holds_only_unchanged() {
+    let trees: Value = serde_json::from_slice(&vector("trees")).unwrap();
+    let (ids, roots) = (hashes(&trees["block_ids"]), hashes(&trees["roots"]));
+    let tree = |size: &Value| {
+        let size = size.as_u64().unwrap();
+        (size, roots[size as usize - 1])
+    };
+    for proof in trees["inclusion"].as_array().unwrap() {
+        let index = proof["height"].as_u64().unwrap() - 1;
+        let (leaf, (size, root)) = (merkle::block_leaf(&ids[index as usize]), tree(&proof["size"]));
+        assert_holds_only_unchanged(proof, |path| {
+            merkle::root_from_path(leaf, index, size, path) == Some(root)
+        });
+    }
+    for proof in trees["consistency"].as_array().unwrap() {
+        let (old, new) = (tree(&proof["from"]), tree(&proof["to"]));
+        assert_holds_only_unchanged(proof, |path| merkle::is_consistent(old, new, path));
+        let path = hashes(&proof["path"]);
+        assert!(!merkle::is_consistent((old.0, [0; 32]), new, &path), "{proof}");
+        assert!(!merkle::is_consistent(old, (new.0, [0; 32]), &path), "{proof}");
+    }
+}
+
+fn verify(kind: &str, case: &Value) -> Result<Value, VerifyError> {
+    let (digest, receipt) = (case["digest"].as_str(), case["receipt"].as_str());
+    let proof = case["proof"].as_str().unwrap().as_bytes();
+    let trust = Trust::read(&vector(case["trust"].as_str().unwrap_or("genesis"))).unwrap();
+    if kind == "digests" {
+        return Ok(trust.verify_digest(proof)?.to_json());
+    }
+    let digest: Digest = digest.unwrap().parse()?;
+    Ok(match receipt {
+        Some(receipt) => digest.verify_receipt(receipt.as_bytes(), proof)?.to_json(),
+        None => trust.verify_extension(&digest, proof)?.to_json(),
+    })
+}
+
+#[test]
+fn each_published_file_has_the_verdict_of_its_vector() {
+    let cases: Value = serde_json::from_slice(&vector("cases")).unwrap();
+    for kind in ["digests", "receipts", "extensions"] {
+        for case in cases[kind].as_array().unwrap() {
+            let name = &case["name"];
+            match verify(kind, case) {
+                Ok(verdict) => assert_eq!(verdict, case["verdict"], "{kind}: {name}"),
+                Err(error) => {
+                    assert_eq!(error.to_json()["field"], case["field"], "{name}: {error}")
+                }
+            }
+        }
+    }
+}
