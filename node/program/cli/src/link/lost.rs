@@ -115,8 +115,7 @@ impl Departures<'_> {
                 result => result?,
             }
         }
-        let is_listed = self.own.client.shards().is_some_and(|all| all.of_chain(record.to).is_ok());
-        if is_listed || self.no_lost_links {
+        if self.no_lost_links {
             return Ok(());
         }
         Err(Obstacle::Unknown(format!(
