@@ -2,7 +2,6 @@
 
 import json
 import re
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -34,9 +33,9 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         def run(*line: object, key: Path = key_file) -> Any:
             return json.loads(cairn(*line, "--url", url, "--key", key, "--output", "json").stdout)
 
-        def refuse(transaction: bytes) -> None:
+        def certify(transaction: bytes) -> int:
             route, kind = f"{url}/api/v2/transactions?certify=true", {"content-type": "application/json"}
-            HTTP.post(route, content=transaction, headers=kind).raise_for_status()
+            return HTTP.post(route, content=transaction, headers=kind).status_code
 
         def back_up(place: Path, *first: str) -> Any:
             cairn("backup", "create", "--to", place, "--admin", ",".join([*first, chain.admin_urls[0]]))
@@ -50,7 +49,7 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         more = ["--seal", "name", "--for", key.public, "--attach", tmp_path / NAME]
         sealed = run("asset", "create", "--data", json.dumps({"name": NAME}), *more)["transaction_id"]
         statement = client.create(Create({"name": NAME + "\0"}, about=sealed), key).id
-        refuse(expired := creation({"name": NAME}, {"$cairn": {"until": 1}}))
+        assert certify(expired := creation({"name": NAME}, {"$cairn": {"until": 1}})) == 200
         load(url, database, *reader)
         with database.connect() as db, db.transaction():
             write = Create({"n": 1}, class_="customer", metadata={"name": NAME}, idempotency_key="order-1")
@@ -115,13 +114,7 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         with FaultySource(chain.admin_urls[0], "/none", 404, with_false_marks) as liar:
             assert back_up(tmp_path / "mended", liar.url)["committed"] == 3
 
-        # A sink that waits for the next block reads it before the store has erased a late copy.
-        with ThreadPoolExecutor() as pool:
-            feed = f"{url}/api/v2/feed?from={client.current_height() + 1}&wait_ms=5000"
-            waiting = pool.submit(HTTP.get, feed)
-            refuse(expired)
-            page = waiting.result().content
-        assert b'"erased":' in page and NAME.encode() not in page
+        assert certify(expired) == 409, "a block that refuses it would have the data again"
 
         chain.restore(backup, "--to-height", before)
         with chain.client() as restored:

@@ -181,12 +181,15 @@ impl Eraser {
         let (mut due, tip) = (Vec::new(), self.query.height());
         {
             let scan = &mut *self.scan.lock();
-            let known_to = scan.unread.first().map_or(scan.notes.scanned, |it| Height(it.0 - 1));
+            let is_read = |height: Height| {
+                height <= scan.notes.scanned
+                    && scan.unread.after(Height(height.0.saturating_sub(1))) != Some(height)
+            };
             for (height, claim) in &mut scan.claims {
                 if !is_current || claim.needs <= tip {
                     claim.since = Stopwatch::start();
                 }
-                if claim.needs <= known_to || is_current && claim.since.elapsed() > CURRENT_FOR {
+                if is_read(claim.needs) || is_current && claim.since.elapsed() > CURRENT_FOR {
                     due.push(*height);
                 }
             }

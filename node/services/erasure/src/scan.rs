@@ -184,8 +184,10 @@ impl Eraser {
             if height > tip {
                 return result;
             }
+            // A repair with an unproven mark may have come since the list was made.
             let is_known_damaged =
-                damaged.as_ref().is_some_and(|it: &BTreeSet<_>| it.contains(&height));
+                damaged.as_ref().is_some_and(|it: &BTreeSet<_>| it.contains(&height))
+                    && self.scan.lock().unchecked.after(Height(height.0 - 1)) != Some(height);
             let block = if is_known_damaged {
                 Err(StoreError::Damaged { height })
             } else {

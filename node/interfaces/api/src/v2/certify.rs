@@ -54,8 +54,9 @@ pub(super) async fn certify(
 ) -> Result<Response, ApiError> {
     check_open(api)?;
     let (admitted, refusal) = admit(api, bytes).await?;
-    if api.erasing.get().is_some() {
-        let (eraser, _) = api.erasing(api.query.height()).await?;
+    if let Some((eraser, _)) = api.erasing.get() {
+        // A damaged block can hold the scan up for long. The eraser also removes a copy that gets through then.
+        let _ = eraser.reaches(api.query.height(), SCAN_WITHIN).await;
         if eraser.covers_refused(&admitted, &refusal) {
             return Err(ApiError::NotCertifiable(ERASED));
         }
@@ -79,6 +80,8 @@ pub(super) async fn certify(
     let At { height, found } = answer.await?;
     Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
 }
+
+const SCAN_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
 
 const NOT_EXPIRED: &str = "is not committed, and its deadline has not passed; ask again after it";
 const NO_DEADLINE: &str = "is not committed, and it has no deadline, so it never expires";

@@ -112,7 +112,14 @@ impl ReadSigner {
         let results = self.results.read().clone();
         let results =
             results.ok_or_else(|| Uncertified::Unavailable("it does not serve".to_owned()))?;
-        let proven_marks = || self.eraser.proven_marks(latest, MARKS_WITHIN);
+        // No mark changes the state, so a node that still fetches old blocks signs such a read.
+        let has_data = read.question.parameter("source") != Some("state");
+        let proven_marks = move || async move {
+            match has_data {
+                true => self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some),
+                false => Ok(None),
+            }
+        };
         let before = proven_marks().await.map_err(Uncertified::Unavailable)?;
         let At { height, found } =
             results.of(&read.question, latest).await.map_err(Uncertified::Failed)?;
