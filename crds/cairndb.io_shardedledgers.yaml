@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 9526d0d33f468bdae45c353bdb3b7990
+    cairndb.io/schema-hash: d58e696ed7423d4462120d8f883fe2ab
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -927,7 +927,7 @@ spec:
                           earlier versions, and in 1 the validators never change. For an existing chain, a
                           later protocol than its own makes the validators approve the upgrade; without a
                           value it stays as it is. A chain never returns to an earlier one.
-                        maximum: 3
+                        maximum: 4
                         minimum: 1
                         type: integer
                     type: object

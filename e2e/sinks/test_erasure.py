@@ -49,7 +49,8 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         more = ["--seal", "name", "--for", key.public, "--attach", tmp_path / NAME]
         sealed = run("asset", "create", "--data", json.dumps({"name": NAME}), *more)["transaction_id"]
         statement = client.create(Create({"name": NAME + "\0"}, about=sealed), key).id
-        assert certify(expired := creation({"name": NAME}, {"$cairn": {"until": 1}})) == 200
+        expired = creation({"name": NAME}, {"$cairn": {"until": 1}})
+        assert certify(expired) == 200
         load(url, database, *reader)
         with database.connect() as db, db.transaction():
             write = Create({"n": 1}, class_="customer", metadata={"name": NAME}, idempotency_key="order-1")

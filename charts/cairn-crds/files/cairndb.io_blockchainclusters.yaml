@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 5e5231e3365fce35980d6f2fa2056096
+    cairndb.io/schema-hash: d62064a78ea181525cd5147e5f9cacfc
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -657,7 +657,7 @@ spec:
                       earlier versions, and in 1 the validators never change. For an existing chain, a
                       later protocol than its own makes the validators approve the upgrade; without a
                       value it stays as it is. A chain never returns to an earlier one.
-                    maximum: 3
+                    maximum: 4
                     minimum: 1
                     type: integer
                 type: object

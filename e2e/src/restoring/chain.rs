@@ -48,8 +48,12 @@ impl GeneratedChain {
             power: 1,
         };
         let founders = (0..validators).map(validator).collect();
-        let genesis =
-            Genesis::of_protocol(Protocol::NEWEST.number(), "bench".to_owned(), [0; 16], founders)?;
+        let genesis = Genesis::of_protocol(
+            Protocol::DEFAULT.number(),
+            "bench".to_owned(),
+            [0; 16],
+            founders,
+        )?;
         Ok(Self {
             keys: (0..validators).map(key).collect(),
             tip: Tip::genesis(genesis.chain()),

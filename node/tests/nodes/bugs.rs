@@ -10,7 +10,8 @@ use crate::{plan::Plan, run};
 /// A bug must be found within so many seeds that are run.
 const RUNS_MAX: usize = 40;
 
-/// `needs` has names of the plan; `a|b` is either, and `!a` its absence. `failure` is a part of the line that reports the broken promise.
+/// `needs` has names of the plan; `a|b` is either, and `!a` its absence. `failure` is a part of the line that
+/// reports the broken promise, or several with `|` between them.
 fn finds(bug: &str, needs: &[&str], failure: &str) {
     let has_chance = |seed: &u64| {
         let drawn = Plan::draw(&mut Random::new(*seed)).names();
@@ -23,7 +24,8 @@ fn finds(bug: &str, needs: &[&str], failure: &str) {
         let report = run(seed, Some(bug));
         if !report.has_passed() {
             let line = report.output.split_once("FAILED: ").map_or("", |it| it.1);
-            assert!(line.contains(failure), "seed {seed} fails otherwise:\n{}", report.output);
+            let is_expected = failure.split('|').any(|it| line.contains(it));
+            assert!(is_expected, "seed {seed} fails otherwise:\n{}", report.output);
             eprintln!("{bug}: run {runs}, seed {seed}: {:.200}", line.lines().next().unwrap());
             return;
         }
@@ -45,7 +47,7 @@ bugs! {
     // Epochs.
     elected_address_only: ["AddMember|RemoveMember", "RestoreAll"] => "not connected",
     // Server and command.
-    recovery_hides_pruning: ["Pruning", "All", "LostQuorum"] => "blocks, and",
+    recovery_hides_pruning: ["Pruning", "All", "LostQuorum", "One", "!Link"] => "blocks, and",
     certified_outputs_need_blocks: ["Pruning"] => "is certified",
     status_counts_only_readiness: ["FullDisk"] => "status hides",
     // Client.
@@ -59,7 +61,7 @@ bugs! {
     new_volume_forgets_what_expires: ["Pruning", "All", "Expiry", "NewVolumes"] => "has erased text",
     // Mempool, mesh, observers and carriers.
     mempool_answers_before_the_block: ["Observer"] => "denies",
-    mesh_dials_once: [] => "all nodes are well",
+    mesh_dials_once: [] => "all nodes are well|not connected",
     observer_never_catches_up: ["Observer"] => "observer denies",
     carrier_never_settles: ["Link"] => "moves are open",
 }

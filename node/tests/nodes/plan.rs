@@ -13,6 +13,8 @@ pub(crate) enum Feature {
     Distance,
     /// The chain begins with protocol 2. The other features follow its upgrade.
     Upgrade,
+    /// The chain has protocol 4 from the start, or from that upgrade on.
+    Protocol4,
     /// Some or all validators prune.
     Pruning,
     Observer,
@@ -65,6 +67,8 @@ pub(crate) enum Procedure {
     AddMember,
     RemoveMember,
     ChangePower,
+    /// The members approve protocol 4, unless the chain has it.
+    UpgradeTo4,
 }
 
 const FEATURES: &[Feature] = {
@@ -74,6 +78,7 @@ const FEATURES: &[Feature] = {
         UnequalPowers,
         Distance,
         Upgrade,
+        Protocol4,
         Pruning,
         Observer,
         Sink,
@@ -99,6 +104,7 @@ const PROCEDURES: &[Procedure] = {
         AddMember,
         RemoveMember,
         ChangePower,
+        UpgradeTo4,
     ]
 };
 
@@ -131,7 +137,15 @@ pub(crate) enum Home {
     South,
 }
 
+/// The validators that keep their volumes in [`Procedure::LostQuorum`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Survivors {
+    One,
+    NearlyAQuorum,
+}
+
 pub(crate) struct Plan {
+    pub(crate) survivors: Survivors,
     pub(crate) pruners: Pruners,
     pub(crate) home: Home,
     pub(crate) features: BTreeSet<Feature>,
@@ -152,15 +166,26 @@ impl Plan {
         let rounds = (0..ROUNDS).map(round).collect();
         let pruners =
             random.pick(&[Pruners::All, Pruners::All, Pruners::AllButOne, Pruners::AtRandom]);
-        Self { pruners, home: random.pick(&[Home::North, Home::South]), features, rounds }
+        let survivors = random.pick(&[Survivors::One, Survivors::NearlyAQuorum]);
+        Self {
+            survivors,
+            pruners,
+            home: random.pick(&[Home::North, Home::South]),
+            features,
+            rounds,
+        }
     }
 
-    /// Those of [`names`] that it has, and those of its pruners and its home.
+    /// Those of [`names`] that it has, and those of its variants.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let features = self.features.iter().map(|it| format!("{it:?}"));
         let faults = self.rounds.iter().flat_map(|it| &it.faults).map(|it| format!("{it:?}"));
         let procedures = self.rounds.iter().map(|it| format!("{:?}", it.procedure));
-        let variants = [format!("{:?}", self.pruners), format!("{:?}", self.home)];
+        let variants = [
+            format!("{:?}", self.pruners),
+            format!("{:?}", self.home),
+            format!("{:?}", self.survivors),
+        ];
         features.chain(faults).chain(procedures).chain(variants).collect()
     }
 }

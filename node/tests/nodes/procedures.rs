@@ -6,7 +6,7 @@ use crate::{
     clients::{Held, Kind},
     ledger::client_of,
     node::Node,
-    plan::{Fault, Feature, Procedure},
+    plan::{Fault, Feature, Procedure, Survivors},
     story::{tell, tell_of, until},
     world::World,
 };
@@ -38,6 +38,7 @@ impl World {
             }
             Procedure::LostQuorum => self.lose_quorum(faults),
             Procedure::RestoreAll => self.restore_all(faults),
+            Procedure::UpgradeTo4 => self.upgrade(4, faults),
             Procedure::AddMember => self.add_member(faults),
             Procedure::RemoveMember => self.remove_member(faults),
             Procedure::ChangePower => {
@@ -84,7 +85,7 @@ impl World {
             self.north.back_up();
         }
         let mut powers = self.powers.clone();
-        let (all, leaves_one) = (powers.values().sum::<u64>(), self.random.permille(500));
+        let (all, leaves_one) = (powers.values().sum::<u64>(), self.survivors == Survivors::One);
         while powers.len() > 1 && (leaves_one || 3 * powers.values().sum::<u64>() > 2 * all) {
             let name = self.random.pick(&Vec::from_iter(powers.keys().cloned()));
             tell(format!("{name} loses its volume"));
@@ -183,6 +184,20 @@ impl World {
         }
         self.north.try_run(&format!("federation recover apply {file} --admin {admin}"))?;
         Err("the recovery is applied".to_owned())
+    }
+
+    pub(crate) fn upgrade(&mut self, protocol: u16, faults: &[Fault]) {
+        if self.north.status().protocol < protocol {
+            self.north.each_member_runs(&format!("federation upgrade --protocol {protocol}"));
+        }
+        self.strike(faults);
+        self.settle();
+        until(60, "the chain is upgraded", || {
+            self.north.nodes.iter().try_for_each(|node| match node.status()? {
+                status if status.protocol == protocol => Ok(()),
+                status => Err(format!("{}: {:?}", node.name, status.no_election_because)),
+            })
+        });
     }
 
     fn add_member(&mut self, faults: &[Fault]) {

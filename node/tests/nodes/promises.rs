@@ -50,6 +50,7 @@ impl World {
             shares_are_conserved(node, &record, &held);
         }
         self.holdings_are_certified(&record);
+        self.every_node_extends_the_digests();
         self.erased_text_is_gone(&record);
         self.every_block_exists_and_all_agree(&record);
         if self.has(Feature::Sink) {
@@ -86,11 +87,38 @@ impl World {
         }
     }
 
+    fn trust(&self) -> Trust {
+        Trust::read(&fs::read(self.trust_file(&self.north)).unwrap()).unwrap()
+    }
+
+    pub(crate) fn keep_digest(&mut self) {
+        if self.north.status().protocol >= 4 {
+            let (client, trust) = (client_of(self.north.urls()), self.trust());
+            let proof = until(30, "there is a digest", || {
+                client.digest(&trust).map_err(|it| it.to_string())
+            });
+            self.digests.push(proof.proven.digest);
+        }
+    }
+
+    /// Also one that prunes, or has joined from a snapshot.
+    fn every_node_extends_the_digests(&self) {
+        for digest in &self.digests {
+            let trust = self.trust();
+            for node in &self.north.nodes {
+                until(30, "a node extends a digest", || {
+                    client_of([node.url()])
+                        .verify_extension(digest, &trust)
+                        .map_err(|it| it.to_string())
+                });
+            }
+        }
+    }
+
     /// More than a third of the power signs what each key owns, also if all validators prune.
     fn holdings_are_certified(&self, record: &Record) {
-        let trust = self.trust_file(&self.north);
-        let trust = Trust::read(&fs::read(trust).unwrap()).unwrap();
-        let client = Client::builder(self.north.urls()).certified(trust, Duration::from_secs(60));
+        let client =
+            Client::builder(self.north.urls()).certified(self.trust(), Duration::from_secs(60));
         let client = client.build().unwrap();
         for ((asset, owner), expected) in &record.balances {
             let outputs = until(30, "a list of outputs is certified", || {

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_client::keys::save;
+use cairn_client::{digest::Digest, keys::save};
 use cairn_ledger::{genesis::Genesis, ids::ChainId, link::voucher_id};
 use cairn_testing::{Random, files_below};
 use parking_lot::Mutex;
@@ -21,7 +21,7 @@ use crate::{
     faults::Ongoing,
     ledger::{Ledger, client_of},
     node::Node,
-    plan::{Feature, Home, Plan, Pruners, Round},
+    plan::{Feature, Home, Plan, Pruners, Round, Survivors},
     story::{tell, tell_of, until, wait_ms},
 };
 
@@ -35,6 +35,9 @@ pub(crate) struct World {
     features: BTreeSet<Feature>,
     pub(crate) pruners: Pruners,
     home: Home,
+    pub(crate) survivors: Survivors,
+    /// The digests that an auditor has kept.
+    pub(crate) digests: Vec<Digest>,
     /// The ledger that the faults strike.
     pub(crate) north: Ledger,
     /// A ledger of one validator, with [`Feature::Link`].
@@ -59,8 +62,8 @@ pub(crate) fn run(seed: u64) {
         process::exit(1);
     }));
     let mut random = Random::new(seed);
-    let Plan { features, pruners, home, rounds } = Plan::draw(&mut random);
-    let mut world = World::found(features, (pruners, home), random);
+    let Plan { features, pruners, home, survivors, rounds } = Plan::draw(&mut random);
+    let mut world = World::found(features, (pruners, home, survivors), random);
     for round in rounds {
         world.play(round);
     }
@@ -94,14 +97,19 @@ fn chain_of(ledger: &Ledger) -> ChainId {
 impl World {
     fn found(
         features: BTreeSet<Feature>,
-        (pruners, home): (Pruners, Home),
+        (pruners, home, survivors): (Pruners, Home, Survivors),
         random: Random,
     ) -> Self {
         let has = |feature| features.contains(&feature);
         let powers = if has(Feature::UnequalPowers) { [3, 4, 3, 3] } else { [1; 4] };
         let founders: Vec<_> = ["alice", "bob", "carol", "dave"].into_iter().zip(powers).collect();
-        let north =
-            Ledger::found("north", 10_000, if has(Feature::Upgrade) { 2 } else { 3 }, &founders);
+        let protocol = if has(Feature::Protocol4) { 4 } else { 3 };
+        let north = Ledger::found(
+            "north",
+            10_000,
+            if has(Feature::Upgrade) { 2 } else { protocol },
+            &founders,
+        );
         let delay = Duration::from_micros(if has(Feature::Distance) { 15_000 } else { 500 });
         cairn_simulator::Fault::Delay(delay).inject();
         features.iter().for_each(|feature| tell_of(feature, ""));
@@ -111,6 +119,8 @@ impl World {
             features,
             pruners,
             home,
+            survivors,
+            digests: Vec::new(),
             north,
             south: None,
             powers,
@@ -121,7 +131,7 @@ impl World {
             changes_at_start: 0,
         };
         if world.has(Feature::Upgrade) {
-            world.upgrade();
+            world.begin_with_protocol_2(protocol);
         }
         for at in 0..world.north.nodes.len() {
             world.configure(at);
@@ -139,18 +149,12 @@ impl World {
     }
 
     /// Writes some blocks of protocol 2, and upgrades the chain.
-    fn upgrade(&mut self) {
+    fn begin_with_protocol_2(&mut self, protocol: u16) {
         self.settle();
         let client = client_of(self.north.urls());
         let early = (0..3).map(|at| create_for(&client, 0, &format!("early {at}")));
         self.clients.shared.record.lock().acknowledged.extend(early);
-        self.north.each_member_runs("federation upgrade");
-        until(60, "the protocol is 3", || {
-            self.north.nodes.iter().try_for_each(|node| match node.status()?.protocol {
-                3 => Ok(()),
-                _ => Err(format!("{:?}", node.status()?.no_election_because)),
-            })
-        });
+        self.upgrade(protocol, &[]);
     }
 
     /// Gives a node the settings of the features.
@@ -190,7 +194,8 @@ impl World {
             self.start_sink();
         }
         if self.has(Feature::Link) {
-            self.south = Some(Ledger::found("south", 11_000, 3, &[("sam", 1)]));
+            self.south =
+                Some(Ledger::found("south", 11_000, self.north.status().protocol, &[("sam", 1)]));
         }
         self.settle();
         if self.has(Feature::Link) {
@@ -323,6 +328,7 @@ impl World {
         }
         self.perform(procedure, if overlaps { &faults } else { &[] });
         self.settle();
+        self.keep_digest();
         // Pruning validators rely on regular backups.
         if self.has(Feature::Pruning) && self.random.permille(500) {
             self.north.back_up();

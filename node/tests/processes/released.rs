@@ -2,7 +2,10 @@
 //! directories of a federation, named by the commit that made it, with the transactions that it
 //! committed and receipts that it gave.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use cairn_ledger::ids::TransactionId;
 use serde_json::Value;
@@ -12,6 +15,26 @@ use super::{
     federation::{Federation, Node, until},
     terms,
 };
+
+fn archive(commit: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{commit}.tar.gz"))
+}
+
+/// Three members approve a protocol, and each validator then commits in it.
+fn upgrade(federation: &Federation, shell: &Shell, protocol: u16) -> Vec<TransactionId> {
+    for at in 0..3 {
+        let key = format!("d/members/validator-{at}.key");
+        shell.says(&["federation", "upgrade", "--protocol", &protocol.to_string(), "--key", &key]);
+    }
+    let commit = |node: &Node| {
+        votes_in(protocol, node);
+        let label = fs::read_to_string(node.data().join("store.json")).unwrap();
+        let format = format!("\"format\":{protocol}");
+        assert!(label.contains(&format), "released programs must refuse it: {label}");
+        node.commits()
+    };
+    federation.nodes.iter().map(commit).collect()
+}
 
 fn votes_in(protocol: u16, node: &Node) {
     until(&format!("all four vote in protocol {protocol}"), || {
@@ -51,11 +74,9 @@ fn backup_continues(shell: &Shell, admin: u16) {
 
 #[test]
 fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-    for archive in fs::read_dir(directory).unwrap() {
-        let archive = archive.unwrap().path();
-        eprintln!("{}", archive.display());
-        let mut federation = Federation::stored("released", &archive);
+    for commit in ["02436c9", "fca89d8"] {
+        eprintln!("{commit}");
+        let mut federation = Federation::stored("released", &archive(commit));
         let at = &federation.scratch.0;
         let expected: Value =
             serde_json::from_slice(&fs::read(at.join("expected.json")).unwrap()).unwrap();
@@ -79,21 +100,11 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         }
         let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
         backup_continues(&shell, federation.nodes[0].admin);
-        for at in 0..3 {
-            shell.says(&[
-                "federation",
-                "upgrade",
-                "--key",
-                &format!("d/members/validator-{at}.key"),
-            ]);
-        }
-        for node in &federation.nodes {
-            votes_in(3, node);
-            committed.push(node.commits());
-            let label = fs::read_to_string(node.data().join("store.json")).unwrap();
-            assert!(label.contains("\"format\":3"), "released programs must refuse it: {label}");
-        }
+        committed.extend(upgrade(&federation, &shell, 3));
         let scenario = terms::set_up(&federation, "d/members/{}.key");
+        committed.extend(upgrade(&federation, &shell, 4));
+        fs::write(shell.home.join("digest"), shell.says(&["digest"])).unwrap();
+        shell.says(&["verify", "receipt", "receipt-0.json", "--digest", "digest"]);
         federation.nodes[3].kill();
         federation.nodes[3].start_and_serve();
         committed.push(federation.nodes[3].commits());
@@ -102,4 +113,69 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         receipts_are_valid(&federation, &committed);
         federation.nothing_alarming();
     }
+}
+
+#[test]
+fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then_be_erased() {
+    let mut federation = Federation::stored("released-3", &archive("89aec61a"));
+    federation.start_all();
+    federation.nodes.iter().for_each(|node| votes_in(3, node));
+    let [whole, pruned] =
+        [0, 3].map(|at| Shell::at(&federation.scratch.0, federation.nodes[at].api));
+    let expected = fs::read(whole.home.join("expected.json")).unwrap();
+    let expected: Value = serde_json::from_slice(&expected).unwrap();
+    let odd = expected["kept_although_odd"].as_object().unwrap().values();
+    let odd: Vec<_> = odd.map(|id| id.as_str().unwrap()).collect();
+    let erase = |member| {
+        format!("erase {} --vote --yes --key d/members/validator-{member}.key", odd.join(" "))
+    };
+    let words = |line: String| Vec::from_iter(line.split(' ').map(str::to_owned));
+    let run = |member| whole.run(&Vec::from_iter(words(erase(member)).iter().map(String::as_str)));
+    assert!(!run(0).status.success(), "released programs could not read their erased forms");
+    assert!(pruned.fails(1, &["digest"]).contains("protocol 4"));
+
+    upgrade(&federation, &whole, 4);
+    let digest = pruned.says(&["digest", "--trust", "trust.json"]);
+    for member in 0..3 {
+        let output = run(member);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+    whole.says(&["erasure", "status", odd[0], "--wait"]);
+    // One replays its blocks across the upgrade, and the pruned one fetches their ids.
+    for (at, lost) in [(2, "snapshot/outputs.snapshot"), (3, "block-tree")] {
+        let node = &mut federation.nodes[at];
+        node.kill();
+        fs::remove_file(node.data().join(lost)).unwrap();
+        node.start_and_serve();
+        node.commits();
+    }
+    let extends = ["verify", "digest", &digest, "--trust", "trust.json", "--save-proof", "longer"];
+    until("the pruned validator has the ids again", || {
+        pruned.run(&extends).status.success().then_some(())
+    });
+    let offline = Shell::offline(&whole.home);
+    for old in [&digest, "longer"] {
+        let proves =
+            offline.run(&["verify", "digest", old, "--trust", "trust.json", "--proof", "longer"]);
+        assert_eq!(proves.status.success(), old == digest, "a proof is for one earlier digest");
+    }
+    pruned.says(&["verify", "digest", "longer"]);
+    let other = format!("{}:{}", digest.rsplit_once(':').unwrap().0, "0".repeat(64));
+    pruned.fails(1, &["verify", "digest", &other, "--trust", "trust.json"]);
+    for id in odd {
+        let receipt = federation.nodes[0].receipt(&id.parse().unwrap()).unwrap();
+        assert!(receipt.contains("data_hash"), "{receipt}");
+        fs::write(whole.home.join(id), receipt).unwrap();
+        pruned.says(&["verify", "receipt", id, "--digest", &digest, "--trust", "genesis.json"]);
+    }
+    let stored = ["verify", "receipt", "receipt-0.json", "--digest"];
+    let foreign = format!("cairn-digest:{0}:999:{0}", "0".repeat(64));
+    assert!(pruned.fails(1, &[&stored[..], &[&foreign]].concat()).contains("receipt.chain_id"));
+    pruned.says(&[&stored[..], &[&digest, "--save-proof", "under"]].concat());
+    offline.says(&[&stored[..], &[&digest, "--proof", "under"]].concat());
+    offline.fails(1, &[&stored[..], &[&other, "--proof", "under"]].concat());
+    // Its verification executes the erased forms, and passes the upgrade.
+    let admin = format!("127.0.0.1:{}", federation.nodes[0].admin);
+    whole.says(&["backup", "create", "--to", "backup", "--admin", &admin]);
+    whole.says(&["backup", "verify", "backup", "--genesis", "genesis.json"]);
 }

@@ -132,6 +132,10 @@ impl StoreReader for PoweredStore {
         self.store.tip()
     }
 
+    fn block_tree(&self) -> Arc<cairn_store::BlockTree> {
+        self.store.block_tree()
+    }
+
     fn tips(&self) -> watch::Receiver<Height> {
         self.store.tips()
     }
@@ -177,6 +181,10 @@ impl StoreReader for PoweredStore {
 }
 
 impl StoreWriter for PoweredStore {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        self.store.set_past(state)
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         let (mut power, mut volume) = (self.power.lock(), self.volume.lock());
         let Power { random, dies_in_commit, store_faults, is_off, stored, .. } = &mut *power;

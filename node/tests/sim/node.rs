@@ -328,6 +328,9 @@ impl Node {
         (clock, has_log): (&Arc<VirtualClock>, bool),
         scene: &mut Scene<'_>,
     ) -> Chain<SimulatedHost> {
+        if history.rules().commits_to_past() {
+            cairn_store::add_past(&**store).unwrap();
+        }
         let (tip, me) = (store.tip().0, self.index());
         let power = Arc::new(Mutex::new(Power::new(scene.network.random.number(), tip.height)));
         let disk = Box::new(PoweredDisk { disk: self.disk.clone(), power: Arc::clone(&power) });

@@ -252,7 +252,7 @@ impl BlockchainClusterSpec {
     /// The protocol of a chain that this object creates.
     #[must_use]
     pub fn protocol(&self) -> u8 {
-        self.chain.protocol.unwrap_or(Protocol::NEWEST.number() as u8)
+        self.chain.protocol.unwrap_or(Protocol::DEFAULT.number() as u8)
     }
 
     /// The protocol to which the validators upgrade an existing chain. Without one the chain stays as it is.
@@ -448,7 +448,7 @@ pub struct ChainSpec {
     /// validators approve the upgrade; without a value it stays as it is. A chain never returns to an
     /// earlier one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 3))]
+    #[schemars(range(min = 1, max = 4))]
     pub protocol: Option<u8>,
 }
 

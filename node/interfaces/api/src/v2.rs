@@ -25,6 +25,7 @@ pub(super) mod blocks;
 pub(crate) mod certify;
 mod classes;
 mod cursor;
+mod digests;
 pub(crate) mod erasures;
 mod federation;
 mod feed;
@@ -59,6 +60,9 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/idempotency-keys/{payer}/{key}", get(idempotency::one)),
         ("/api/v2/receipts/verify", post(receipts::verify)),
         ("/api/v2/trust", get(receipts::trust)),
+        ("/api/v2/digest", get(digests::certified)),
+        ("/api/v2/digest/inclusion", get(digests::inclusion)),
+        ("/api/v2/digest/consistency", get(digests::consistency)),
         ("/api/v2/assets", get(select::assets)),
         ("/api/v2/assets/count", get(select::count_assets)),
         ("/api/v2/assets/{id}", get(assets::one)),

@@ -75,7 +75,7 @@ pub(super) enum Command {
         #[command(flatten)]
         member: Signing,
     },
-    /// Approve the newest protocol
+    /// Approve a later protocol
     #[command(
         after_help = "The chain changes when members with more than two thirds of the voting power have approved, and all\n\
         validators run a program that supports it. There is no way back. `cairn status` says what is missing.\n\n\
@@ -83,7 +83,7 @@ pub(super) enum Command {
     )]
     Upgrade {
         /// The protocol to approve, with those before it
-        #[arg(long, default_value_t = Protocol::NEWEST.number(), value_parser = protocol_number())]
+        #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,
         #[command(flatten)]
         member: Signing,

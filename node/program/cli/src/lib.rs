@@ -203,7 +203,9 @@ enum Command {
     /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
     #[command(subcommand)]
     Trust(trust::Command),
-    /// Verify receipts, certified reads, attached files and exported ledgers
+    /// Print a short text that binds all blocks so far
+    Digest(verify::digest::DigestArguments),
+    /// Verify receipts, digests, certified reads, attached files and exported ledgers
     #[command(subcommand)]
     Verify(verify::Command),
     /// Print the OpenAPI document of API v2
@@ -364,6 +366,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Link(command) => link::run(&command, context, |file| Ok(trust::read(file)?.0)),
         Command::Move(command) => link::moves::run(&command, context),
         Command::Trust(command) => trust::run(&command, context),
+        Command::Digest(arguments) => verify::digest::print(&arguments, context),
         Command::Verify(command) => verify::run(&command, context),
         Command::Profile(command) => profile::run(&command, context),
         Command::Completions(arguments) => Ok(manual::completions(&arguments)),
@@ -429,6 +432,9 @@ mod tests {
         ("cairn tx receipt --block 7 --index 1 --checkpoint 3",              true,  "a place"),
         ("cairn tx receipt --block 7",                                       false, "which of its transactions?"),
         ("cairn trust add t.json --recovery 76",                             false, "without the block's id"),
+        ("cairn digest --save-proof p.json",                                 true,  "on the node's word"),
+        ("cairn verify digest cairn-digest:1",                               false, "no digest"),
+        ("cairn verify receipt r.json --trust t.json --proof p.json",        false, "a proof without its digest"),
         ("cairn verify receipt r.json",                                      false, "against what?"),
         ("cairn verify receipt a.json b.json - --genesis g.json",            true,  "several, one of them piped"),
         ("cairn verify file a.pdf --trust t.json --receipt r.json",          true,  "a file, offline"),

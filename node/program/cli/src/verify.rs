@@ -1,6 +1,7 @@
-//! `cairn verify`: verifies proofs; the only trusted input is a trust file or a genesis.
+//! `cairn verify`: verifies proofs; the only trusted input is a trust file, a genesis or a digest.
 
 mod basis;
+pub(crate) mod digest;
 mod file;
 mod read;
 mod summary;
@@ -11,9 +12,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{exit::Failure, text::without_mark};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    text::without_mark,
+};
 use cairn_tables::json::Json;
-use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
+use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError, digest::Digest};
 use clap::Subcommand;
 use serde_json::Value;
 
@@ -40,16 +44,29 @@ pub(super) enum Command {
         curl -s http://127.0.0.1:9984/api/v2/transactions/ID/receipt > receipt.json\n  \
         cairn verify receipt receipt.json --genesis genesis.json\n  \
         cairn asset receipt ID | cairn verify receipt - --genesis genesis.json\n  \
-        cairn verify receipt receipts/*.json --trust trust.json --output json"
+        cairn verify receipt receipts/*.json --trust trust.json --output json\n  \
+        cairn verify receipt receipt.json --digest digest.txt --url URL"
     )]
     Receipt {
         /// Receipt files; `-` reads one from stdin
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
         /// Your trust file, or the genesis of the chain that you trust
-        #[arg(long, visible_alias = "trust", value_name = "FILE")]
-        genesis: PathBuf,
+        #[arg(
+            long,
+            visible_alias = "trust",
+            value_name = "FILE",
+            required_unless_present = "digest"
+        )]
+        genesis: Option<PathBuf>,
+        /// A digest that you have kept, or a file with it: the block of the receipt must lie under it
+        #[arg(long, value_parser = digest::parse)]
+        digest: Option<Digest>,
+        #[command(flatten)]
+        source: Box<digest::ProofSource>,
     },
+    /// Verify that the chain still begins with the blocks of a digest
+    Digest(Box<digest::ExtensionArguments>),
     /// Verify that a committed transaction has attached this file, byte for byte
     #[command(
         after_help = "The exit code is 0 if a valid receipt proves it, else 1. Online, a revoked statement does not count.\n\n\
@@ -84,7 +101,19 @@ pub(super) enum Command {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Receipt { files, genesis } => receipts(files, genesis, context.output),
+        Command::Receipt { files, genesis, digest, source } => {
+            match (&files[..], digest, genesis) {
+                ([file], Some(digest), _) => {
+                    digest::receipt((file, digest), genesis.as_deref(), source, context)
+                }
+                (_, None, Some(genesis)) => receipts(files, genesis, context.output),
+                _ => Err(Failure::new(
+                    ExitCode::Usage,
+                    "--digest takes one receipt, because each has its own proof",
+                )),
+            }
+        }
+        Command::Digest(arguments) => digest::extension(arguments, context),
         Command::File(arguments) => file::run(arguments, context),
         Command::Read(arguments) => read::run(arguments),
         Command::Ledger { file, genesis, unproven, scratch } => {

@@ -105,7 +105,8 @@ impl Node {
     }
 
     fn consent_signer(&self) -> ConsentSigner {
-        ConsentSigner { member: self.member_key.clone(), query: Arc::clone(&self.query) }
+        let (query, store) = (Arc::clone(&self.query), Arc::clone(&self.store));
+        ConsentSigner { member: self.member_key.clone(), query, store }
     }
 }
 
@@ -185,6 +186,7 @@ impl EpochOpener {
     ) -> Result<EpochRuntime, Failure> {
         let node @ Node { config, store, .. } = &*self.node;
         require_protocol(&history, &**store)?;
+        self.joiner().add_past(&history).await?;
         let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
         let (me, tip) = (peers.me, store.tip().0);
         node.metrics.height.set(value_of(tip.height.0));
@@ -231,6 +233,9 @@ impl EpochOpener {
         let pruning =
             crate::pruning::run(Arc::clone(&self.node), mesh, self.status.sender(), wanted);
         tasks.push(tokio::spawn(pruning).abort_handle());
+        let block_tree =
+            crate::block_tree::run(Arc::clone(&self.node), Arc::clone(&epoch.mesh) as _);
+        tasks.push(tokio::spawn(block_tree).abort_handle());
         let duties = Duties { node, status: &self.status, epoch: &epoch, shell: &shell };
         tasks.extend(duties.start(&self.recovery, &self.fork));
         let (OpenedEpoch { mesh, order, .. }, fork) = (epoch, Arc::clone(&self.fork));
@@ -360,4 +365,9 @@ pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(
         return Err(Failure::new(ExitCode::FormatTooNew, why));
     }
     block_in_place(|| store.require(protocol)).map_err(store_failure)
+}
+
+/// Whether the next block is the first one here whose header commits to the past.
+pub(crate) fn lacks_past(history: &History, store: &dyn Store) -> bool {
+    history.rules().commits_to_past() && store.tip().1.blocks().is_none()
 }

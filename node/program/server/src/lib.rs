@@ -55,6 +55,7 @@
 //! chain, the log, the mesh, the indexes and the store. A failed write or sync, or a broken invariant,
 //! ends the process with an exit code (`docs/reference/errors.md`) of its own.
 
+mod block_tree;
 mod certified;
 pub mod config;
 mod delegate;

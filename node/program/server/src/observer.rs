@@ -23,10 +23,10 @@ use tokio::{
 pub use self::setup::{ObserverSetup, ObserverSetupReport};
 pub(crate) use self::status::{NO_VOTE, mark_metrics};
 use crate::{
-    LOG_TARGET,
+    LOG_TARGET, block_tree,
     certified::ValidatorConnections,
     config::{Config, ObserverConfig},
-    epoch::{Node, join::SnapshotFetch, require_protocol},
+    epoch::{Node, join::SnapshotFetch, lacks_past, require_protocol},
     failures::fatal_failure,
     governance::listed_addresses,
     recovery::{
@@ -73,6 +73,7 @@ impl RunningObserver {
         ));
         others.spawn(Arc::clone(&upstream).connect(address_book(&node.config)));
         others.spawn(repair(Arc::clone(&upstream), node.store_repaired()));
+        others.spawn(block_tree::run(Arc::clone(node), Arc::clone(&upstream) as _));
         if settings.forward_writes {
             others.spawn(forward(Arc::clone(&upstream)));
         }
@@ -196,10 +197,14 @@ fn address_book(config: &Config) -> AddressBook {
 
 async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Failure {
     upstream.connected().await;
-    let mut cursor = Cursor::new(upstream, store);
+    let mut cursor = Cursor::new(Arc::clone(&upstream), store);
     loop {
-        if let Err(failure) = require_protocol(&node.query.history(), &*node.store) {
+        let history = node.query.history();
+        if let Err(failure) = require_protocol(&history, &*node.store) {
             return failure;
+        }
+        if lacks_past(&history, &*node.store) {
+            block_tree::wait(&node, &*upstream, &history.epoch().set).await;
         }
         if let Err(fatal) = cursor.follow_epoch().await {
             return fatal_failure(fatal);

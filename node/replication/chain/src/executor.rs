@@ -35,7 +35,7 @@ mod recovery;
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
 use cairn_store::{
-    Store, StoreError,
+    Store, StoreError, add_past,
     pool::{self, AllCores, Job},
 };
 
@@ -300,7 +300,7 @@ impl Executor {
             to = Some(entry.position);
         }
         let to = to.expect("limits let at least one entry fit in a block");
-        let (tip, _) = self.store.tip();
+        let tip = self.tip()?;
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone();
         let header = block::build_on(
@@ -321,7 +321,7 @@ impl Executor {
         now_ms: u64,
         extension: [u8; 16],
     ) -> Result<Header, StoreError> {
-        let (tip, _) = self.store.tip();
+        let tip = self.tip()?;
         let to = Position(tip.order.0.saturating_add(ordered));
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
@@ -347,6 +347,14 @@ impl Executor {
         self.journaled.insert(id, body);
     }
 
+    /// The last block, with the state root of the protocol in force.
+    fn tip(&self) -> Result<Tip, StoreError> {
+        if self.federation.rules().commits_to_past() {
+            add_past(&*self.store)?;
+        }
+        Ok(self.store.tip().0)
+    }
+
     /// The header of the last block.
     pub fn last_header(&self) -> Result<Option<Header>, StoreError> {
         self.store.header(self.store.tip().0.height)
@@ -359,7 +367,7 @@ impl Executor {
     /// the verdict is [`Verdict::Missing`], so that the body is requested from the proposer.
     pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
         let id = header.id();
-        let (tip, _) = self.store.tip();
+        let tip = self.tip()?;
         #[cfg(feature = "planted-bugs")]
         let tip = match self.plant {
             Some(ExecutorPlant::StateRootAfterVote) => Tip { state_root: header.state_root, ..tip },
@@ -458,7 +466,7 @@ impl Executor {
     }
 
     fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Decisions, StoreError> {
-        let (tip, _) = self.store.tip();
+        let tip = self.tip()?;
         let read = |reads: &_| self.store.view(reads);
         execution::decide_at(read, &self.electorate, tip.next_time(now_ms), candidates)
     }
@@ -552,7 +560,7 @@ impl Executor {
             store.suspect();
             CommitError::Diverged { height: header.height, what }
         };
-        let (tip, _) = self.store.tip();
+        let tip = self.tip()?;
         // The voters have accepted its time.
         block::follows(&tip, header, header.time_ms)
             .map_err(|fault| diverged(fault.to_string()))?;
@@ -585,7 +593,8 @@ impl Executor {
         valid: ValidBlock,
     ) -> Result<Stored, CommitError> {
         let federation = valid.federation.decided(&header);
-        let Storable { body, ids, changes, outcomes } = valid.storable.wait();
+        let Storable { body, ids, mut changes, outcomes } = valid.storable.wait();
+        changes.state.end_block(header.id());
         let block = Arc::new(Block { header, body, outcomes, certificate });
         self.store.commit(&block, &changes)?;
         self.executed.clear();

@@ -175,9 +175,13 @@ fn main() -> Result<(), BuildError> {
         member_key: SigningKey::from_seed([4; 32]).public(),
         power: 1,
     };
-    let genesis =
-        Genesis::of_protocol(Protocol::NEWEST.number(), "costs".to_owned(), [0; 16], vec![founder])
-            .expect("one is enough");
+    let genesis = Genesis::of_protocol(
+        Protocol::DEFAULT.number(),
+        "costs".to_owned(),
+        [0; 16],
+        vec![founder],
+    )
+    .expect("one is enough");
     let shares = |key: &SigningKey| [Share::to(key.public(), 1)];
     let (mut state, mut allocations) = (State::default(), Allocations::default());
     let class =

@@ -90,6 +90,7 @@ pub struct Audit {
     federation: FederationTip,
     electorate: Electorate,
     tip: Tip,
+    /// It has the past from the first block on, because an upgrade may come.
     state: StateHash,
     /// The rows of the blocks that [`Audit::check`] has verified.
     rows: View,
@@ -101,12 +102,14 @@ pub struct Audit {
 impl Audit {
     /// Starts before the first block of the chain.
     pub fn new(genesis: Arc<Genesis>) -> Self {
-        let tip = Tip::genesis(genesis.chain());
+        let state = StateHash::default().with_past(Default::default(), Default::default());
+        let state_root = in_protocol(&state, genesis.rules()).root();
+        let tip = Tip { state_root, ..Tip::genesis(genesis.chain()) };
         Self {
             electorate: Electorate::of(&genesis),
             federation: FederationTip::founded(&genesis),
             tip,
-            state: StateHash::default(),
+            state,
             rows: View::default(),
             totals: Totals::default(),
             erased: ErasedTotals::default(),
@@ -230,7 +233,7 @@ impl Audit {
         let fault = |fault| AuditError::Fault { height: header.height.0, fault };
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
         block::matches_on(cores, header, (&candidates, outcomes)).map_err(fault)?;
-        let changes = decisions.changes(cores, &candidates, self.state.clone());
+        let mut changes = decisions.changes(cores, &candidates, self.state.clone());
         if !Self::conserves(unspent, committed(&candidates, outcomes), &changes) {
             return Err(fault(HeaderFault::Outcome("supply")));
         }
@@ -251,8 +254,10 @@ impl Audit {
                 Candidate::Refused { .. } => {}
             }
         }
-        self.state = changes.state.clone();
-        self.tip = Tip::after(header, self.state.root());
+        self.state = changes.state;
+        self.state.end_block(header.id());
+        changes.state = in_protocol(&self.state, federation.rules());
+        self.tip = Tip::after(header, changes.state.root());
         self.electorate = federation.electorate();
         self.federation = federation;
         Ok((block, changes))
@@ -284,6 +289,11 @@ impl Audit {
         made.values().for_each(|row| add(row.asset, row.amount.into()));
         excess.values().all(|amount| *amount == 0)
     }
+}
+
+/// As much of a state as the headers of a protocol commit to.
+fn in_protocol(state: &StateHash, protocol: Protocol) -> StateHash {
+    if protocol.commits_to_past() { state.clone() } else { state.without_past() }
 }
 
 /// The asset and the amount of each unspent output that a block reads.

@@ -17,7 +17,7 @@ mod set;
 pub use authority::Request;
 pub use claims::{Claims, CommittedErasure, FalseMark};
 pub(crate) use coverage::claimed;
-pub use coverage::{Erasable, Uncovered, refused_id, refused_names};
+pub use coverage::{Erasable, Uncovered, needs_protocol_4, refused_id, refused_names};
 pub(crate) use declaration::read_vote;
 pub use declaration::{Erasure, Ground, Target};
 pub use form::{Mark, erased_form, mark_of};

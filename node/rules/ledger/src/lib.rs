@@ -20,8 +20,8 @@
 //!    amounts, owners, and who may propose and vote in elections. [`idempotency`]: keys that name a
 //!    payment. [`terms`]: deadlines, groups, escrow and all else that a transaction can ask for;
 //!    [`class`] and [`policy`]: who may create what; [`registry`]: what the state keeps of these.
-//! 9. [`execution`] and [`state`]: the outcomes and state changes of a block, and the hash over all
-//!    unspent outputs. [`cores`]: how a caller spreads that work.
+//! 9. [`execution`] and [`state`]: the outcomes and state changes of a block, and the hash over the
+//!    state. [`digest`]: the tree over all blocks. [`cores`]: how a caller spreads that work.
 //! 10. [`encoding`] and [`merkle`]: the binary layouts and the Merkle tree that are signed and
 //!     hashed.
 //! 11. [`genesis`]: the initial validator set; its hash is the chain's id. [`validator_set`] and
@@ -57,6 +57,7 @@ pub mod class;
 pub mod condition;
 pub mod cores;
 pub mod delegation;
+pub mod digest;
 pub mod election;
 pub mod encoding;
 pub mod erasure;

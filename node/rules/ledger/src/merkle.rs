@@ -89,7 +89,7 @@ fn parent_level(level: &[Hash]) -> Vec<Hash> {
         .collect()
 }
 
-fn hash_children(left: &Hash, right: &Hash) -> Hash {
+pub(crate) fn hash_children(left: &Hash, right: &Hash) -> Hash {
     let mut bytes = [NODE_PREFIX; 65];
     bytes[1..33].copy_from_slice(&left.0);
     bytes[33..].copy_from_slice(&right.0);

@@ -16,8 +16,12 @@ impl Protocol {
     /// Governance names its chain and has a rate, headers commit to all recoveries, payments have keys, and
     /// the ordered log is not needed for progress.
     pub const V3: Self = Self(3);
-    /// The protocol of new chains, and the last one that this program supports.
-    pub const NEWEST: Self = Self::V3;
+    /// Headers commit to the whole state and to all earlier blocks, and what a stranger writes can be erased.
+    pub const V4: Self = Self(4);
+    /// The protocol of new chains and of upgrades, unless another is asked for: the last one whose rules are final.
+    pub const DEFAULT: Self = Self::V3;
+    /// The last protocol that this program supports.
+    pub const NEWEST: Self = Self::V4;
 
     /// The protocol with this number, supported or not.
     pub const fn of(number: u16) -> Self {
@@ -121,6 +125,22 @@ impl Protocol {
     /// A recovery is valid although the validators that keep their consensus keys are a quorum.
     pub fn recovers_with_kept_keys(self) -> bool {
         self >= Self::V3
+    }
+
+    /// The state root covers committed ids, spenders, the registry and the ids of all earlier blocks.
+    pub fn commits_to_past(self) -> bool {
+        self >= Self::V4
+    }
+
+    /// What no erasure removes has no free-form part, and a VOTE spends ballots. Votes, notices, and registrations
+    /// and upgrades without effect can be erased, also those of earlier protocols.
+    pub fn exempts_only_used_data(self) -> bool {
+        self >= Self::V4
+    }
+
+    /// The revocation of a statement meets the demands of its class on metadata.
+    pub fn checks_revocations(self) -> bool {
+        self >= Self::V4
     }
 }
 

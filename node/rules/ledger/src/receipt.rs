@@ -26,6 +26,7 @@
 //! all transactions with their outcomes, and the path leads from this transaction to that root.
 
 mod changes;
+mod digest;
 
 use std::sync::Arc;
 
@@ -41,6 +42,7 @@ use crate::{
 };
 
 pub use changes::SetChange;
+pub use digest::certified_digest;
 
 /// A receipt for one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,7 +162,7 @@ mod file {
     }
 
     #[derive(serde::Serialize)]
-    struct CertificateField<'a> {
+    pub(super) struct CertificateField<'a> {
         round: u32,
         signatures: Vec<SignatureField<'a>>,
     }
@@ -206,7 +208,7 @@ mod file {
     }
 
     impl<'a> CertificateField<'a> {
-        fn of(Signatures { round, signers }: &'a Signatures) -> Self {
+        pub(super) fn of(Signatures { round, signers }: &'a Signatures) -> Self {
             let signatures = signers.iter().map(|signer| SignatureField {
                 validator: &signer.name,
                 signature: hex::encode(signer.signature),

@@ -2,7 +2,7 @@
 //!
 //! An entry has a key and a value of 32 bytes. It is written once, and follows from its transaction alone
 //! ([`crate::transaction::Parsed::entries`]). Stores and snapshots keep it among the spenders, under an index
-//! that no output has. Like committed ids, entries are no part of the state's hash.
+//! that no output has. From protocol 4 on the state's hash covers them.
 //!
 //! | key | value |
 //! |---|---|

@@ -2,6 +2,7 @@
 
 mod creation;
 mod erasures;
+mod exempt;
 mod groups;
 mod links;
 mod moves;
@@ -229,18 +230,26 @@ impl Checker<'_, '_> {
 
     fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let electorate = self.electorate;
+        let is_narrow = electorate.rules().exempts_only_used_data();
         match transaction.operation() {
             Operation::Create if electorate.rules().has_terms() => {
+                if is_narrow && transaction.declaration().is_some() {
+                    exempt::check_declaration(transaction)?;
+                } else if is_narrow && transaction.may_govern {
+                    self.check_governance(transaction)?;
+                }
                 self.check_create(view, transaction)
             }
             Operation::Create => Ok(()),
             Operation::Transfer => self.check_transfer(view, transaction),
             Operation::ValidatorElection | Operation::ChainMigrationElection => {
-                election::check_election(electorate, transaction)
+                election::check_election(electorate, transaction)?;
+                if is_narrow { exempt::check_election(transaction) } else { Ok(()) }
             }
             Operation::Vote => {
                 self.check_transfer(view, transaction)?;
-                election::check_vote(electorate, view, transaction)
+                election::check_vote(electorate, view, transaction)?;
+                if is_narrow { self.check_ballots(view, transaction) } else { Ok(()) }
             }
         }
     }

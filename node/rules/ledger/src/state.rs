@@ -1,10 +1,16 @@
-//! The state changes of a block, and the hash over all unspent outputs.
+//! The state changes of a block, and the hash of the state.
+
+mod sum;
 
 use sha2::{Digest, Sha256};
 
+use self::sum::LANES;
+pub use self::sum::RowSum;
 use crate::{
-    encoding::Writer,
-    ids::{Hash, OutputReference, TransactionId},
+    block::Header,
+    digest::{Frontier, root_of},
+    encoding::{DecodeError, Reader, Writer},
+    ids::{BlockId, Hash, Height, OutputReference, TransactionId},
     rules::OutputRow,
 };
 
@@ -12,11 +18,12 @@ use crate::{
 const ROW_TAG: &[u8] = b"cairn/row/1";
 /// Length of an encoded row without its owners.
 const ROW_BYTES: usize = 132;
-/// Domain tag of the state root.
+/// Domain tags of the state root, without the past and with it, and of the two sums in the second.
 const STATE_TAG: &[u8] = b"cairn/state/1";
-/// Number of 16-bit lanes. These are the parameters of LtHash16 in Lewi et al., who argue for 200
-/// bits of security.
-const LANES: usize = 1024;
+const STATE_TAG_2: &[u8] = b"cairn/state/2";
+const SUMS_TAG: &[u8] = b"cairn/sums/1";
+/// See [`StateHash::to_bytes`].
+const HAS_PAST: u64 = 1 << 63;
 
 /// The state changes of a block, to be stored atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +37,7 @@ pub struct Changes {
     pub created: Vec<(OutputReference, OutputRow)>,
     /// What the block adds to the [`crate::registry`].
     pub entries: Vec<(OutputReference, TransactionId)>,
-    /// The state hash after the block.
+    /// The state hash after the block, once [`StateHash::end_block`] has added its id.
     pub state: StateHash,
 }
 
@@ -42,96 +49,149 @@ impl Changes {
     }
 }
 
-/// A homomorphic set hash over the unspent outputs (LtHash: Bellare and Micciancio 1997; Lewi et
-/// al. 2019). The cost of adding or removing a row does not depend on the number of rows, and the
-/// result does not depend on their order.
-#[derive(Clone, PartialEq, Eq)]
+/// The hash of the state: a [`RowSum`] over the unspent outputs, and from protocol 4 on the *past*, which is a second
+/// sum over the rows that never change, and the tree over the ids of all blocks.
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct StateHash {
-    lanes: Box<[u16; LANES]>,
-    rows: u64,
+    outputs: RowSum,
+    past: Option<Box<Past>>,
 }
 
-impl Default for StateHash {
-    fn default() -> Self {
-        Self { lanes: Box::new([0; LANES]), rows: 0 }
+#[derive(Clone)]
+struct Past {
+    /// The committed transactions, the spenders and the registry.
+    rows: RowSum,
+    blocks: Frontier,
+    /// The [`hash_of_sums`] after the last block, and before it. A state that was not reached by executing that block
+    /// has zeros for the second.
+    sums: [Hash; 2],
+}
+
+impl PartialEq for Past {
+    fn eq(&self, other: &Self) -> bool {
+        self.rows == other.rows && self.blocks == other.blocks
     }
 }
 
+impl Eq for Past {}
+
 impl std::fmt::Debug for StateHash {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "StateHash({} rows, {:?})", self.rows, self.root())
+        write!(f, "StateHash({} rows, {:?})", self.rows(), self.root())
     }
 }
 
 impl StateHash {
-    /// Length of [`StateHash::to_bytes`].
-    pub const BYTES: usize = 2048 + 8;
+    /// Length of [`StateHash::to_bytes`] without the past.
+    pub const BYTES: usize = 2 * LANES + 8;
 
-    /// Adds a row.
+    /// Adds an unspent output.
     pub fn add(&mut self, at: &OutputReference, row: &OutputRow) {
-        let expanded = expand(at, row);
-        for (lane, bytes) in self.lanes.iter_mut().zip(expanded.as_chunks().0) {
-            *lane = lane.wrapping_add(u16::from_le_bytes(*bytes));
-        }
-        self.rows += 1;
+        self.outputs.add(&encode_row(at, row));
     }
-    /// Removes a row that was added before.
+    /// Removes one that was added before.
     ///
     /// # Panics
     /// When the set is empty.
     pub fn remove(&mut self, at: &OutputReference, row: &OutputRow) {
-        let expanded = expand(at, row);
-        for (lane, bytes) in self.lanes.iter_mut().zip(expanded.as_chunks().0) {
-            *lane = lane.wrapping_sub(u16::from_le_bytes(*bytes));
-        }
-        self.rows = self.rows.checked_sub(1).expect("a removed row was added before");
+        self.outputs.remove(&encode_row(at, row));
     }
-    /// Adds all rows of another set, which has none in common with this one.
+    /// Adds all outputs of another set, which has none in common with this one.
     pub fn merge(&mut self, other: &Self) {
-        for (lane, other) in self.lanes.iter_mut().zip(other.lanes.iter()) {
-            *lane = lane.wrapping_add(*other);
-        }
-        self.rows += other.rows;
+        self.outputs.merge(&other.outputs);
     }
-    /// Removes all rows of a subset.
+    /// Removes all outputs of a subset.
     ///
     /// # Panics
     /// When that has more rows.
     pub fn subtract(&mut self, other: &Self) {
-        for (lane, other) in self.lanes.iter_mut().zip(other.lanes.iter()) {
-            *lane = lane.wrapping_sub(*other);
-        }
-        self.rows = self.rows.checked_sub(other.rows).expect("a removed row was added before");
+        self.outputs.subtract(&other.outputs);
     }
-    /// The number of rows.
+    /// The number of unspent outputs.
     pub fn rows(&self) -> u64 {
-        self.rows
+        self.outputs.rows
+    }
+    /// The same outputs with the past: the rows that these blocks have added for ever.
+    #[must_use]
+    pub fn with_past(self, rows: RowSum, blocks: Frontier) -> Self {
+        let sums = [hash_of_sums(&self.outputs, &rows), Hash([0; 32])];
+        Self { past: Some(Box::new(Past { rows, blocks, sums })), ..self }
+    }
+    /// The same outputs, as the headers before protocol 4 commit to them.
+    #[must_use]
+    pub fn without_past(&self) -> Self {
+        Self { outputs: self.outputs.clone(), past: None }
+    }
+    /// The tree over all blocks; `None` without the past.
+    pub fn blocks(&self) -> Option<&Frontier> {
+        Some(&self.past.as_ref()?.blocks)
+    }
+    /// Adds the rows of the next block to the past, if it has that.
+    pub fn add_past_rows(&mut self, rows: impl FnOnce(Height) -> RowSum) {
+        if let Some(past) = &mut self.past {
+            past.rows.merge(&rows(Height(past.blocks.size() + 1)));
+        }
+    }
+    /// Ends a block whose changes it has. Without the past it does nothing.
+    pub fn end_block(&mut self, block: BlockId) {
+        if let Some(past) = &mut self.past {
+            past.blocks.push(block);
+            past.sums = [hash_of_sums(&self.outputs, &past.rows), past.sums[0]];
+        }
     }
     /// The state root: the 32 bytes that a header commits to.
     pub fn root(&self) -> Hash {
-        let hash = Sha256::new().chain_update(STATE_TAG).chain_update(self.to_bytes());
-        Hash(hash.finalize().into())
+        let Some(Past { rows, blocks, .. }) = self.past.as_deref() else {
+            let hash = Sha256::new().chain_update(STATE_TAG).chain_update(self.outputs.to_bytes());
+            return Hash(hash.finalize().into());
+        };
+        root_with_past(hash_of_sums(&self.outputs, rows), blocks.size(), blocks.root())
     }
-    /// The binary form for snapshots: the lanes, little-endian, then the number of rows,
-    /// big-endian.
+    /// The hash of the sums in the state root of the last block, whose inclusion in the tree `path` proves.
+    pub(crate) fn opening(&self, last: &Header, path: &[Hash]) -> Option<Hash> {
+        let sums = self.past.as_ref()?.sums[1];
+        let earlier = root_of(&Vec::from_iter(path.iter().copied().rev()));
+        (root_with_past(sums, last.height.0.checked_sub(1)?, earlier) == last.state_root)
+            .then_some(sums)
+    }
+    /// The binary form for snapshots: the lanes, little-endian, then the number of outputs, big-endian. If the past
+    /// follows, the highest bit of that number is set.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(Self::BYTES);
-        bytes.extend(self.lanes.iter().flat_map(|lane| lane.to_le_bytes()));
-        bytes.extend(self.rows.to_be_bytes());
+        let mut bytes = self.outputs.to_bytes();
+        if let Some(Past { rows, blocks, sums }) = self.past.as_deref() {
+            bytes[2 * LANES] |= HAS_PAST.to_be_bytes()[0];
+            let mut writer = Writer::default();
+            blocks.write(writer.raw(&rows.to_bytes()).raw(&sums[1].0));
+            bytes.extend(writer.finish());
+        }
         bytes
     }
     /// Reads the binary form. `None` when the length is wrong.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (lanes, rows) = bytes.split_last_chunk::<8>()?;
-        if lanes.len() != 2 * LANES {
-            return None;
-        }
-        let mut state = Self { rows: u64::from_be_bytes(*rows), ..Self::default() };
-        for (lane, bytes) in state.lanes.iter_mut().zip(lanes.as_chunks().0) {
-            *lane = u16::from_le_bytes(*bytes);
-        }
-        Some(state)
+        let mut reader = Reader::new("hash of the state", bytes);
+        Self::read(&mut reader).ok().filter(|_| reader.finish().is_ok())
     }
+    /// Reads the binary form from the current offset.
+    pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut outputs = RowSum::read(reader)?;
+        if outputs.rows & HAS_PAST == 0 {
+            return Ok(Self { outputs, past: None });
+        }
+        outputs.rows &= !HAS_PAST;
+        let (rows, before) = (RowSum::read(reader)?, Hash(reader.array()?));
+        let (sums, blocks) = ([hash_of_sums(&outputs, &rows), before], Frontier::read(reader)?);
+        Ok(Self { outputs, past: Some(Box::new(Past { rows, blocks, sums })) })
+    }
+}
+
+fn hash_of_sums(outputs: &RowSum, rows: &RowSum) -> Hash {
+    let hash = Sha256::new().chain_update(SUMS_TAG).chain_update(outputs.to_bytes());
+    Hash(hash.chain_update(rows.to_bytes()).finalize().into())
+}
+
+fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash {
+    let hash = Sha256::new().chain_update(STATE_TAG_2).chain_update(sums.0);
+    Hash(hash.chain_update(blocks.to_be_bytes()).chain_update(blocks_root.0).finalize().into())
 }
 
 /// The binary form of a row that is hashed: domain tag, transaction, index, asset, amount,
@@ -147,12 +207,6 @@ pub fn encode_row(at: &OutputReference, row: &OutputRow) -> Vec<u8> {
         writer.raw(&owner.0);
     }
     writer.finish()
-}
-
-fn expand(at: &OutputReference, row: &OutputRow) -> [u8; 2 * LANES] {
-    let mut expanded = [0; 2 * LANES];
-    cairn_simd::blake3_expand(&encode_row(at, row), &mut expanded);
-    expanded
 }
 
 #[cfg(test)]
@@ -226,6 +280,39 @@ mod tests {
             let mut state = StateHash::default();
             state.add(&at, &row);
             assert!(seen.insert(state.root()), "mutation {number} does not change the hash");
+        }
+    }
+
+    #[test]
+    fn every_part_of_the_past_changes_the_root_and_is_saved() {
+        let (at, _) = row(1);
+        let (id, other) = (TransactionId([5; 32]), TransactionId([6; 32]));
+        let state = |(id, index, is_asset), spender, block: u8| {
+            let mut state = with([1]).with_past(RowSum::default(), Frontier::default());
+            state.add_past_rows(|height| {
+                let mut rows = RowSum::default();
+                rows.add_committed(&id, crate::block::Place { height, index }, is_asset);
+                rows.add_spender(&(at, spender));
+                rows
+            });
+            state.end_block(BlockId([block; 32]));
+            state
+        };
+        let all = [
+            with([1]),
+            state((id, 0, true), id, 1),
+            state((other, 0, true), id, 1),
+            state((id, 1, true), id, 1),
+            state((id, 0, false), id, 1),
+            state((id, 0, true), other, 1),
+            state((id, 0, true), id, 2),
+        ];
+        let roots: std::collections::HashSet<_> = all.iter().map(StateHash::root).collect();
+        assert_eq!(roots.len(), all.len());
+        for state in &all {
+            let read = StateHash::from_bytes(&state.to_bytes()).unwrap();
+            assert_eq!((read.to_bytes(), read.rows()), (state.to_bytes(), 1));
+            assert_eq!((read.root(), read.without_past()), (state.root(), with([1])));
         }
     }
 

@@ -97,6 +97,9 @@ pub struct Parsed {
     unsigned_input: Option<usize>,
     is_salted: bool,
     pub(crate) is_erased: bool,
+    /// Whether `asset.data` has a member that only registrations and upgrades need. Most transactions have none, and
+    /// are not read again.
+    pub(crate) may_govern: bool,
     /// Whether [`refusal_in_protocol_1`] refuses it.
     pub(crate) needs_protocol_2: bool,
 }
@@ -133,6 +136,7 @@ impl Parsed {
             unsigned_input: None,
             is_salted: false,
             is_erased: false,
+            may_govern: false,
             needs_protocol_2: false,
         }
     }
@@ -423,6 +427,9 @@ fn check(
     let mut parsed = Parsed::of(bytes, (id, operation), body, strictness);
     parsed.data_spans = data_spans;
     parsed.proposed_power = proposed_power;
+    let data = value.get("asset").and_then(|asset| asset.get("data"));
+    parsed.may_govern =
+        data.is_some_and(|it| it.get("consensus_key").or(it.get("consents")).is_some());
     parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(reserved) = reserved {
         parsed.is_salted = reserved::has_salt(reserved)?;

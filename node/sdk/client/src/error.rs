@@ -222,6 +222,9 @@ pub enum Fault {
     /// The body is no certified read of this question that the trust file accepts, or it is too old.
     #[error("returned no valid certified read: {0}")]
     Read(crate::VerifyError),
+    /// The body is no valid digest, or no proof that leads to the given one.
+    #[error("does not prove it: {0}")]
+    Digest(crate::VerifyError),
     /// The body is not a page.
     #[error("returned an invalid page: {0}")]
     Page(serde_json::Error),
@@ -311,6 +314,11 @@ pub enum NotFound {
     /// No committed transaction has this id.
     #[error("there is no committed transaction {0}")]
     Transaction(TransactionId),
+    /// No header commits to the earlier blocks yet.
+    #[error(
+        "the chain has no block of protocol 4, and so neither has a digest nor extends one: the first comes with the next transaction after an upgrade to protocol 4"
+    )]
+    Digest,
     /// No asset has this id.
     #[error("there is no asset {0}")]
     Asset(TransactionId),

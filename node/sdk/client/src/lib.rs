@@ -11,6 +11,7 @@ mod certified;
 mod classes;
 mod client;
 mod create;
+mod digests;
 mod erased;
 mod erasures;
 mod error;
@@ -50,7 +51,7 @@ pub use cairn_ledger::{
     transaction::{Operation, Parsed, build::Share, prepared::Prepared},
 };
 pub use cairn_seal::{self as seal, ReaderKeys};
-pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, read};
+pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, digest, read};
 
 pub use self::{
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
@@ -59,6 +60,7 @@ pub use self::{
     classes::{ClassDefinition, ErasureDefinition, SealedDefinition, schema},
     client::Client,
     create::Create,
+    digests::DigestProof,
     erasures::planned_erasures,
     error::{
         AuthoritiesFault, ConnectionError, Difference, Error, ErrorAnswer, Fault, InvalidAnswer,

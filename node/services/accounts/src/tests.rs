@@ -305,6 +305,7 @@ async fn after_a_join_from_a_snapshot_it_waits_for_the_earlier_blocks_and_says_s
     let blocks =
         [1, 2, 3].map(|amount| chain.federation.commit(&*source, &[chain.give(amount).bytes]));
     let mut parts = snapshot_parts(source.snapshots().unwrap(), Height(2)).map(Result::unwrap);
+    joined.block_tree().copy_from(&*source).unwrap();
     joined
         .snapshots()
         .unwrap()

@@ -11,7 +11,7 @@ use cairn_api_types::erasures::{
 use cairn_base::clock::unix_ms;
 use cairn_ledger::{
     block::{Header, Place},
-    erasure::{Erasable, Erasure, Ground, Request, Target, mark_of, refused_names},
+    erasure::{Erasure, Ground, Request, Target, mark_of, refused_names},
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     registry::Registry,
@@ -177,7 +177,7 @@ impl Planner<'_> {
         let Some((header, bytes, outcome)) = self.eraser.find(id, self.as_of)? else {
             return Ok(impossible(id, "no block has a transaction with this id"));
         };
-        let erasable = match Erasable::of(&header, &bytes, &outcome) {
+        let erasable = match self.eraser.query.erasable(&header, &bytes, &outcome) {
             Ok(erasable) => erasable,
             Err(why) => return Ok(impossible(id, why)),
         };

@@ -244,7 +244,8 @@ impl Eraser {
         let block = self.query.block_to_copy(height)?;
         let mut all = self.expiring(&block)?;
         all.retain(|(its_period, index, _)| {
-            *its_period == period && Erasable::at(&block, *index).is_ok()
+            let (bytes, outcome) = (&block.body[*index as usize], &block.outcomes[*index as usize]);
+            *its_period == period && self.query.erasable(&block.header, bytes, outcome).is_ok()
         });
         let transactions = all.into_iter().map(|(.., it)| (it.asset, it.transaction)).collect();
         Ok(Expiring { time_ms: block.header.time_ms, transactions })

@@ -520,6 +520,7 @@ fn a_node_that_takes_a_snapshot_saves_its_own_blocks_and_passes_over_absent_ones
     let [.., last, next] = orders.map(|it| source.commit(&it.bytes));
     let [from, to] = [&source, &world].map(|it| it.eraser.store.snapshots().unwrap());
     let mut parts = cairn_store::snapshot_parts(from, last.header.height).map(Result::unwrap);
+    world.eraser.store.block_tree().copy_from(&*source.eraser.store).unwrap();
     to.install(&last, next.header.state_root, &mut parts).unwrap();
     world.eraser.scan.lock().notes.expiring.entry(1).or_default().insert(Height(3));
     let obstacle = world.data.join("erasure/expiring");
@@ -544,6 +545,7 @@ fn source_and_skipper(name: &str, own: usize) -> ([World; 2], [Signed; 4]) {
     let [.., last, next] = orders.each_ref().map(|it| source.commit(&it.bytes));
     let [from, to] = [source, world].map(|it| it.eraser.store.snapshots().unwrap());
     let mut parts = cairn_store::snapshot_parts(from, last.header.height).map(Result::unwrap);
+    world.eraser.store.block_tree().copy_from(&*source.eraser.store).unwrap();
     to.install(&last, next.header.state_root, &mut parts).unwrap();
     drop(parts);
     assert_eq!(world.eraser.store.prune(world.eraser.scanned(ALL)).unwrap(), Height(3));

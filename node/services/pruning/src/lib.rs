@@ -220,6 +220,8 @@ impl Pruner {
             if joined_after.is_none() {
                 facts.history.copy_changes(&*self.store, to)?;
             }
+            let tree = self.store.block_tree();
+            tree.catch_up(&*self.store).and_then(|()| tree.sync())?;
             let Height(height) = self.store.prune(to)?;
             tracing::debug!(target: LOG_TARGET, height, "old blocks were dropped");
             progress.last_step = Some(Stopwatch::start());

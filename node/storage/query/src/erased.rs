@@ -10,8 +10,11 @@ use std::{
 
 use cairn_api_types::erasures::Erased;
 use cairn_ledger::{
-    block::Place,
-    erasure::{CommittedErasure, Erasable, Erasure, Ground, Mark, Uncovered, erased_form, mark_of},
+    block::{Header, Place},
+    erasure::{
+        CommittedErasure, Erasable, Erasure, Ground, Mark, Uncovered, erased_form, mark_of,
+        needs_protocol_4,
+    },
     execution::Outcome,
     ids::{Height, PublicKey},
     refusal::Refusal,
@@ -95,7 +98,24 @@ impl Query {
         bytes: &[u8],
     ) -> Result<Result<(), Uncovered>, StoreError> {
         let header = self.header(place.height)?.ok_or_else(|| missing_at(place))?;
-        Ok(Erasable::of(&header, bytes, &Outcome::Committed).and_then(|it| erasure.covers(&it)))
+        Ok(self.erasable(&header, bytes, &Outcome::Committed).and_then(|it| erasure.covers(&it)))
+    }
+
+    /// [`Erasable::of`] for an erasure that is declared now, by the protocol in force.
+    pub fn erasable(
+        &self,
+        header: &Header,
+        bytes: &[u8],
+        outcome: &Outcome,
+    ) -> Result<Erasable, Uncovered> {
+        let erasable = Erasable::of(header, bytes, outcome)?;
+        let is_early =
+            *outcome == Outcome::Committed && !self.history().rules().exempts_only_used_data();
+        match is_early.then(|| parse_stored(bytes.into()).ok()).flatten().filter(needs_protocol_4) {
+            Some(it) if it.declaration().is_some() => Err(Uncovered::Declaration),
+            Some(_) => Err(Uncovered::Governance),
+            None => Ok(erasable),
+        }
     }
 
     fn authority_of(&self, mark: Mark) -> Option<(Ground, Vec<PublicKey>)> {

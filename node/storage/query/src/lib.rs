@@ -29,6 +29,7 @@ use tokio::sync::watch;
 pub mod as_of;
 pub mod carried;
 mod checks;
+mod digests;
 mod erased;
 mod feed;
 pub mod origin;

@@ -9,11 +9,11 @@
 
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
-    ids::{Hash, OutputReference, TransactionId},
-    state::StateHash,
+    ids::{Hash, Height, OutputReference, TransactionId},
+    state::{RowSum, StateHash},
 };
 
-use crate::{StoreError, embedded::outputs::PARTITIONS, pending::TransactionStatus};
+use crate::{BlockTree, StoreError, embedded::outputs::PARTITIONS, pending::TransactionStatus};
 
 /// The size of a committed transaction in a chunk.
 pub(super) const COMMITTED_BYTES: usize = 32 + TransactionStatus::BYTES;
@@ -51,6 +51,8 @@ pub(super) struct ChunkReader {
     partition: usize,
     /// The greatest id so far.
     last: Option<TransactionId>,
+    /// The sum over the transactions and the spenders so far.
+    pub(super) rows: RowSum,
 }
 
 impl ChunkReader {
@@ -79,6 +81,13 @@ impl ChunkReader {
             return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
         }
         self.last = ids.max().or(self.last);
+        for (id, status) in &committed {
+            let TransactionStatus::Committed { place, created } = *status else {
+                return Err(reader.malformed());
+            };
+            self.rows.add_committed(id, place, created);
+        }
+        spent.iter().for_each(|it| self.rows.add_spender(it));
         Ok(((committed, spent), reader.rest()))
     }
 
@@ -90,14 +99,22 @@ impl ChunkReader {
             .ok_or_else(|| refused("it is too long"))
     }
 
-    /// Checks that the snapshot is complete, and that its unspent outputs are the certified ones.
-    pub(super) fn finish(&self, outputs: &StateHash, state_root: Hash) -> Result<(), StoreError> {
-        if self.partition < PARTITIONS || outputs.root() != state_root {
-            return Err(refused(
-                "its outputs do not have the hash that the validators have certified",
-            ));
-        }
-        Ok(())
+    /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that.
+    /// Before protocol 4 it covers only the unspent outputs.
+    pub(super) fn finish(
+        self,
+        outputs: StateHash,
+        (tree, last): (&BlockTree, Height),
+        state_root: Hash,
+    ) -> Result<StateHash, StoreError> {
+        let state = match outputs.root() == state_root {
+            true => Some(outputs),
+            false => tree.frontier(last).ok().map(|blocks| outputs.with_past(self.rows, blocks)),
+        };
+        let is_certified = |it: &StateHash| self.partition == PARTITIONS && it.root() == state_root;
+        state.filter(is_certified).ok_or_else(|| {
+            refused("its rows do not have the hash that the validators have certified")
+        })
     }
 }
 

@@ -8,16 +8,30 @@ use cairn_ledger::{
     state::Changes,
 };
 
-use crate::{StoreError, StoreReader, rows::Rows};
+use crate::{Store, StoreError, rows::Rows};
 
 /// Computes what the next blocks of a store change, by their stored outcomes. It checks no signature and no rule.
+/// Before protocol 4 it ends with a block that may be an upgrade.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when a block names another parent or state than the store leads to.
 pub fn with_changes(
-    store: &dyn StoreReader,
-    blocks: Vec<Arc<Block>>,
+    store: &dyn Store,
+    mut blocks: Vec<Arc<Block>>,
 ) -> Result<Vec<(Arc<Block>, Changes)>, StoreError> {
+    let (tip, state) = store.tip();
+    let lacks_past = state.blocks().is_none();
+    if let Some(first) =
+        blocks.first().filter(|it| lacks_past && it.header.state_root != tip.state_root)
+    {
+        let state = store.state_with_past()?;
+        if state.root() == first.header.state_root {
+            store.set_past(state)?;
+        }
+    }
+    // An upgrade changes the federation.
+    let upgrade = blocks.iter().position(|it| lacks_past && it.header.changes_federation());
+    blocks.truncate(upgrade.map_or(usize::MAX, |at| at + 1));
     let ((mut tip, mut state), mut unspent) = (store.tip(), HashMap::new());
     let next = |block: Arc<Block>| {
         let header = &block.header;
@@ -25,8 +39,9 @@ pub fn with_changes(
         if (header.parent, header.state_root) != (tip.block, tip.state_root) {
             return Err(foreign("does not follow from the blocks before it"));
         }
-        let Rows { committed, created, spent, entries, .. } =
-            Rows::replayed(&block).map_err(foreign)?;
+        let rows = Rows::replayed(&block).map_err(foreign)?;
+        state.add_past_rows(|_| rows.sum());
+        let Rows { committed, created, spent, entries, .. } = rows;
         let created: Vec<_> = created.into_iter().map(|it| (it.at, it.row)).collect();
         for (at, row) in &created {
             state.add(at, row);
@@ -40,6 +55,7 @@ pub fn with_changes(
             };
             state.remove(at, &row);
         }
+        state.end_block(header.id());
         tip = Tip::after(header, state.root());
         let committed = committed.iter().map(|it| (it.id, it.index)).collect();
         Ok((block, Changes { committed, spent, created, entries, state: state.clone() }))

@@ -59,7 +59,7 @@ use cairn_ledger::{
     ids::{Hash, Height},
     limits::BLOCK_BYTES_MAX,
     protocol::Protocol,
-    state::Changes,
+    state::{Changes, StateHash},
 };
 use cairn_metrics::Histogram;
 use parking_lot::{Mutex, RwLock};
@@ -389,6 +389,10 @@ impl Store for Embedded {
 }
 
 impl StoreWriter for Embedded {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        self.state_files.set_past(state)
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         {
             // Detects errors of the caller before anything is written.

@@ -5,6 +5,7 @@ use std::{
     io::{self, Write},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use cairn_base::files::{advise, is_full};
@@ -12,7 +13,7 @@ use cairn_ledger::{block::Header, genesis::Genesis, ids::ChainId, protocol::Prot
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 
-use super::{Findings, Problem, StoreError};
+use super::{BlockTree, Findings, Problem, StoreError, block_tree};
 
 /// The newest format that this version reads. A directory has format 1 until its chain is upgraded,
 /// and then the number of the protocol.
@@ -112,6 +113,8 @@ pub struct Directory {
     path: PathBuf,
     /// The format in the label. It is locked while the label is written.
     format: Mutex<u32>,
+    /// Both stores of a directory share it.
+    pub(super) block_tree: Arc<BlockTree>,
     /// The file stays locked while it is open.
     _lock: File,
 }
@@ -156,7 +159,8 @@ impl Directory {
                 io_error("locking", &lock_path)(errno.into())
             }
         })?;
-        Ok(Self { path: path.to_owned(), format: Mutex::new(1), _lock: lock })
+        let block_tree = Arc::new(BlockTree::in_file(path.join(block_tree::FILE)));
+        Ok(Self { path: path.to_owned(), format: Mutex::new(1), block_tree, _lock: lock })
     }
 
     pub(super) fn path(&self) -> &Path {

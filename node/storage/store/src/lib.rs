@@ -15,6 +15,7 @@ use cairn_ledger::{
     rules::OutputRow,
 };
 
+mod block_tree;
 mod certified;
 pub mod change;
 mod chunk;
@@ -26,6 +27,7 @@ mod files;
 mod findings;
 mod lookup;
 pub mod memory;
+mod past;
 mod pending;
 pub mod pool;
 mod pruned;
@@ -44,11 +46,13 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use block_tree::BlockTree;
 pub use copied::with_changes;
 pub use error::StoreError;
 pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
 pub use lookup::{AssetRange, Located, Spent, Stretch};
+pub use past::add_past;
 pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};
 pub use traits::{Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter};
 

@@ -29,6 +29,7 @@ use super::{
 pub struct MemoryStore {
     tables: RwLock<Tables>,
     tips: watch::Sender<Height>,
+    block_tree: Arc<crate::BlockTree>,
     /// A test may change them at any time.
     pub faults: RwLock<StoreFaults>,
 }
@@ -64,6 +65,7 @@ impl MemoryStore {
         let tip = Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) };
         Self {
             faults: RwLock::default(),
+            block_tree: Arc::new(crate::BlockTree::in_memory()),
             tables: RwLock::new(Tables {
                 tip,
                 state,
@@ -118,6 +120,10 @@ impl StoreReader for MemoryStore {
     fn tip(&self) -> (Tip, StateHash) {
         let tables = self.tables.read();
         (tables.tip.clone(), tables.state.clone())
+    }
+
+    fn block_tree(&self) -> Arc<crate::BlockTree> {
+        Arc::clone(&self.block_tree)
     }
 
     fn tips(&self) -> watch::Receiver<Height> {
@@ -206,6 +212,14 @@ impl StoreReader for MemoryStore {
 }
 
 impl StoreWriter for MemoryStore {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        let tables = &mut *self.tables.write();
+        if tables.state.blocks().is_none() {
+            (tables.tip.state_root, tables.state) = (state.root(), state);
+        }
+        Ok(())
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         let rows = Rows::of(block, changes);
         let mut tables = self.tables.write();

@@ -79,6 +79,10 @@ impl StoreReader for RetryingStore {
         self.store.tip()
     }
 
+    fn block_tree(&self) -> Arc<crate::BlockTree> {
+        self.store.block_tree()
+    }
+
     fn tips(&self) -> watch::Receiver<Height> {
         self.store.tips()
     }
@@ -150,6 +154,10 @@ impl StoreReader for RetryingStore {
 }
 
 impl StoreWriter for RetryingStore {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        self.wait("storing the hash of the state", || self.store.set_past(state.clone()))
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.wait("storing a block", || self.store.commit(block, changes))
     }
@@ -203,6 +211,10 @@ impl Maintenance for RetryingStore {
 }
 
 impl Store for RetryingStore {
+    fn state_with_past(&self) -> Result<StateHash, StoreError> {
+        self.wait("reading all rows for protocol 4", || self.store.state_with_past())
+    }
+
     fn interrupt(&self) {
         self.stop_retrying();
         self.store.interrupt();

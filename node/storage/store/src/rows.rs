@@ -13,7 +13,7 @@ use cairn_ledger::{
     execution::{self, Outcome},
     ids::{Height, OutputReference, TransactionId},
     rules::OutputRow,
-    state::Changes,
+    state::{Changes, RowSum},
     transaction,
 };
 
@@ -124,6 +124,16 @@ impl Rows {
     /// The rows of the table of spenders: spent outputs and entries of the registry.
     pub(super) fn spenders(&self) -> impl Iterator<Item = &(OutputReference, TransactionId)> {
         self.spent.iter().chain(&self.entries)
+    }
+
+    /// The sum over the rows that never change.
+    pub(super) fn sum(&self) -> RowSum {
+        let mut sum = RowSum::default();
+        for Committed { id, index, asset } in &self.committed {
+            sum.add_committed(id, self.place(*index), asset == id);
+        }
+        self.spenders().for_each(|it| sum.add_spender(it));
+        sum
     }
 
     /// The range of a transaction in the body of the block.

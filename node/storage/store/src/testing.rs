@@ -116,17 +116,21 @@ impl Federation {
 
     /// Executes transactions on the state of the store and decides the block, without storing it.
     pub fn decide(&self, store: &dyn Store, transactions: &[Arc<[u8]>]) -> (Arc<Block>, Changes) {
+        if self.genesis.rules().commits_to_past() {
+            crate::add_past(store).unwrap();
+        }
         let (tip, state) = store.tip();
         let candidates: Vec<_> = transactions.iter().map(candidate).collect();
         let electorate = self.electorate();
         let order_to = Position(tip.order.0 + 3);
         let time_ms = tip.time_ms + 1000;
         let read = |reads: &_| store.view(reads);
-        let execution =
+        let mut execution =
             execution::execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
         let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
         let header =
             block::build_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);
+        execution.changes.state.end_block(header.id());
         let certificate = self.certify(&header);
         let outcomes = execution.outcomes;
         let block = Block { header, body: transactions.to_vec(), outcomes, certificate };

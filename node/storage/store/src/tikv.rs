@@ -378,6 +378,10 @@ impl StoreReader for TikvStore {
         (state.tip.clone(), state.hash.clone())
     }
 
+    fn block_tree(&self) -> Arc<crate::BlockTree> {
+        Arc::clone(&self.directory.block_tree)
+    }
+
     fn tips(&self) -> watch::Receiver<Height> {
         self.committer.tips.subscribe()
     }
@@ -462,6 +466,15 @@ impl StoreReader for TikvStore {
 }
 
 impl StoreWriter for TikvStore {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        // The next commit stores it, and an earlier start computes it again.
+        let own = &mut *self.state.write();
+        if own.hash.blocks().is_none() {
+            (own.tip.state_root, own.hash) = (state.root(), state);
+        }
+        Ok(())
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.committer.commit(&[(block, changes)], &self.directory)
     }

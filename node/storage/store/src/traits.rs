@@ -13,7 +13,9 @@ use cairn_ledger::{
 };
 use tokio::sync::watch;
 
-use crate::{AssetRange, DamageCounts, IdRange, Located, SnapshotPart, Spent, StoreError};
+use crate::{
+    AssetRange, BlockTree, DamageCounts, IdRange, Located, SnapshotPart, Spent, StoreError,
+};
 
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
 /// every implementation.
@@ -21,6 +23,11 @@ pub trait Store: StoreReader + StoreWriter + Maintenance {
     /// Its snapshots for joining, if it gives and takes them.
     fn snapshots(&self) -> Option<&dyn Snapshots> {
         None
+    }
+
+    /// The hash of its state with the past of protocol 4, computed from all rows. Use [`crate::add_past`].
+    fn state_with_past(&self) -> Result<StateHash, StoreError> {
+        crate::past::with_past(self)
     }
 
     /// Which store this is.
@@ -53,6 +60,9 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The height of the last block. Receivers are notified after each commit, when reads return
     /// the block.
     fn tips(&self) -> watch::Receiver<Height>;
+
+    /// The tree over the ids of all blocks. The store itself adds none to it.
+    fn block_tree(&self) -> Arc<BlockTree>;
 
     /// The selected rows, as of the last block.
     fn view(&self, reads: &Reads) -> Result<View, StoreError>;
@@ -170,6 +180,10 @@ pub trait StoreWriter {
         blocks.iter().try_for_each(|(block, changes)| self.commit(block, changes))
     }
 
+    /// Replaces the hash of the state by one with the same outputs and the past, unless it has a past already:
+    /// another thread may have set that and committed since. Use [`crate::add_past`].
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError>;
+
     /// Marks the data directory of an upgraded chain, so that programs without this protocol refuse it.
     fn require(&self, _protocol: Protocol) -> Result<(), StoreError> {
         Ok(())
@@ -276,7 +290,7 @@ pub trait Snapshots {
     fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError>;
 
     /// Continues after the block `last`, whose certificate the caller has verified. `state_root` is from the
-    /// header after `last`. Nothing may be committed meanwhile.
+    /// header after `last`. From protocol 4 on, the [`BlockTree`] must have `last`. Nothing may be committed meanwhile.
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the snapshot was not taken, and the store is as before. After any

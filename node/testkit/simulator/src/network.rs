@@ -20,7 +20,7 @@ use crate::kernel::{MICROSECOND, MILLISECOND, MachineId, Time};
 /// The ends of connections are numbered from here, and threads below. The two ends differ in the lowest bit.
 pub(crate) const FIRST_TOKEN: usize = 1 << 32;
 
-/// The delay within one machine, and at first between machines.
+/// The delay within one machine. It also applies between machines until a test injects another.
 const LOCAL_DELAY: Time = 50 * MICROSECOND;
 
 /// The most bytes under way in one direction. Beyond that the sender has to wait.

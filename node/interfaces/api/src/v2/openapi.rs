@@ -16,7 +16,7 @@ use utoipa::{IntoResponses, OpenApi};
 
 use super::{
     super::{ApiState, PathSegment, error::ApiError},
-    accounts, assets, batch, blocks, classes, erasures, federation, idempotency,
+    accounts, assets, batch, blocks, classes, digests, erasures, federation, idempotency,
     parameters::QueryParameters,
     policy, receipts, related, select, stream, transactions,
 };
@@ -132,6 +132,9 @@ const SEARCHES: [&str; 8] = [
         receipts::at_place,
         receipts::verify,
         receipts::trust,
+        digests::certified,
+        digests::inclusion,
+        digests::consistency,
         super::feed::get,
         stream::get,
         openapi,

@@ -51,7 +51,7 @@ pub(crate) enum Command {
         )]
         validators: Vec<FoundingValidator>,
         /// 1 or 2 for members with earlier programs; validators never change in 1
-        #[arg(long, default_value_t = Protocol::NEWEST.number(), value_parser = protocol_number())]
+        #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,
         /// File to write; never overwritten
         #[arg(long, value_name = "FILE")]

@@ -345,7 +345,7 @@ fn create_genesis(
             power: 1,
         });
     }
-    let protocol = plan.protocol.unwrap_or(Protocol::NEWEST.number());
+    let protocol = plan.protocol.unwrap_or(Protocol::DEFAULT.number());
     Genesis::of_protocol(protocol, chain_name(plan.shard), clock::random(), validators)
         .map_err(|error| Failure::new(ExitCode::Genesis, error))
 }

@@ -48,7 +48,7 @@ pub(crate) struct Init {
     #[arg(long, default_value_t = 4, value_parser = number::within(1, VALIDATORS_MAX as u64))]
     members: u64,
     /// 2 for members with an earlier program; validators never change in 1
-    #[arg(long, default_value_t = Protocol::NEWEST.number(), value_parser = genesis::protocol_number())]
+    #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = genesis::protocol_number())]
     protocol: u16,
     /// The file for the members [default: NAME.federation]
     #[arg(long, value_name = "FILE")]

@@ -35,11 +35,12 @@ impl Basis {
         total: u64,
     ) -> Vec<(&'static str, String)> {
         let start = match self.checkpoint {
-            Some(height) => format!("the checkpoint at height {height}"),
+            Some(height) => format!(
+                "the checkpoint at height {height}, which names validators and binds no earlier block"
+            ),
             None => "the genesis".to_owned(),
         };
-        let limit =
-            "a quorum of its validators or of any later set can forge this, also if none has left";
+        let limit = "a quorum of its validators, or of any later set, can forge this";
         let remedy = "if the validators have changed since, set a later checkpoint with `cairn trust checkpoint`";
         let mut rows = vec![("rests on", format!("{start}: {limit}; {remedy}"))];
         let sole_signer = signers.first().filter(|_| signers.len() == 1 && is_quorum(power, total));

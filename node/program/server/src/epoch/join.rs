@@ -3,7 +3,7 @@
 //! 1. At the beginning of an epoch the validator compares its ledger with those of its peers. If
 //!    theirs are much larger, the epoch ends.
 //! 2. It verifies the blocks that changed the federation, and connects to the current validators.
-//! 3. It picks a recent certified block. Its `state_root` proves the unspent outputs after the
+//! 3. It picks a recent certified block. Its `state_root` proves the state after the
 //!    block before it. With a trust file, changes and block must pass through its checkpoint.
 //! 4. It fetches that snapshot ([`sources`]) and installs it. The next epoch begins at its height, and
 //!    fetches the earlier blocks in the background.
@@ -46,12 +46,14 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources, has_a_correct_one};
+pub(crate) use self::sources::has_a_correct_one;
+use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources};
 use super::{
-    Node, OpenedEpoch,
+    Node, OpenedEpoch, lacks_past,
     mesh::{MeshOpener, Peers},
 };
 use crate::{
+    block_tree,
     recovery::fork::{self, Stopped},
     start::read_history,
     status::StatusPublisher,
@@ -168,6 +170,29 @@ impl Joiner<'_> {
         }
         .run()
         .await
+    }
+
+    /// Gives the state its past if protocol 4 begins, because the chain starts with its root.
+    pub(super) async fn add_past(&self, history: &Arc<History>) -> Result<(), Failure> {
+        let store = &*self.node.store;
+        while lacks_past(history, store) {
+            if !block_in_place(|| block_tree::is_whole(store)) {
+                let why = "it fetches the ids of old blocks, which protocol 4 needs";
+                self.status.report_pause(why.to_owned(), &self.node.metrics);
+                let source = self.connect(history)?;
+                block_tree::wait(self.node, &*source, &history.epoch().set).await;
+                source.close().await;
+            }
+            match block_in_place(|| cairn_store::add_past(store)) {
+                Err(error) if error.is_transient() => {
+                    let why = format!("it reads all rows for protocol 4: {error}");
+                    self.status.report_pause(why, &self.node.metrics);
+                    sleep(RETRY_AFTER).await;
+                }
+                added => added.map_err(store_failure)?,
+            }
+        }
+        Ok(())
     }
 
     /// Connects to the validators of a history, and serves them nothing.
@@ -299,6 +324,11 @@ impl SnapshotFetch<'_> {
                 let check = |header: &Header| history.check_trusted(header);
                 let trusted = named.iter().chain([&next]).try_for_each(check);
                 trusted.map_err(|error| NotJoined::Because(error.to_string()))?;
+                if history.rules().commits_to_past() {
+                    let (store, set) = (&*self.node.store, &history.epoch().set);
+                    let ids = block_tree::complete(store, source, set, last.header.height).await;
+                    ids.map_err(|error| NotJoined::Yet(error.to_string()))?;
+                }
                 return Ok((last, next));
             }
         }

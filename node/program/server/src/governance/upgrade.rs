@@ -15,22 +15,29 @@ use cairn_ledger::{
 use cairn_mempool::Mempool;
 use cairn_mesh::{AskError, Mesh};
 use cairn_query::Query;
+use cairn_store::Store;
 use tokio::task::block_in_place;
 
 use super::{desired::DesiredMembers, submit};
+
+const LACKS_IDS: &str = "does not have the ids of all blocks yet: if validators with two thirds of the power or more have pruned, restore the backup on some of them";
 
 /// Signs the consents of one validator.
 pub(crate) struct ConsentSigner {
     pub(crate) member: MemberKey,
     pub(crate) query: Arc<Query>,
+    pub(crate) store: Arc<dyn Store>,
 }
 
 impl ConsentSigner {
     /// # Errors
-    /// When this program does not support the protocol, or the store or the signer fails.
+    /// When this program does not support the protocol or is not prepared for it, or the store or the signer fails.
     pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, String> {
         if !Protocol::of(protocol).is_supported() {
             return Err(format!("this program does not support protocol {protocol}"));
+        }
+        if Protocol::of(protocol).commits_to_past() && !crate::block_tree::is_whole(&*self.store) {
+            return Err(format!("this validator {LACKS_IDS}"));
         }
         let approves = self.has_approved(protocol)?;
         let chain = self.query.genesis().chain();
@@ -84,7 +91,7 @@ impl Upgrader {
         {
             return Err(format!(
                 "validators do not change in protocol 1: write `protocol = {}` in the first line of {}",
-                Protocol::NEWEST,
+                Protocol::DEFAULT,
                 path.display()
             ));
         }
@@ -103,6 +110,7 @@ impl Upgrader {
             }
             let answer = ask_consent(&self.mesh, peer, protocol).await;
             let answer = answer.map_err(|error| match error {
+                AskError::Declined { reason, .. } if reason.ends_with(LACKS_IDS) => format!("{name} {LACKS_IDS}"),
                 AskError::Declined { .. } => {
                     format!("the program of {name} does not support it: install a later version, or repair its signer if it has one")
                 }

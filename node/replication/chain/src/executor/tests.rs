@@ -222,7 +222,7 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
     for (signed, parsed) in transfers.iter().zip(last.iter().filter_map(Candidate::admitted)) {
         unspent.add(&signed.output(0), &execution::row_of(parsed.asset(), &parsed.outputs()[0]));
     }
-    assert_eq!(executor.store.tip().1, unspent);
+    assert_eq!(executor.store.tip().1.without_past(), unspent);
     executor.store.stop();
     drop(executor);
 

@@ -32,6 +32,10 @@ pub enum SnapshotRequest {
     ChunkHash(Height, IdRange),
     /// The [`StoredRange`] of the peer, up to this height.
     Stored(Height),
+    /// The root of the tree over the blocks up to this height.
+    BlocksRoot(Height),
+    /// A [page](cairn_store::BlockTree::page) of that tree: after the first height, towards the second.
+    BlockIds(Height, Height),
 }
 
 impl SnapshotRequest {
@@ -40,6 +44,8 @@ impl SnapshotRequest {
         match self {
             Self::Offer => writer.u8(0),
             Self::Stored(height) => writer.u8(5).u64(height.0),
+            Self::BlocksRoot(height) => writer.u8(6).u64(height.0),
+            Self::BlockIds(known, size) => writer.u8(7).u64(known.0).u64(size.0),
             Self::ChangeAfter(height) => writer.u8(1).u64(height.0),
             Self::StepAfter(height) => writer.u8(4).u64(height.0),
             Self::Chunk(height, range) => range.write(writer.u8(2).u64(height.0)),
@@ -56,6 +62,8 @@ impl SnapshotRequest {
             3 => Self::ChunkHash(Height(reader.u64()?), IdRange::read(reader)?),
             4 => Self::StepAfter(Height(reader.u64()?)),
             5 => Self::Stored(Height(reader.u64()?)),
+            6 => Self::BlocksRoot(Height(reader.u64()?)),
+            7 => Self::BlockIds(Height(reader.u64()?), Height(reader.u64()?)),
             _ => return Err(reader.malformed()),
         })
     }
@@ -169,6 +177,7 @@ pub fn answer(
             .ok_or_else(|| StoreError::Foreign("its store has no snapshots".to_owned()))
     };
     let chunk = |height, range| snapshots()?.chunk(height, range).map(Option::unwrap_or_default);
+    let tree = || store.block_tree().follow(store).map(|_| store.block_tree());
     let (changed, founders) = (history.tip().changed(), history.epoch().set.founders());
     let block = |height| -> Result<_, StoreError> {
         Ok(history
@@ -197,6 +206,8 @@ pub fn answer(
             writer.bytes(&elections).raw(&block(height)?);
             Ok(writer.finish())
         }
+        SnapshotRequest::BlocksRoot(height) => Ok(tree()?.frontier(height)?.root().0.into()),
+        SnapshotRequest::BlockIds(known, size) => tree()?.page(known.0, size.0),
         SnapshotRequest::Chunk(height, range) => chunk(height, range),
         SnapshotRequest::ChunkHash(height, range) => {
             Ok(Sha256::digest(chunk(height, range)?).to_vec())

@@ -9,8 +9,7 @@ use crate::{
     limits::STORED_TRANSACTION_BYTES_MAX,
     recovery::is_recovery,
     refusal::{Refusal, Rule},
-    transaction::{Operation, Parsed, RESERVED, parse_stored},
-    upgrade::Upgrade,
+    transaction::{Declaration, Operation, Parsed, RESERVED, parse_stored},
 };
 
 /// Why a transaction keeps its data.
@@ -82,10 +81,7 @@ impl Erasable {
                 let asset = claimed(bytes, outcome).and_then(|(_, asset)| asset);
                 Ok(Self::Refused { names: refused_names(bytes, outcome), asset })
             }
-            Outcome::Committed => {
-                let (parsed, time_ms) = (erasable(bytes)?, header.time_ms);
-                Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms })
-            }
+            Outcome::Committed => Self::committed(header, &erasable(bytes)?),
         }
     }
 
@@ -95,6 +91,10 @@ impl Erasable {
     /// As [`Erasable::of`].
     pub fn committed(header: &Header, parsed: &Parsed) -> Result<Self, Uncovered> {
         check_block(header).and_then(|()| check_kind(parsed))?;
+        // In any other block the rules have not used it.
+        if header.changes_federation() && parsed.has_governance_form() {
+            return Err(Uncovered::Governance);
+        }
         Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms: header.time_ms })
     }
 
@@ -172,10 +172,18 @@ pub fn refused_names(bytes: &[u8], outcome: &Outcome) -> Vec<TransactionId> {
     [refused_id(bytes, outcome).unwrap_or_else(hash)].into_iter().chain(why.repeats()).collect()
 }
 
-/// Reads a committed transaction, unless the rules need its data.
+/// Reads a committed transaction, unless the rules need its data in any block.
 pub(super) fn erasable(bytes: &[u8]) -> Result<Parsed, Uncovered> {
     let parsed = parse_stored(bytes.into()).map_err(|_| Uncovered::Unreadable)?;
     check_kind(&parsed).map(|()| parsed)
+}
+
+/// Whether an erasure of a committed transaction must wait for protocol 4, before which not all programs read its
+/// erased form.
+pub fn needs_protocol_4(transaction: &Parsed) -> bool {
+    transaction.operation() == Operation::Vote
+        || transaction.terms().is_some_and(|terms| terms.declares.is_some())
+        || transaction.has_governance_form()
 }
 
 fn check_block(header: &Header) -> Result<(), Uncovered> {
@@ -186,15 +194,14 @@ fn check_block(header: &Header) -> Result<(), Uncovered> {
     }
 }
 
+/// A vote counts without its metadata, and notices can be stated again.
 fn check_kind(parsed: &Parsed) -> Result<(), Uncovered> {
-    let is_governance = match parsed.operation() {
-        Operation::Create => parsed.registration().is_some() || Upgrade::of(parsed).is_some(),
-        Operation::Transfer => false,
-        Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => true,
-    };
-    match parsed.declaration() {
-        Some(_) => Err(Uncovered::Declaration),
-        None if is_governance => Err(Uncovered::Governance),
-        None => Ok(()),
+    match (parsed.declaration(), parsed.operation()) {
+        (Some(Declaration::Notices), _) => Ok(()),
+        (Some(_), _) => Err(Uncovered::Declaration),
+        (None, Operation::ValidatorElection | Operation::ChainMigrationElection) => {
+            Err(Uncovered::Governance)
+        }
+        (None, Operation::Create | Operation::Transfer | Operation::Vote) => Ok(()),
     }
 }

@@ -5,10 +5,11 @@ use std::collections::HashSet;
 
 use super::{Candidate, Execution, Outcome, row_of, withdrawn};
 use crate::{
+    block::Place,
     cores::{Cores, OneCore},
-    ids::OutputReference,
+    ids::{Height, OutputReference},
     rules::OutputRow,
-    state::{Changes, StateHash},
+    state::{Changes, RowSum, StateHash},
 };
 
 /// The outcomes of a block, and all that its changes need from the state.
@@ -57,6 +58,9 @@ impl Decisions {
         });
         removed.iter().for_each(|rows| changes.state.subtract(rows));
         added.iter().for_each(|rows| changes.state.merge(rows));
+        let mut state = std::mem::take(&mut changes.state);
+        state.add_past_rows(|height| past_rows(cores, height, transactions, &changes));
+        changes.state = state;
         changes
     }
 
@@ -70,4 +74,31 @@ fn hash_rows<'a>(rows: impl Iterator<Item = &'a (OutputReference, OutputRow)>) -
     let mut hash = StateHash::default();
     rows.for_each(|(at, row)| hash.add(at, row));
     hash
+}
+
+/// The rows that the block at `height` adds for ever.
+fn past_rows(
+    cores: &impl Cores,
+    height: Height,
+    transactions: &[Candidate],
+    changes: &Changes,
+) -> RowSum {
+    let mut shares = cores.map(&changes.committed, |_, committed| {
+        let mut rows = RowSum::default();
+        for &(id, index) in committed {
+            let asset = transactions[index as usize].admitted().map(|it| it.asset());
+            rows.add_committed(&id, Place { height, index }, asset == Some(id));
+        }
+        rows
+    });
+    for spenders in [&changes.spent, &changes.entries] {
+        shares.extend(cores.map(spenders, |_, spenders| {
+            let mut rows = RowSum::default();
+            spenders.iter().for_each(|it| rows.add_spender(it));
+            rows
+        }));
+    }
+    let mut all = RowSum::default();
+    shares.iter().for_each(|it| all.merge(it));
+    all
 }

@@ -12,7 +12,6 @@ use crate::{
     registry::{self, Kind},
     terms::{ClassReference, Subject, Terms},
     transaction::{Declaration, Parsed, RESERVED, Reserved},
-    upgrade::Upgrade,
     vote::is_quorum,
 };
 
@@ -105,15 +104,15 @@ impl Checker<'_, '_> {
 
     /// Statements cannot be traded. Members must always be able to register keys and to upgrade.
     fn needs_no_class(&self, transaction: &Parsed) -> bool {
-        let is_governance =
-            || transaction.registration().is_some() || Upgrade::of(transaction).is_some();
+        // The certificate of its block proves that an erased one had such a form.
+        let is_governance = || transaction.is_erased || transaction.has_governance_form();
         let keeps_one = |member| matches!(transaction.outputs(), [only] if only.amount == 1 && only.public_keys == [member]);
         !transaction.terms().is_none_or(Terms::has_shares)
             || self.signing_member(transaction).is_some_and(keeps_one) && is_governance()
     }
 
     /// The member key that alone has signed a CREATE.
-    fn signing_member(&self, transaction: &Parsed) -> Option<PublicKey> {
+    pub(super) fn signing_member(&self, transaction: &Parsed) -> Option<PublicKey> {
         let [key] = transaction.inputs()[0].owners_before[..] else { return None };
         self.electorate.contains(&key).then_some(key)
     }

@@ -4,6 +4,7 @@ mod classes;
 mod erased_blocks;
 mod erasures;
 mod exchange;
+mod exempt;
 
 use std::sync::Arc;
 

@@ -93,7 +93,11 @@ impl Checker<'_, '_> {
         let why = match self.registry.kind(view, transaction.asset()) {
             Kind::Plain => return Ok(()),
             Kind::OfClass(class) => return check_metadata(&class, transaction),
-            Kind::Statement if transaction.retired().is_some() => return Ok(()),
+            Kind::Statement if transaction.retired().is_some() => {
+                let class = (self.electorate.rules().checks_revocations())
+                    .then(|| self.registry.class_of(view, transaction.asset()));
+                return class.flatten().map_or(Ok(()), |it| check_metadata(&it, transaction));
+            }
             Kind::Statement => "is a statement, which can only be revoked, by retiring it",
             Kind::Declaration => "is a declaration, which has no owner",
         };

@@ -1,10 +1,11 @@
 //! What transactions say about the validators: proposals of elections, and registrations of
 //! consensus keys. They are read again from the bytes, because few transactions have them.
 
-use super::{Parsed, operation::proposed_key};
+use super::{Operation, Parsed, operation::proposed_key};
 use crate::{
     ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
+    upgrade::Upgrade,
 };
 
 /// The content of a `VALIDATOR_ELECTION`. BigchainDB's format has the consensus key and the power;
@@ -106,6 +107,13 @@ impl Parsed {
     /// Who signed it, and for which chain, is not checked here.
     pub fn registration(&self) -> Option<(String, PublicKey)> {
         Registration::of(self).map(|it| (it.validator, it.key))
+    }
+
+    /// Whether it is a CREATE in the form of a registration or an upgrade, whoever has signed it.
+    pub(crate) fn has_governance_form(&self) -> bool {
+        self.may_govern
+            && self.operation() == Operation::Create
+            && (self.registration().is_some() || Upgrade::of(self).is_some())
     }
 
     pub(crate) fn value(&self) -> Value<'_> {

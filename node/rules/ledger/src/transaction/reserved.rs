@@ -45,6 +45,8 @@ pub(crate) struct Reserved {
     pub(crate) data: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
     pub(super) notices: Vec<Notice>,
+    /// The root over the notices of a declaration that is erased.
+    erased_notices: Option<Hash>,
     pub(super) counts: Vec<Count>,
     /// The metadata of its erased form.
     pub(super) kept_metadata: Vec<u8>,
@@ -169,7 +171,9 @@ impl Reserved {
         if let Some(hash) = kept.body_hash.filter(|_| is_create) {
             read.add_body(transaction.id, hash);
         }
-        read.terms.declares.is_none().then_some(read)
+        let states_notices = read.terms.declares == Some(Declares::Notices);
+        read.erased_notices = kept.notices.filter(|_| states_notices);
+        (read.terms.declares.is_none() || states_notices).then_some(read)
     }
 
     fn of_terms(
@@ -193,7 +197,7 @@ impl Reserved {
     pub(super) fn kept_hashes(&self) -> KeptHashes {
         let unique = self.unique_keys.iter().map(|key| Hash(key.transaction.0)).collect();
         let leaves: Vec<_> = self.notices.iter().map(Notice::leaf).collect();
-        let notices = (!leaves.is_empty()).then(|| merkle::root(&leaves));
+        let notices = (!leaves.is_empty()).then(|| merkle::root(&leaves)).or(self.erased_notices);
         KeptHashes { body_hash: self.body_hash, member_hash: self.member_hash, unique, notices }
     }
 

@@ -42,7 +42,9 @@ fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
     let has_data = value.get("asset")?.get("data").is_some_and(|data| !data.is_null());
     let members = value.get("metadata")?.as_object().unwrap_or_default();
     let has_metadata = members.iter().any(|(name, _)| name != reserved::RESERVED);
-    if has_data || has_metadata || !matches!(operation, Operation::Create | Operation::Transfer) {
+    let is_erasable =
+        matches!(operation, Operation::Create | Operation::Transfer | Operation::Vote);
+    if has_data || has_metadata || !is_erasable {
         return None;
     }
     let id = Field::root(value.get("id")?, "id").hash().ok()?;

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use cairn_ledger::{block::Block, ids::Height};
 
-use crate::{Snapshots, Store, StoreError, change::StoreKind, snapshot_parts, with_changes};
+use crate::{
+    Snapshots, Store, StoreError, add_past, change::StoreKind, snapshot_parts, with_changes,
+};
 
 /// The maximum number of blocks in a step. Commits wait for one step at the switch.
 const STEP_BLOCKS: usize = if cfg!(test) { 2 } else { 64 };
@@ -56,7 +58,7 @@ impl Copier<'_> {
 
     /// Copies the next blocks. Returns whether the copy has all that the source had before this call.
     pub(crate) fn advance(&self) -> Result<bool, Setback> {
-        let ((tip, _), pruned_to) = (self.source.tip(), self.source.pruned_to());
+        let ((tip, state), pruned_to) = (self.source.tip(), self.source.pruned_to());
         let copied = self.copy.tip().0.height;
         if pruned_to > Height(0) && copied == Height(0) {
             return self.install_snapshot().map(|()| false);
@@ -72,6 +74,9 @@ impl Copier<'_> {
         if copied < tip.height {
             self.copy
                 .commit_all(&with_changes(self.copy, self.blocks(copied.next(), tip.height)?)?)?;
+        }
+        if self.copy.tip().0.height == tip.height && state.blocks().is_some() {
+            add_past(self.copy)?;
         }
         let (copied, _) = self.copy.tip();
         if copied.height >= tip.height && copied != tip {
@@ -105,6 +110,7 @@ impl Copier<'_> {
         } else {
             self.block(height.next())?.header.state_root
         };
+        self.source.block_tree().catch_up(self.source).map_err(wait)?;
         let (last, mut failure) = (self.block(height)?, None);
         let installed = {
             let parts = snapshot_parts(snapshots(self.source), height);

@@ -56,6 +56,7 @@ impl StoreReader for ChangingStore {
 
     forward! {
         fn tip() -> (Tip, StateHash);
+        fn block_tree() -> Arc<crate::BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
         fn block_to_index(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
@@ -75,6 +76,10 @@ impl StoreReader for ChangingStore {
 }
 
 impl StoreWriter for ChangingStore {
+    fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        self.write(|store| store.set_past(state))
+    }
+
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.write(|store| store.commit(block, changes))?;
         self.tips.send_replace(block.header.height);

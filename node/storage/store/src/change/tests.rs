@@ -27,11 +27,11 @@ impl Backends for Folders {
     }
 
     fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError> {
-        Ok(Arc::new(Embedded::open(
-            &self.0.join(kind.to_string()),
-            Arc::clone(&self.1),
-            DamagedBlocks::Refuse,
-        )?))
+        // The two stores of a node share the tree over the blocks.
+        let folder = self.0.join(kind.to_string());
+        fs::create_dir_all(&folder).unwrap();
+        let _ = std::os::unix::fs::symlink("../block-tree", folder.join("block-tree"));
+        Ok(Arc::new(Embedded::open(&folder, Arc::clone(&self.1), DamagedBlocks::Refuse)?))
     }
 
     fn delete(&self, kind: StoreKind) -> Result<(), StoreError> {
@@ -156,6 +156,7 @@ fn erasures_reach_the_copy_and_pruning_waits_for_it() {
 fn a_store_that_lacks_blocks_is_not_left_and_a_pruned_one_is_copied_from_its_snapshot() {
     let node = Node::new();
     let mut store = node.start(NEW);
+    store.block_tree().catch_up(&store).unwrap();
     store.prune(Height(2)).unwrap();
     store.plan.highest_stored_height = Height(5);
     store.step().unwrap();
@@ -176,6 +177,7 @@ fn a_node_that_joins_from_pruned_peers_begins_the_copy_again() {
     let peer = Folders(node.folders.0.join("peer"), Arc::clone(&node.folders.1)).open(NEW).unwrap();
     peer.commit_all(&with_changes(&*peer, (1..=7).map(block).collect()).unwrap()).unwrap();
     let mut parts = snapshot_parts(copy::snapshots(&*peer), Height(7)).map(Result::unwrap);
+    store.block_tree().copy_from(&*peer).unwrap();
     store.install(&block(7), peer.tip().0.state_root, &mut parts).unwrap();
     assert!(store.step().unwrap_err().contains("begins again"));
     assert_eq!(store.prune(Height(6)).unwrap(), Height(6));

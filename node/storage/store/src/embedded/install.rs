@@ -105,7 +105,7 @@ impl Embedded {
         };
         let index = Index::reset(&path, &header.chain)?;
         index.fill_partially(header, parts.map(take))?;
-        reader.finish(&hash, state_root)?;
+        let hash = reader.finish(hash, (&self.directory.block_tree, header.height), state_root)?;
         let (tip, pending) = (Tip::after(header, state_root), Pending::new(header.height));
         Ok(State { tip, header: Some(header.clone()), hash, outputs, pending })
     }

@@ -26,6 +26,10 @@ impl StoreReader for Embedded {
         (state.tip.clone(), state.hash.clone())
     }
 
+    fn block_tree(&self) -> Arc<crate::BlockTree> {
+        Arc::clone(&self.directory.block_tree)
+    }
+
     fn tips(&self) -> watch::Receiver<Height> {
         self.tips.subscribe()
     }

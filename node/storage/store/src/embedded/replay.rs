@@ -25,6 +25,7 @@ use super::{
 use crate::{
     DamagedBlocks, Findings, Problem, StoreError,
     files::{corrupt, damaged_path},
+    past,
     pending::Pending,
     rows::Rows,
 };
@@ -218,16 +219,28 @@ impl Replay<'_> {
         if height > progress.known {
             if header.state_root != progress.state.root() {
                 let what = "is built upon another state than its blocks lead to";
-                return Err(self.blocks.diverged(height, what));
+                let state = self.with_past(&progress.state, height);
+                let state = state.filter(|it| it.root() == header.state_root);
+                progress.state = state.ok_or_else(|| self.blocks.diverged(height, what))?;
             }
             apply(&rows, &mut progress.outputs, &mut progress.state)
                 .map_err(|what| self.blocks.diverged(height, what))?;
+            progress.state.add_past_rows(|_| rows.sum());
+            progress.state.end_block(header.id());
             progress.header = Some(header.clone());
         }
         if height == progress.pending.end().next() {
             progress.pending.push(header.id(), Arc::new(rows));
         }
         Ok(true)
+    }
+
+    /// The state before a block, if that is the first one of protocol 4.
+    fn with_past(&self, state: &StateHash, Height(first): Height) -> Option<StateHash> {
+        let chunks = (1..first).step_by(CHUNK_BLOCKS as usize).flat_map(|from| {
+            self.blocks.parse(Height(from), Height((from + CHUNK_BLOCKS).min(first) - 1))
+        });
+        state.blocks().is_none().then(|| past::from_blocks(state, chunks).ok())?
     }
 
     fn finish(&self, progress: Progress) -> Result<Replayed, StoreError> {

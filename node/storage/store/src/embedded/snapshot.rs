@@ -138,8 +138,7 @@ impl<'a> Delta<'a> {
     fn decode(bytes: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("delta of the state", bytes);
         let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
-        let state = StateHash::from_bytes(reader.raw(StateHash::BYTES)?);
-        let state = state.ok_or_else(|| reader.malformed())?;
+        let state = StateHash::read(&mut reader)?;
         let count = reader.count(bytes.len() / size_of::<Span>())?;
         let mut spans = Vec::with_capacity(count);
         for _ in 0..count {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::ids::Height;
+use cairn_ledger::{ids::Height, state::StateHash};
 use cairn_metrics::Histogram;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -105,6 +105,25 @@ impl StateFiles {
             true => Ok(()),
             false => Err(StoreError::Unreachable("a snapshot cannot be written".to_owned())),
         }
+    }
+
+    /// Sets the hash of the state once a snapshot has it: a store that prunes could not compute it during a replay.
+    pub(super) fn set_past(&self, hash: StateHash) -> Result<(), StoreError> {
+        let mut writer = self.writer.lock();
+        if self.state.read().hash.blocks().is_some() {
+            return Ok(());
+        }
+        let swap = |hash: StateHash| {
+            let state = &mut *self.state.write();
+            state.tip.state_root = hash.root();
+            (state.tip.height, std::mem::replace(&mut state.hash, hash))
+        };
+        let (height, before) = swap(hash);
+        if height > Height(0) && !self.write_snapshot(&mut writer) {
+            swap(before);
+            return Err(StoreError::Unreachable("a snapshot cannot be written".to_owned()));
+        }
+        Ok(())
     }
 
     /// The height up to which the state is on the disk.

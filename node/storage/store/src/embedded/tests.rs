@@ -358,9 +358,9 @@ fn another_chain_process_or_newer_format_is_rejected() {
     let other = error(&Federation::named("another", 4));
     assert!(matches!(other, StoreError::Foreign(why) if why.contains("belongs to")));
     let label = scratch.0.join("store.json");
-    let newer = r#"{"format":4,"what":"ever"}"#;
+    let newer = r#"{"format":5,"what":"ever"}"#;
     fs::write(&label, newer).unwrap();
-    assert!(matches!(error(&scenario.federation), StoreError::FormatTooNew { found: 4, .. }));
+    assert!(matches!(error(&scenario.federation), StoreError::FormatTooNew { found: 5, .. }));
     assert_eq!(fs::read_to_string(&label).unwrap(), newer);
 }
 

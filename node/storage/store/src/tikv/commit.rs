@@ -117,7 +117,7 @@ impl Committer {
         let next = move |value: Option<&[u8]>| {
             let found = value.and_then(|value| StoredTip::decode(value).ok());
             match found {
-                Some(found) if found.writer == stored.writer && found.tip == before => {
+                Some(found) if found.writer == stored.writer && found.tip.reference() == before.reference() => {
                     Ok(Some(stored.encode()))
                 }
                 // An earlier attempt whose response was lost.

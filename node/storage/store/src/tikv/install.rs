@@ -87,7 +87,7 @@ impl TikvStore {
                 weight = 0;
             }
         }
-        reader.finish(&state, state_root)?;
+        let state = reader.finish(state, (&self.directory.block_tree, height), state_root)?;
         draft.write(&pairs, height)?;
         let base = SnapshotBase { height, ..SnapshotBase::default() };
         draft.write_earlier(&rows_of(&self.blocks.rows(last)?), base)?;

@@ -22,6 +22,8 @@ use crate::{
 
 /// The size of a slot: enough for a tip, and a multiple of the page size.
 const SLOT_BYTES: usize = 4096;
+/// The same from protocol 4 on. These two slots follow the others.
+const LARGE_SLOT_BYTES: usize = 2 * SLOT_BYTES;
 /// The name of the file.
 pub(super) const FILE: &str = "tip.pinned";
 /// The first bytes of a slot.
@@ -43,10 +45,7 @@ impl Pinned {
             replace(&path, |file| file.write_all_at(&[0; 2 * SLOT_BYTES], 0))?;
         }
         let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
-        let newest = bytes
-            .chunks_exact(SLOT_BYTES)
-            .filter_map(|slot| decode(slot).ok())
-            .max_by_key(|(writes, _)| *writes);
+        let newest = slots(&bytes).max_by_key(|(writes, _)| *writes);
         let (writes, stored) = newest.map_or((0, None), |(writes, stored)| (writes, Some(stored)));
         let file = File::options().write(true).open(&path).map_err(io_error("opening", &path))?;
         Ok(Self { path, file, writes, stored })
@@ -60,9 +59,13 @@ impl Pinned {
     /// Pins a tip. It is durable when this returns.
     pub(super) fn pin(&mut self, stored: &StoredTip) -> Result<(), StoreError> {
         let writes = self.writes + 1;
-        let at = writes % 2 * SLOT_BYTES as u64;
+        let (slot, turn) = (encode(writes, stored), (writes % 2) as usize);
+        let at = match slot.len() <= SLOT_BYTES {
+            true => turn * SLOT_BYTES,
+            false => 2 * SLOT_BYTES + turn * LARGE_SLOT_BYTES,
+        };
         self.file
-            .write_all_at(&encode(writes, stored), at)
+            .write_all_at(&slot, at as u64)
             .and_then(|()| self.file.sync_data())
             .map_err(io_error("pinning the tip in", &self.path))?;
         self.writes = writes;
@@ -74,8 +77,13 @@ impl Pinned {
 /// Whether the pinned tip in a directory belongs to a chain; `None` without a tip.
 pub(super) fn is_of_chain(directory: &Path, chain: ChainId) -> Option<bool> {
     let bytes = fs::read(directory.join(FILE)).ok()?;
-    let (_, stored) = bytes.chunks_exact(SLOT_BYTES).find_map(|slot| decode(slot).ok())?;
+    let (_, stored) = slots(&bytes).next()?;
     Some(stored.tip.chain == chain)
+}
+
+/// The intact tips of a file, each with its number of writes.
+fn slots(bytes: &[u8]) -> impl Iterator<Item = (u64, StoredTip)> {
+    (0..bytes.len()).step_by(SLOT_BYTES).filter_map(|at| decode(&bytes[at..]).ok())
 }
 
 fn encode(writes: u64, stored: &StoredTip) -> Vec<u8> {
@@ -83,7 +91,7 @@ fn encode(writes: u64, stored: &StoredTip) -> Vec<u8> {
     writer.u64(writes).bytes(&stored.encode());
     let mut slot = writer.finish();
     slot.extend(blake3::hash(&slot).as_bytes());
-    assert!(slot.len() <= SLOT_BYTES, "a tip fits into its slot");
+    assert!(slot.len() <= LARGE_SLOT_BYTES, "a tip fits into its slot");
     slot
 }
 
@@ -94,7 +102,7 @@ fn decode(slot: &[u8]) -> Result<(u64, StoredTip), DecodeError> {
         return Err(malformed);
     }
     let writes = reader.u64()?;
-    let stored = reader.bytes(SLOT_BYTES)?;
+    let stored = reader.bytes(LARGE_SLOT_BYTES)?;
     let covered = MAGIC.len() + 8 + 4 + stored.len();
     if blake3::hash(&slot[..covered]).as_bytes()[..] != *reader.raw(32)? {
         return Err(malformed);

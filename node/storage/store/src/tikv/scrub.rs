@@ -121,7 +121,8 @@ impl Scrub {
     pub(super) fn run(&self, at_once: bool) -> Result<ScrubReport, StoreError> {
         let (mut report, mut counted) = (ScrubReport::default(), DamageCounts::default());
         let chain = self.blocks.genesis().chain();
-        let start = ChainState { parent: BlockId(chain.0), state: StateHash::default() };
+        let state = StateHash::default().with_past(Default::default(), Default::default());
+        let start = ChainState { parent: BlockId(chain.0), state };
         let pruned = self.tikv.keyring.pruned_to();
         let mut chained = (pruned == Height(0)).then_some(start);
         self.writer.settle();
@@ -211,7 +212,7 @@ impl Scrub {
             );
             return Ok(None);
         }
-        if block.header.state_root != state.root() {
+        if ![state.root(), state.without_past().root()].contains(&block.header.state_root) {
             self.note(
                 report,
                 Problem::WrongBlock,
@@ -222,6 +223,8 @@ impl Scrub {
             return Ok(None);
         }
         self.advance(&mut state, &rows)?;
+        state.add_past_rows(|_| rows.sum());
+        state.end_block(block.header.id());
         Ok(Some(ChainState { parent: block.header.id(), state }))
     }
 

@@ -48,7 +48,7 @@ impl StoredTip {
         let (chain, height) = (ChainId(reader.array()?), Height(reader.u64()?));
         let (block, time_ms) = (BlockId(reader.array()?), reader.u64()?);
         let order = Position(reader.u64()?);
-        let state = StateHash::from_bytes(reader.raw(StateHash::BYTES)?).ok_or(malformed)?;
+        let state = StateHash::read(&mut reader)?;
         let writer = reader.array()?;
         reader.finish()?;
         let tip = Tip { chain, height, block, time_ms, order, state_root: state.root() };

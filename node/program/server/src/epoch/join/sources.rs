@@ -1,8 +1,8 @@
 //! Fetches the chunks of a snapshot from validators.
 //!
-//! A certificate proves the unspent outputs, but not the committed ids and the spenders. So a chunk
-//! counts only when validators with more than a third of the voting power have the same one: one
-//! sends it, and the others its hash. At least one of them is correct.
+//! A chunk counts only when validators with more than a third of the voting power have the same one: one
+//! sends it, and the others its hash. Before protocol 4 nothing else proves the committed ids, the spenders and the
+//! registry. From then on a header does, but only of the whole snapshot, which one liar could spoil.
 
 use std::{
     cell::RefCell,
@@ -55,7 +55,7 @@ pub(super) enum Unconfirmed {
 }
 
 /// Whether these validators have more than a third of the voting power.
-pub(super) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
+pub(crate) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
     let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
     includes_correct(validators.map(|validator| validator.power).sum(), set.total_power())
 }

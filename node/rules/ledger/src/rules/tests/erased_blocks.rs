@@ -17,7 +17,7 @@ use crate::{
 const LONGEST: Mark =
     Mark { erasure: TransactionId([7; 32]), height: Height(u64::MAX), time_ms: u64::MAX };
 
-fn blocks(protocol: u16, bodies: &[Vec<Vec<u8>>]) -> Vec<Block> {
+pub(super) fn blocks(protocol: u16, bodies: &[Vec<Vec<u8>>]) -> Vec<Block> {
     let ((genesis, keys), mut ledger) = (founders_of(protocol, &[1; 4]), ledger(protocol));
     let (mut tip, federation) = (Tip::genesis(genesis.chain()), FederationTip::founded(&genesis));
     let decide = |body: &Vec<Vec<u8>>| {
@@ -262,18 +262,11 @@ fn a_recovery_abandons_the_marks_that_reach_across_it() {
 
 #[test]
 fn data_that_a_leaf_or_the_rules_need_stays() {
+    let registration = |name| build::registration(name, &public(50), Height(0), &key(129)).unwrap();
+    assert_eq!(blocks(2, &[vec![registration("nobody")]])[0].erase(0, LONGEST), Ok(true));
     let table = [
         (1, named(json!(null)), Uncovered::Protocol1),
-        (
-            2,
-            build::registration("a", &public(5), Height(0), &key(129)).unwrap(),
-            Uncovered::Governance,
-        ),
-        (
-            2,
-            create(&[129], json!({"protocol": 3, "consents": []}), json!(null)),
-            Uncovered::Governance,
-        ),
+        (2, registration("v0"), Uncovered::Governance),
         (3, class(1, json!({})), Uncovered::Declaration),
     ];
     for (protocol, transaction, why) in table {

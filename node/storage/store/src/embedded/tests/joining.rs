@@ -96,7 +96,23 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
     assert!(snapshot_of(&source, 2) == snapshot, "a later key is in it");
     let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &federation).unwrap();
-    store.install(&last, next.header.state_root, snapshot.into_iter()).unwrap();
+    let install =
+        |snapshot: Partitions| store.install(&last, next.header.state_root, snapshot.into_iter());
+    assert!(install(snapshot.clone()).is_err(), "the header also commits to the ids of all blocks");
+    store.block_tree().copy_from(&source).unwrap();
+    // The id of a committed transaction is also the value of its entries in the registry.
+    let id = cairn_ledger::transaction::claimed_id(&last.body[0]).unwrap().0;
+    let mut forgeries = 0;
+    for (partition, chunk) in snapshot.iter().map(|it| &it[0]).enumerate() {
+        for at in (0..chunk.len()).filter(|at| chunk[*at..].starts_with(&id)) {
+            let mut forged = snapshot.clone();
+            forged[partition][0][at + 31] ^= 1;
+            assert!(install(forged).is_err(), "byte {at} of partition {partition}");
+            forgeries += 1;
+        }
+    }
+    assert!(forgeries >= 3, "a transaction, its output and its key");
+    install(snapshot).unwrap();
     let again = ["a", "b", "c"].map(|key| once(key, "second"));
     let (_, changes) = federation.decide(&RetryingStore::new(store), &again);
     assert_eq!(changes.committed.iter().map(|it| it.1).collect::<Vec<_>>(), [2]);
@@ -119,9 +135,13 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
 
     let joined = Scratch::in_memory();
     let store = open_fetching(&joined.0, federation).unwrap();
+    store.block_tree().copy_from(&source).unwrap();
     store.install(&last, next[0].header.state_root, snapshot.into_iter()).unwrap();
     assert_eq!(chain.commit(&*store, &later), next);
     assert_eq!(store.first_absent(), Some(Height(1)));
+    // The tree ends before blocks that are absent, and that holds up no pruning.
+    let tree = crate::BlockTree::in_memory();
+    assert_eq!((tree.follow(&*store).unwrap(), tree.size().unwrap()), (true, 0));
 
     source.stop();
     drop(source);

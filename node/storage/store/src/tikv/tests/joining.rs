@@ -25,6 +25,8 @@ impl Source {
 
     fn install(&self, store: &TikvStore, parts: &[SnapshotPart]) -> Result<(), StoreError> {
         let blocks = &self.0.blocks;
+        let ids: Vec<_> = blocks[..3].iter().map(|it| it.header.id()).collect();
+        store.block_tree().append(Default::default(), &ids)?;
         store.install(&blocks[2], blocks[3].header.state_root, &mut parts.iter().cloned())
     }
 
@@ -67,6 +69,7 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
         assert!(fits(bytes) && !fits(bytes - 1));
     }
     let mut parts = parts_of(&embedded, last.header.height.0).into_iter();
+    joined.block_tree().copy_from(&embedded).unwrap();
     joined.install(&last, next[0].header.state_root, &mut parts).unwrap();
     assert_eq!(chain.commit(&joined, &later), next);
     assert!(parts_of(&joined, tip) == parts_of(&embedded, tip));
@@ -82,6 +85,7 @@ fn rows_of_a_snapshot_and_of_its_owners_are_written_in_several_parts() {
         .map(|it| create(&owner, &it.to_string(), &[(&[owner.public()], 1)]).bytes);
     federation.commit(&source, &assets.collect::<Vec<_>>());
     let last = federation.commit(&source, &[]);
+    joined.block_tree().copy_from(&source).unwrap();
     joined
         .install(&last, source.tip().0.state_root, &mut parts_of(&source, 2).into_iter())
         .unwrap();

@@ -1,0 +1,204 @@
+//! `cairn digest`, and the verifications against a digest.
+
+use std::{
+    fs::File,
+    io::Write,
+    path::{Path, PathBuf},
+};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::DigestProof;
+use cairn_tables::json::Json;
+use cairn_verifier::{
+    Outcome, Trust, VerifyError,
+    digest::{CertifiedDigest, Digest},
+};
+use clap::Args;
+
+use super::{Basis, Content, read};
+use crate::{
+    console::print::{Printed, harmless},
+    context::{
+        Context,
+        client::{Client, failure},
+        profile::Connection,
+    },
+};
+
+#[derive(Debug, Args)]
+#[command(after_help = "Keep or publish the line that it prints. It needs protocol 4.\n\n\
+    Example:\n  cairn digest --trust trust.json > digest.txt")]
+pub(crate) struct DigestArguments {
+    /// Your trust file or the genesis; without it the command takes that of the node
+    #[arg(long, visible_alias = "genesis", value_name = "FILE")]
+    trust: Option<PathBuf>,
+    /// Save the digest with its certificate in a new file
+    #[arg(long, value_name = "FILE")]
+    save_proof: Option<PathBuf>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Where the proof for a digest comes from.
+#[derive(Debug, Args)]
+pub(crate) struct ProofSource {
+    /// A saved proof for the digest; no node is asked
+    #[arg(long, value_name = "FILE", requires = "digest")]
+    proof: Option<PathBuf>,
+    /// Save the node's proof in a new file
+    #[arg(long, value_name = "FILE", requires = "digest", conflicts_with = "proof")]
+    save_proof: Option<PathBuf>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "The exit code is 0 if the chain begins with the blocks of the digest, else 1.\n\n\
+    Examples:\n  \
+    cairn verify digest digest.txt --trust trust.json --url URL --save-proof proof.json\n  \
+    cairn verify digest digest.txt --trust trust.json --proof proof.json     offline"
+)]
+pub(crate) struct ExtensionArguments {
+    /// The earlier digest, or a file with it
+    #[arg(value_name = "OLD", value_parser = parse)]
+    digest: Digest,
+    /// Your trust file or the genesis; without it the command takes that of the node
+    #[arg(long, visible_alias = "genesis", value_name = "FILE")]
+    trust: Option<PathBuf>,
+    #[command(flatten)]
+    source: ProofSource,
+}
+
+/// Reads the text of a digest, or a file with it.
+pub(super) fn parse(argument: &str) -> Result<Digest, String> {
+    let text = match argument.trim_start().starts_with("cairn-digest:") {
+        true => argument.as_bytes().to_vec(),
+        false => read(Path::new(argument)).map_err(|why| {
+            format!("it does not begin with `cairn-digest:`, and as a file it {why}")
+        })?,
+    };
+    // The files of --save-proof and --output json have it as a member.
+    let file = serde_json::from_slice::<serde_json::Value>(&text).unwrap_or_default();
+    let text = file["digest"].as_str().map_or_else(|| String::from_utf8_lossy(&text), Into::into);
+    text.parse().map_err(|error: VerifyError| error.to_string())
+}
+
+pub(crate) fn print(arguments: &DigestArguments, context: &Context) -> Result<Printed, Failure> {
+    let client = Client::reading(&arguments.connection, context)?;
+    let proof = client.library().digest(&trust_of(arguments.trust.as_deref(), &client)?);
+    let proven = save(proof.map_err(failure)?, arguments.save_proof.as_deref())?;
+    Ok(Printed { table: format!("{}\n", proven.digest), json: Some(proven.to_json().into()) })
+}
+
+pub(super) fn extension(
+    ExtensionArguments { digest: old, trust, source }: &ExtensionArguments,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let proven = match (&source.proof, trust) {
+        (Some(proof), Some(trust)) => {
+            let trust = Basis::read(trust)?.0;
+            trust.verify_extension(old, &read_file(proof)?).map_err(|it| unproven(proof, &it))?
+        }
+        (Some(_), None) => {
+            return Err(Failure::new(
+                ExitCode::Usage,
+                "--proof needs --trust, which says whose signatures count",
+            ));
+        }
+        (None, trust) => {
+            let client = Client::reading(&source.connection, context)?;
+            let proof =
+                client.library().verify_extension(old, &trust_of(trust.as_deref(), &client)?);
+            save(proof.map_err(failure)?, source.save_proof.as_deref())?
+        }
+    };
+    let CertifiedDigest { digest, chain, signers, signed_power, total_power, .. } = &proven;
+    let mut fields = vec![
+        (
+            "proven",
+            format!(
+                "the {} blocks of {chain} begin with the {} of your digest",
+                digest.size, old.size
+            ),
+        ),
+        ("new digest", digest.to_string()),
+        (
+            "signed by",
+            format!("{} ({signed_power} of {total_power} voting power)", signers.join(", ")),
+        ),
+    ];
+    if let Some(trust) = trust {
+        fields.extend(Basis::read(trust)?.1.rows(signers, *signed_power, *total_power));
+    }
+    Ok(Printed::fields(&fields, proven.to_json()))
+}
+
+/// With a trust file, the receipt must be valid by that too.
+pub(super) fn receipt(
+    (file, digest): (&Path, &Digest),
+    trust: Option<&Path>,
+    source: &ProofSource,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let receipt = read_file(file)?;
+    if let Some(trust) = trust {
+        Basis::read(trust)?.0.verify(&receipt).map_err(|it| unproven(file, &it))?;
+    }
+    let included = if let Some(proof) = &source.proof {
+        digest.verify_receipt(&receipt, &read_file(proof)?).map_err(|it| unproven(file, &it))?
+    } else {
+        // No node is asked, or blamed, for a receipt that cannot lie under this digest.
+        match digest.verify_receipt(&receipt, b"") {
+            Ok(_) | Err(VerifyError::Syntax { file: "proof", .. }) => {}
+            Err(why) => return Err(unproven(file, &why)),
+        }
+        let proof =
+            Client::new(&source.connection, context)?.library().verify_inclusion(&receipt, digest);
+        save(proof.map_err(failure)?, source.save_proof.as_deref())?
+    };
+    let id = included.transaction_id.map_or_else(|| "without an id".to_owned(), hex::encode);
+    let outcome = match &included.outcome {
+        Outcome::Committed => "committed".to_owned(),
+        Outcome::Refused { text, .. } => format!("refused: {text}"),
+    };
+    let mut fields = vec![
+        ("proven", format!("this transaction is in the {} blocks of your digest", digest.size)),
+        ("transaction", id),
+        ("outcome", outcome),
+    ];
+    fields.extend(Content::of(&Json::parse(&receipt).unwrap_or_default()).rows());
+    fields.push(("block", format!("height {}, index {}", included.height, included.index)));
+    fields
+        .push(("rests on", "your digest; no later theft of keys changes what it binds".to_owned()));
+    Ok(Printed::fields(&fields, included.to_json()))
+}
+
+fn trust_of(file: Option<&Path>, client: &Client) -> Result<Trust, Failure> {
+    if let Some(file) = file {
+        return Ok(Basis::read(file)?.0);
+    }
+    let url = client.url().to_owned();
+    note!("warning: without --trust, {url} says whose signatures count");
+    let invalid =
+        |why| Failure::general(harmless(&format!("{url} has no valid trust file: {why}")));
+    Trust::read(&client.get("/api/v2/trust")?.body).map_err(invalid)
+}
+
+fn read_file(file: &Path) -> Result<Vec<u8>, Failure> {
+    read(file).map_err(|why| Failure::general(format!("{}: {why}", file.display())))
+}
+
+fn unproven(file: &Path, why: &VerifyError) -> Failure {
+    Failure::general(harmless(&format!("{}: proves nothing: {why}", file.display())))
+}
+
+fn save<T>(proof: DigestProof<T>, file: Option<&Path>) -> Result<T, Failure> {
+    if let Some(file) = file {
+        let written = File::create_new(file).and_then(|mut it| it.write_all(&proof.json));
+        written.map_err(|why| {
+            Failure::general(format!("{} cannot be written: {why}", file.display()))
+        })?;
+    }
+    Ok(proof.proven)
+}

@@ -1,0 +1,35 @@
+//! A certified digest: the root over all blocks, with the header that commits to it.
+
+use serde_json::json;
+
+use super::{
+    SetChange,
+    changes::{self, Signatures},
+    file::{CertificateField, ChangeField},
+};
+use crate::{block::Block, ids::Hash, state::StateHash, validator_set::ValidatorSet};
+
+/// The file of `docs/reference/digests.md` for the last block of a chain. `state` is that after the block, and `path`
+/// proves the block's place in the tree. `voters` and `changes` are those of [`super::Receipt::after`].
+///
+/// `None` if the header commits to no such tree, or the state has not seen the block executed.
+pub fn certified_digest(
+    block: &Block,
+    (state, path): (&StateHash, &[Hash]),
+    voters: &ValidatorSet,
+    changes: &[SetChange],
+) -> Option<serde_json::Value> {
+    let state_hash = state.opening(&block.header, path)?;
+    let signatures = Signatures::of(block, voters)?;
+    let (steps, _) = changes::needed(changes, &signatures);
+    Some(json!({
+        "format": 1,
+        "digest": state.blocks()?.digest(block.header.chain),
+        "header": hex::encode(block.header.encode()),
+        "certificate": CertificateField::of(&signatures),
+        "voters": hex::encode(voters.encode()),
+        "changes": steps.iter().map(ChangeField::from).collect::<Vec<_>>(),
+        "state_hash": state_hash,
+        "path": path,
+    }))
+}

@@ -1,0 +1,60 @@
+//! Gives the hash of the state its past when protocol 4 begins: the sum over the rows that never change, and the tree
+//! over all blocks. From then on each block adds to both.
+
+use cairn_ledger::{
+    block::Header,
+    digest::Frontier,
+    ids::Height,
+    state::{RowSum, StateHash},
+};
+
+use crate::{
+    SnapshotPart, Store, StoreError,
+    chunk::{ChunkReader, refused},
+    rows::Rows,
+    snapshot_parts,
+};
+
+/// Makes the hash of a store's state that of protocol 4, unless it is. It reads all rows. Nothing may be committed
+/// meanwhile.
+///
+/// # Errors
+/// [`StoreError::Unreachable`] while the [`crate::BlockTree`] lacks blocks that the store has pruned.
+pub fn add_past(store: &dyn Store) -> Result<(), StoreError> {
+    if store.tip().1.blocks().is_some() { Ok(()) } else { store.set_past(store.state_with_past()?) }
+}
+
+/// The hash that [`add_past`] gives the store.
+pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, StoreError> {
+    let ((tip, state), tree) = (store.tip(), store.block_tree());
+    let Some(snapshots) = store.snapshots().filter(|_| tip.height > Height(0)) else {
+        let read = |height| {
+            let block = store.block_to_follow(Height(height))?;
+            Ok((block.header.clone(), Rows::replayed(&block).map_err(refused)?))
+        };
+        return from_blocks(&state, (1..=tip.height.0).map(read));
+    };
+    tree.catch_up(store)?;
+    let (blocks, mut reader) = (tree.frontier(tip.height)?, ChunkReader::default());
+    for part in snapshot_parts(snapshots, tip.height) {
+        match part? {
+            SnapshotPart::Chunk(chunk) => _ = reader.read(&chunk).map_err(refused)?,
+            SnapshotPart::EndOfPartition => _ = reader.end_partition()?,
+        }
+    }
+    Ok(state.with_past(reader.rows, blocks))
+}
+
+/// The state after all blocks of a chain, with the past that follows from them.
+pub(crate) fn from_blocks(
+    state: &StateHash,
+    blocks: impl Iterator<Item = Result<(Header, Rows), StoreError>>,
+) -> Result<StateHash, StoreError> {
+    let (mut sum, mut frontier) = (RowSum::default(), Frontier::default());
+    for block in blocks {
+        let (header, rows) = block?;
+        sum.merge(&rows.sum());
+        frontier.push(header.id());
+    }
+    Ok(state.without_past().with_past(sum, frontier))
+}
