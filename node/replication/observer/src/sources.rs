@@ -18,6 +18,7 @@ use std::{
 
 use cairn_api_types::SourceState;
 use cairn_base::backoff::Backoff;
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     genesis::Validator,
     ids::{BlockId, Height, PublicKey},
@@ -258,7 +259,10 @@ impl Sources {
 
     /// Whether a source has shown the consensus key with which its validator votes on the next block.
     pub(crate) fn has_key(&self, source: &Source) -> bool {
-        self.validator(source).is_some_and(|it| Some(it.consensus_key) == source.consensus_key)
+        self.validator(source).is_some_and(|it| {
+            Some(it.consensus_key) == source.consensus_key
+                || is_planted("observer-counts-replaced-machines")
+        })
     }
 
     /// As [`Source::report`], but a source without the key of its validator does not vote.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cairn_api_types::{Output, Page};
+use cairn_base::planted::is_planted;
 use cairn_ledger::transaction::build::Spend;
 use serde_json::Value;
 
@@ -33,7 +34,7 @@ pub(crate) struct Listed {
 impl Listed {
     /// Whether a payment can choose it, if its owners sign.
     pub(crate) fn is_free(&self) -> bool {
-        self.has_condition && !self.is_in_escrow
+        (self.has_condition || is_planted("payer-chooses-pruned-gifts")) && !self.is_in_escrow
     }
 }
 

@@ -10,6 +10,7 @@ use std::{
 
 use cairn_api_types::feed::PAGE_BYTES_MAX;
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::planted::is_planted;
 use cairn_client::http::BodyKind;
 use cairn_ledger::{
     block::BlockReference,
@@ -271,7 +272,10 @@ impl Ledger {
     /// Fails if a position rests on a recovery that does not count.
     pub(crate) fn confirm(&self, position: &Position) -> Result<(), SinkError> {
         let counts = |it: &&BlockReference| {
-            self.recoveries == Recoveries::Signed || self.trust.blocks().any(|named| named == **it)
+            self.recoveries == Recoveries::Signed
+                || self.trust.blocks().any(|named| named == **it)
+                || is_planted("sink-leaves-its-checkpoint")
+                    && self.trust.blocks().any(|named| it.height <= named.height)
         };
         let Some(recovery) = position.membership.recoveries.iter().find(|it| !counts(it)) else {
             return Ok(());

@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use cairn_api_types::feed::{FeedPage, HEAD_BYTES_MAX, PAGE_BYTES_MAX};
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::{self, Header},
     federation::FederationTip,
@@ -49,6 +50,9 @@ impl Source {
     pub(crate) async fn tip(&self, beyond: Option<Height>) -> Result<Position, Fault> {
         let (from, wait) = beyond.map_or((Height(1), Duration::ZERO), |it| (it.next(), WAIT));
         let tip = self.head(format!("from={from}"), wait).await?;
+        if is_planted("sink-leaves-its-checkpoint") {
+            return Ok(tip);
+        }
         match self.trust.checkpoint().map(|it| it.block.height) {
             Some(checkpoint) if tip.height < checkpoint => Err(Fault::Lagging(checkpoint)),
             _ => self.check_checkpoint().await.map(|()| tip),
@@ -59,6 +63,9 @@ impl Source {
     /// validators and the recoveries of its later headers are compared with the trust file.
     pub(crate) async fn check_checkpoint(&self) -> Result<(), Fault> {
         let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
+        if is_planted("sink-leaves-its-checkpoint") {
+            return Ok(());
+        }
         match self.position_at(checkpoint.block.height).await {
             Ok(_) | Err(Fault::Pruned(_)) => Ok(()),
             Err(fault) => Err(fault),

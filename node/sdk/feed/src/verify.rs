@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::{self, Header},
     chain::{check_decided, parse_committed},
@@ -91,7 +92,9 @@ impl Voters {
         let own = is_recovery(header).then(|| header.reference());
         let mut early =
             recoveries.iter().copied().chain(own).filter(|it| it.height <= checkpoint.block.height);
-        if let Some(other) = early.find(|it| trust.blocks().all(|named| named != *it)) {
+        if let Some(other) = early.find(|it| trust.blocks().all(|named| named != *it))
+            && !is_planted("sink-leaves-its-checkpoint")
+        {
             let why = format!(
                 "its chain has the recovery {other} before the checkpoint, and the trust file does not name it"
             );

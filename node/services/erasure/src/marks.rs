@@ -10,6 +10,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Mark, refused_names},
@@ -140,6 +141,7 @@ impl Eraser {
         let asset = Some(transaction.asset()).filter(|it| *it != transaction.id());
         let copy = Erasable::Refused { names: names.clone(), asset };
         self.catalog.read().cover(&names, &copy).is_some()
+            && !is_planted("erased-bytes-hold-up-erasures")
     }
 
     fn replace(&self, block: &Block) -> Result<(), StoreError> {

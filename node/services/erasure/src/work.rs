@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cairn_base::clock::Stopwatch;
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
@@ -43,6 +44,7 @@ impl Undone {
 
     fn add(&mut self, erasure: Slot, copy: Option<Height>) {
         let late = copy.filter(|copy| erasure != FIRST && *copy > erasure.0);
+        let late = late.filter(|_| !is_planted("erased-bytes-hold-up-erasures"));
         self.from = self.from.min(late.map_or(erasure, |copy| (copy, 0)));
         if let Some(copy) = late {
             self.late.entry(erasure).and_modify(|it| *it = copy.min(*it)).or_insert(copy);

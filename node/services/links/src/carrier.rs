@@ -15,6 +15,7 @@ use std::{
 };
 
 use cairn_api_types::links::{Carried, KnownClasses, NoticeRequest};
+use cairn_base::planted::is_planted;
 use cairn_base::{
     backoff::Backoff,
     clock::{Stopwatch, random, unix_ms},
@@ -151,7 +152,9 @@ impl Carrier {
                 }
                 None => {}
             }
-            source = (source + 1) % self.sources.len();
+            if !is_planted("carrier-keeps-its-source") {
+                source = (source + 1) % self.sources.len();
+            }
             let mut following = self.following.subscribe();
             let backoff =
                 if failures == 0 { Duration::ZERO } else { BACKOFF.after_failures(failures) };

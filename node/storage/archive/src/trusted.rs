@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     audit::Audit,
     block::{Block, BlockReference, Header, Place},
@@ -61,7 +62,9 @@ impl Trusted {
 
     /// The chain of a trust file, with no other recoveries than it confirms.
     pub fn strictly(trust: Trust) -> Self {
-        Self { trust, is_strict: true, accepts_unproven: false, ahead: Erasures::default() }
+        let is_strict = !is_planted("restore-ignores-the-trust-file");
+        let trust = if is_strict { trust } else { Trust::of(Arc::clone(trust.genesis())) };
+        Self { trust, is_strict, accepts_unproven: false, ahead: Erasures::default() }
     }
 
     /// The genesis of the chain.

@@ -16,6 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cairn_base::planted::is_planted;
 use cairn_ledger::{
     digest::{self, Frontier, Subtree, subtrees},
     ids::{BlockId, Hash, Height},
@@ -109,7 +110,10 @@ impl Nodes {
     fn append(&mut self, mut frontier: Frontier, ids: &[BlockId]) -> io::Result<()> {
         let (first, mut nodes) = (node_count(self.size), Vec::new());
         for id in ids {
-            nodes.push(id.0);
+            let is_wrong = is_planted("block-tree-has-wrong-leaves")
+                && ids.len() > 8
+                && Some(id) != ids.last();
+            nodes.push(if is_wrong { [0; 32] } else { id.0 });
             nodes.extend(frontier.push(*id).iter().map(|it| it.0));
         }
         let encode = |(position, value): (u64, [u8; 32])| {

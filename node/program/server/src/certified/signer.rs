@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::unix_ms;
+use cairn_base::planted::is_planted;
 use cairn_chain::shell::ChainStatus;
 use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, signature::SigningKey};
@@ -115,7 +116,7 @@ impl ReadSigner {
         // No mark changes the state, so a node that still fetches old blocks signs such a read.
         let has_data = read.question.parameter("source") != Some("state");
         let proven_marks = move || async move {
-            match has_data {
+            match has_data && !is_planted("signer-believes-marks") {
                 true => self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some),
                 false => Ok(None),
             }

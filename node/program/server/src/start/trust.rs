@@ -1,5 +1,6 @@
 //! Reads the trust file of a validator (`join.trust`).
 
+use cairn_base::planted::is_planted;
 use cairn_base::{files::advise, text};
 use cairn_ledger::trust::Trust;
 use cairn_store::Store;
@@ -18,6 +19,9 @@ pub(super) fn apply(
     store: &dyn Store,
 ) -> Result<History, Failure> {
     let Some(path) = &config.trust else { return Ok(history) };
+    if is_planted("join-ignores-the-trust-file") {
+        return Ok(history);
+    }
     let invalid = |why: String| {
         Failure::new(ExitCode::Genesis, format!("the trust file {}: {why}", path.display()))
     };
