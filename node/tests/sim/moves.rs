@@ -2,11 +2,12 @@
 //! Each ledger decides its blocks at once: the other seeds test the voting.
 //!
 //! `world` has the clients, the faults and the invariants, and `liar` the carriers that lie. `cases` has fixed
-//! sequences on the same ledgers.
+//! sequences on the same ledgers, and `motions` the disputes of protocol 4.
 
 mod cases;
 mod ledger;
 mod liar;
+mod motions;
 mod world;
 
 use std::collections::BTreeMap;
@@ -54,5 +55,28 @@ fn each_planted_bug_makes_shares_from_nothing() {
         let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
         println!("{bug:?}: seed {seed}: {why}");
         assert!(why.contains(world::CONSERVED), "{bug:?} fails otherwise: {why}");
+    }
+}
+
+#[test]
+fn no_other_party_holds_up_a_motion() {
+    (0..8).for_each(motions::run);
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn each_planted_bug_of_motions_is_found() {
+    use cairn_ledger::federation::plants::{Plant, plant};
+    for (bug, promise) in [
+        (Plant::MotionWithoutQuorum, "needs a quorum"),
+        (Plant::MotionTwice, "votes count once"),
+        (Plant::MotionStopsNothing, "is carried out"),
+    ] {
+        let found = crate::first_failure(2, 0..8, &|seed| {
+            plant(Some(bug));
+            motions::run(seed);
+        });
+        let (_, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+        assert!(why.contains(promise), "{bug:?} fails otherwise: {why}");
     }
 }

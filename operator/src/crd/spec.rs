@@ -444,7 +444,7 @@ pub struct ChainSpec {
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
     /// Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of earlier versions, and
-    /// in 1 the validators never change. For an existing chain, a later protocol than its own makes the
+    /// in 1 the validators never change. The rules of 4 can still change. For an existing chain, a later protocol than its own makes the
     /// validators approve the upgrade; without a value it stays as it is. A chain never returns to an
     /// earlier one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

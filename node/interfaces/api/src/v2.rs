@@ -34,6 +34,7 @@ mod idempotency;
 mod links;
 pub(super) mod lists;
 mod lookups;
+mod motions;
 mod moves;
 pub(crate) mod openapi;
 mod page;
@@ -73,6 +74,7 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/classes/{name}", get(classes::one)),
         ("/api/v2/lookups", post(lookups::many)),
         ("/api/v2/unique-values", get(classes::unique_value).post(classes::unique_values)),
+        ("/api/v2/motion-votes", get(motions::votes)),
         ("/api/v2/policy", get(policy::in_force)),
         ("/api/v2/policy/votes", get(policy::votes)),
         ("/api/v2/policy/proposals", get(policy::proposals)),

@@ -1,5 +1,6 @@
-//! `cairn class`: declares, changes and shows classes.
+//! `cairn class`: declares, changes, closes and shows classes.
 
+pub(crate) mod close;
 mod privacy;
 
 use std::thread;
@@ -37,6 +38,14 @@ pub(super) enum Command {
         cairn class update diamond --remove-issuer mine-a --key registry.key --cosigner auditor > update.json\n  \
         cairn tx sign update.json --key auditor.key > signed.json; cairn tx send signed.json")]
     Update(Update),
+    /// Vote to close a class for ever, with the member key of a validator; it needs protocol 4
+    #[command(after_help = "\
+The class is closed when members with more than two thirds of the voting power have run this command. Its
+administrators cannot prevent that. A vote cannot be taken back. After an error, run the command again.
+
+Example:
+  cairn class close fake-diamond --yes --key member.key")]
+    Close(close::Close),
     /// Show the issuers, administrators and schemas of a class, and who has declared them
     #[command(after_help = "Example:\n  cairn class show diamond")]
     Show {
@@ -129,6 +138,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::Create(arguments) => create(arguments, context),
         Command::Update(arguments) => update(arguments, context),
+        Command::Close(arguments) => close::run(arguments, context),
         Command::Show { name, at_version, connection } => {
             show(&Ledgers::reading(connection, context)?.first()?, name, *at_version)
         }
@@ -150,6 +160,9 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
     fields.extend(class.issuers.iter().map(|key| ("issuer", names::shown(key))));
     fields.extend(class.administrators.iter().map(|key| ("administrator", names::shown(key))));
     let changes = match class.administrators.len() {
+        0 if class.issuers.is_empty() => {
+            "never: it is closed, and gets no further assets".to_owned()
+        }
         0 => "never".to_owned(),
         all => format!("when {} of {all} administrators sign", class.threshold.unwrap_or(all)),
     };
@@ -204,6 +217,9 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     let keys = signers(&version.signer, context)?;
     let (current, declaration) =
         client.library().class_to_change(&version.name).map_err(failure)?;
+    if current.issuers.is_empty() && current.administrators.is_empty() {
+        return Err(Failure::general(format!("the class `{}` is closed for ever", current.name)));
+    }
     for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
         note!("{} is no issuer of version {}", names::shown(key), current.version);
     }

@@ -69,10 +69,8 @@ pub(super) struct SigningMember {
 
 impl SigningMember {
     fn open(&self, context: &Context) -> Result<(Client, MemberKey), Failure> {
-        let [file] = &context.profile.keys(&self.signer)?[..] else {
-            return Err(Failure::general("one member signs at a time: give one --key"));
-        };
-        Ok((Client::new(&self.connection, context)?, MemberKey::read(file)?))
+        let key = context.profile.member_key(&self.signer)?;
+        Ok((Client::new(&self.connection, context)?, key))
     }
 }
 

@@ -3,7 +3,6 @@
 use cairn_api_types::VoteCount;
 use cairn_base::exit::Failure;
 use cairn_client::api::{PolicyFields, PolicyVotes};
-use cairn_keys::member::MemberKey;
 use cairn_ledger::{ids::PublicKey, policy::Policy};
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use serde_json::json;
@@ -112,11 +111,8 @@ fn show(client: &Client) -> Result<Printed, Failure> {
 }
 
 fn vote(arguments: &Vote, context: &Context) -> Result<Printed, Failure> {
-    let [file] = &context.profile.keys(&arguments.signer)?[..] else {
-        return Err(Failure::general("one member votes at a time: give one --key"));
-    };
-    let (key, client) =
-        (MemberKey::read(file)?, Ledgers::open(&arguments.connection, context)?.first()?);
+    let key = context.profile.member_key(&arguments.signer)?;
+    let client = Ledgers::open(&arguments.connection, context)?.first()?;
     let client = client.library();
     let chain = client.chain_for_terms().map_err(failure)?;
     // The vote builds on the policy in force, which a validator that is behind does not know.

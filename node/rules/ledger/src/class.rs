@@ -138,6 +138,11 @@ impl Class {
         seals || self.salted || self.metadata_schema.is_some()
     }
 
+    /// Whether it gets neither assets nor further versions.
+    pub fn is_closed(&self) -> bool {
+        self.issuers.is_empty() && self.administrators.is_empty()
+    }
+
     /// What the CREATE of an asset says about this version.
     pub fn reference(&self) -> ClassReference {
         let (name, unique) = (self.name.clone(), self.unique.clone());

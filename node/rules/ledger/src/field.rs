@@ -53,10 +53,16 @@ impl<'f> Field<'f> {
 
     /// Checks that it is an object without other members than these.
     pub(crate) fn only(&self, names: &[&str]) -> Result<(), Refusal> {
-        let Some((name, _)) = self.members()?.find(|(name, _)| !names.contains(name)) else {
+        self.only_of(&[names])
+    }
+
+    /// The same for the names of several lists.
+    pub(crate) fn only_of(&self, lists: &[&[&str]]) -> Result<(), Refusal> {
+        let is_known = |name: &&str| lists.iter().any(|names| names.contains(name));
+        let Some((name, _)) = self.members()?.find(|(name, _)| !is_known(name)) else {
             return Ok(());
         };
-        let (name, known) = (truncated(name, 100), names.join(", "));
+        let (name, known) = (truncated(name, 100), lists.concat().join(", "));
         let why = format_args!("has no member `{name}`: it can have {known}");
         Err(self.fault(SchemaFault::Unknown, why))
     }

@@ -34,7 +34,7 @@
 //!     verifies it. [`trust`]: the recoveries and the checkpoint that a person has confirmed.
 //! 14. [`erasure`]: how data leaves a block that still verifies.
 //! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
-//! 16. [`link`]: how shares move to another ledger.
+//! 16. [`link`]: how shares move to another ledger. [`motion`]: how members close a class or freeze a link.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -71,6 +71,7 @@ pub mod json;
 pub mod limits;
 pub mod link;
 pub mod merkle;
+pub mod motion;
 pub mod policy;
 pub mod protocol;
 pub mod quorum;

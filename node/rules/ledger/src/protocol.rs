@@ -138,6 +138,11 @@ impl Protocol {
         self >= Self::V4
     }
 
+    /// Members close a class and freeze a link by votes that no new version voids.
+    pub fn has_motions(self) -> bool {
+        self >= Self::V4
+    }
+
     /// The revocation of a statement meets the demands of its class on metadata.
     pub fn checks_revocations(self) -> bool {
         self >= Self::V4

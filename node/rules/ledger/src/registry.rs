@@ -6,7 +6,8 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | an idempotency key, the hash of a body, a unique value, a vote for a policy or an erasure | the transaction that used it |
+//! | an idempotency key, the hash of a body, a unique value, a vote for a policy, an erasure or a motion | the transaction that used it |
+//! | a motion | the declaration that has carried it out |
 //! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
 //! | an asset | the key of its class's version, or that it is an attestation or a declaration |
 //! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |

@@ -5,6 +5,7 @@ mod erasures;
 mod exempt;
 mod groups;
 mod links;
+mod motions;
 mod moves;
 mod notices;
 mod transfer;
@@ -15,11 +16,13 @@ use crate::{
     condition::Fingerprint,
     election::{self, Electorate},
     ids::{OutputReference, PublicKey, TransactionId},
+    protocol::Protocol,
     refusal::{Refusal, Rule},
     registry::{self, Registry},
     terms::Subject,
     transaction::{
-        Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_without_reserved_name,
+        Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_of_terms,
+        refusal_without_reserved_name,
     },
 };
 
@@ -115,8 +118,9 @@ pub fn refusal_of(bytes: &[u8], refusal: Refusal, electorate: &Electorate) -> Re
 
 /// The refusal by the protocol in force, where the parser has the rules of a later one.
 fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<Refusal> {
-    if electorate.rules().has_idempotency_keys() {
-        return None;
+    let rules = electorate.rules();
+    if rules.has_terms() {
+        return (rules != Protocol::NEWEST).then(|| refusal_of_terms(bytes, rules)).flatten();
     }
     let in_protocol_1 = electorate.is_protocol_1().then(|| refusal_in_protocol_1(bytes)).flatten();
     in_protocol_1.or_else(|| refusal_without_reserved_name(bytes))
@@ -184,8 +188,7 @@ impl Checker<'_, '_> {
     /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
     fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let (electorate, terms) = (self.electorate, transaction.terms());
-        if (transaction.has_reserved_name()
-            || transaction.needs_protocol_2 && electorate.is_protocol_1())
+        if !electorate.rules().includes(transaction.earliest_protocol())
             && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
         {
             return Err(refusal);

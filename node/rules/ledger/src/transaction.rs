@@ -42,6 +42,8 @@ use crate::{
     json::{self, Spelling, Strictness, Value},
     limits::{STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX},
     link::{Count, Move, Notice, Payout},
+    motion::Motion,
+    protocol::Protocol,
     refusal::Refusal,
     registry::Entry,
     signature::{self, Claim},
@@ -101,7 +103,7 @@ pub struct Parsed {
     /// are not read again.
     pub(crate) may_govern: bool,
     /// Whether [`refusal_in_protocol_1`] refuses it.
-    pub(crate) needs_protocol_2: bool,
+    needs_protocol_2: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -189,8 +191,18 @@ impl Parsed {
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
-    pub(crate) fn has_reserved_name(&self) -> bool {
-        self.is_salted || self.reserved.is_some()
+    /// The first protocol that has its syntax.
+    pub(crate) fn earliest_protocol(&self) -> Protocol {
+        match self.reserved() {
+            Some(Reserved { motion: Some(_), .. }) => Protocol::V4,
+            reserved if reserved.is_some() || self.is_salted => Protocol::V3,
+            _ if self.needs_protocol_2 => Protocol::V2,
+            _ => Protocol::V1,
+        }
+    }
+    /// The motion for which a statement votes, or which a declaration carries out.
+    pub fn motion(&self) -> Option<&Motion> {
+        self.reserved()?.motion.as_ref()
     }
     /// The metadata and the hashes of its erased form.
     pub(crate) fn kept(&self) -> (&[u8], KeptHashes) {
@@ -327,7 +339,7 @@ pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parse
             let scanned = scan::scan(bytes, strictness, &mut scratch);
             scanned.map_or_else(|| read(bytes, strictness), Ok)
         });
-        parsed.append(&mut check_all(some, documents.collect(), strictness));
+        parsed.append(&mut check_all(some, documents.collect(), strictness, Protocol::NEWEST));
     }
     parsed
 }
@@ -337,9 +349,19 @@ pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parse
 pub fn assert_scanner_agrees(bytes: &[u8]) {
     let comparable = |parsed: Parsed| (parsed.part_hashes(), Parsed { data_spans: None, ..parsed });
     for strictness in [Strictness::Strict, Strictness::Lenient] {
-        let plain = check_all(&[bytes.into()], vec![read(bytes, strictness)], strictness).remove(0);
+        let plain = parse_by(bytes, strictness, Protocol::NEWEST);
         assert_eq!(parse(bytes.into(), strictness).map(comparable), plain.map(comparable));
     }
+}
+
+/// Parses without the scanner, and allows only the terms of a protocol.
+fn parse_by(bytes: &[u8], strictness: Strictness, rules: Protocol) -> Result<Parsed, Refusal> {
+    check_all(&[bytes.into()], vec![read(bytes, strictness)], strictness, rules).remove(0)
+}
+
+/// The refusal of these bytes by a parser that knows only the terms of an earlier protocol.
+pub(crate) fn refusal_of_terms(bytes: &[u8], rules: Protocol) -> Option<Refusal> {
+    parse_by(bytes, Strictness::Strict, rules).err()
 }
 
 /// The JSON of a transaction.
@@ -354,6 +376,7 @@ fn check_all(
     some: &[Arc<[u8]>],
     documents: Vec<Result<Document<'_>, Refusal>>,
     strictness: Strictness,
+    rules: Protocol,
 ) -> Vec<Result<Parsed, Refusal>> {
     let canonical: Vec<_> = documents.iter().flatten().map(|it| &it.canonical).collect();
     let mut hashes = canonical::hash(&canonical);
@@ -370,7 +393,7 @@ fn check_all(
                 true
             }
         };
-        let mut parsed = check(bytes, document, (id, &signing), strictness)?;
+        let mut parsed = check(bytes, document, (id, &signing), strictness, rules)?;
         if is_respelled && parsed.group().is_some() {
             return Err(group::respelled());
         }
@@ -405,6 +428,7 @@ fn check(
     document: Document<'_>,
     (id, signing): (TransactionId, &SigningHash),
     strictness: Strictness,
+    rules: Protocol,
 ) -> Result<Parsed, Refusal> {
     let (value, scanned) = (&document.value, document.scanned);
     let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
@@ -435,7 +459,7 @@ fn check(
         parsed.is_salted = reserved::has_salt(reserved)?;
         if !(is_only_salt(reserved) && matches!(operation, Operation::Create | Operation::Transfer))
         {
-            parsed.set_reserved(Reserved::read(reserved, value, &parsed, signing)?);
+            parsed.set_reserved(Reserved::read(reserved, value, &parsed, signing, rules)?);
         }
     }
     Ok(parsed)

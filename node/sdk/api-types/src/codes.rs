@@ -128,7 +128,7 @@ codes! {
             "This member was removed from the validators, or is not admitted yet; it serves reads only",
             "Send writes to a validator";
         NotCertifiable = "NOT_CERTIFIABLE", 409,
-            "With `certify=true`, the transaction is neither committed nor past a deadline",
+            "With `certify=true`, the transaction is neither committed nor past a deadline, or its data is erased",
             "Ask again after its deadline; without one, no receipt can prove that it stays uncommitted";
         NotCertified = "NOT_CERTIFIED", 503,
             "With `certified=true`, too few validators confirmed the height or signed the result; `detail` names the others",
@@ -447,10 +447,10 @@ codes! {
             "The number is not that of the next policy",
             "Read the policy in force, and vote anew";
         PolicyQuorum = "POLICY_QUORUM", 409,
-            "A policy is declared without the votes of more than two thirds of the power",
+            "A policy is declared, or a class is closed, without the votes of more than two thirds of the power",
             "Wait for the votes of the other members";
         PolicyVoter = "POLICY_VOTER", 400,
-            "The signer of a vote for a policy is no member, or has voted for it",
+            "The signer of a vote for a policy or for closing a class is no member, or has voted for it",
             "Vote once, with the member key of a validator";
         SigInvalid = "SIG_INVALID", 400,
             "A signature is invalid, or belongs to another condition than that of the output",

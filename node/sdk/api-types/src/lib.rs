@@ -21,6 +21,7 @@ mod federation;
 pub mod feed;
 pub mod links;
 pub mod lookup;
+mod motions;
 mod observer_status;
 pub mod observers;
 mod operation;
@@ -58,6 +59,7 @@ pub use events::{
     TransactionEvent,
 };
 pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
+pub use motions::MotionVotes;
 pub use observer_status::{ObserverState, ObserverStatus, SourceState, SourceStatus};
 pub use operation::{OperationName, operation_named};
 pub use page::{Explain, Page};

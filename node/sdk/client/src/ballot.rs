@@ -1,4 +1,4 @@
-//! A member's part in the election of a policy or a link: it votes, counts, and with a quorum declares the result.
+//! A member's part in the election of a policy, a link or a motion: it votes, counts, and with a quorum declares the result.
 //!
 //! Every step may be repeated, so the same call finishes an election after any error.
 

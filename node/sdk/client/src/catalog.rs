@@ -205,7 +205,7 @@ impl Client {
         (answer.status != 404).then(|| answer.json()).transpose()
     }
 
-    fn read_object<T: DeserializeOwned>(&self, path: &str, query: Query) -> Result<T> {
+    pub(crate) fn read_object<T: DeserializeOwned>(&self, path: &str, query: Query) -> Result<T> {
         self.read(path, query, Height(0))?.success()?.json()
     }
 }

@@ -22,6 +22,7 @@ mod groups;
 pub mod http;
 mod idempotency;
 mod links;
+mod motions;
 mod moves;
 mod names;
 mod notice;

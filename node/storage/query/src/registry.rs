@@ -1,10 +1,13 @@
 //! Reads of the registry. They need the state alone, so a validator that has just joined answers them.
 
-use cairn_api_types::{ClassVersion, PolicyInForce, PolicyVoter, PolicyVotes, VoteCount};
+use cairn_api_types::{
+    ClassVersion, MotionVotes, PolicyInForce, PolicyVoter, PolicyVotes, VoteCount,
+};
 use cairn_ledger::{
     class::unique_form,
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{ChainId, Height, OutputReference, PublicKey, TransactionId},
     json::Value,
+    motion::Motion,
     policy::Policy,
     registry::{Kind, Registry, class_key, policy_key, unique_key, vote_key},
     rules::View,
@@ -127,6 +130,24 @@ impl Query {
             total_power: members.total_power(),
             as_of,
         })
+    }
+
+    /// The motion that has made the current version of the link to a chain, or else the next one that freezes it.
+    pub fn freezing(&self, chain: ChainId) -> Result<Option<Motion>, StoreError> {
+        self.in_registry(|registry, view| {
+            let (link, number) = (registry.link(view, chain)?, registry.freezes(view, chain));
+            let last = Motion::FreezeLink { chain, number };
+            let is_in_force =
+                registry.get(view, last.result_key()) == registry.get(view, link.key());
+            Some(if is_in_force { last } else { Motion::FreezeLink { chain, number: number + 1 } })
+        })
+    }
+
+    /// The votes for a motion of those who were members after `as_of`.
+    pub fn motion_votes(&self, motion: Motion, as_of: Height) -> Result<MotionVotes, StoreError> {
+        let voters = self.voters(|member| motion.vote_key(member), as_of)?;
+        let result = self.entry(motion.result_key(), as_of)?;
+        Ok(MotionVotes::new(motion, voters, result, as_of))
     }
 
     /// The members after `as_of`, with the votes under their keys in the registry.

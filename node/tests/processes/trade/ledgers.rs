@@ -15,14 +15,18 @@ struct Ledgers {
 
 impl Ledgers {
     fn start(test: &str, count: usize) -> Self {
+        Self::start_with(3, test, count)
+    }
+
+    fn start_with(protocol: u16, test: &str, count: usize) -> Self {
         let start = |at| {
             let mut federation =
-                Federation::found_of(3, &format!("{test}-{at}"), 1, 1, &crate::backend());
+                Federation::found_of(protocol, &format!("{test}-{at}"), 1, 1, &crate::backend());
             federation.start_all();
             federation.nodes[0].commits();
             federation
         };
-        Self { market: Market::open(3, test), others: (1..count).map(start).collect() }
+        Self { market: Market::open(protocol, test), others: (1..count).map(start).collect() }
     }
 
     fn federation(&self, at: usize) -> &Federation {
@@ -246,4 +250,43 @@ fn a_copy_on_another_shard_is_neither_added_nor_bought(ledgers: &Ledgers) {
     market
         .save("copy.json", &format!("swap offer --give {id}:1 --get {eur}:1 --with c --url {two}"));
     market.refuses("swap accept copy.json --key c --yes", "exists on several ledgers");
+}
+
+#[test]
+fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
+    let ledgers = Ledgers::start_with(4, "trade-motions", 2);
+    ledgers.link(0, 1, "--as-first-shard");
+    ledgers.link(1, 0, "--as-shard");
+    let (market, first) = (&ledgers.market, ledgers.url(1));
+    market.run(&format!("class create fake --unique b --unique a --key b --url {first}"));
+    let create = |serial| {
+        format!(
+            "asset create --class fake --key b --url {first} --data {{\"a\":{serial},\"b\":{serial}}}"
+        )
+    };
+    let asset = market.run(&create(1));
+    market.refuses(&format!("class close fake --url {first}"), "Add --yes");
+    market.refuses(&format!("class close fake --yes --key b --url {first}"), "member key");
+    assert_eq!(ledgers.as_member(1, "class close fake --dry-run")["votes"]["power"], 0);
+    for _ in 0..2 {
+        assert_eq!(ledgers.as_member(1, "class close fake --yes")["closed"], true);
+    }
+    market.refuses(&create(2), "issuer");
+    market.refuses(
+        &format!("class update fake --add-issuer c --key b --url {first}"),
+        "closed for ever",
+    );
+    market
+        .run(&format!("asset transfer {} --to c --key b --url {first}", text(&asset, "asset_id")));
+    let later = Client::new([ledgers.url(0)]).unwrap();
+    until("the later shard has the last version", || {
+        later.class("fake").unwrap().filter(|it| it.version == 2)
+    });
+
+    for _ in 0..2 {
+        assert_eq!(ledgers.as_member(0, "link freeze s1 --dry-run")["votes"]["power"], 0);
+        assert_eq!(ledgers.as_member(0, "link freeze s1")["link"]["state"], "frozen");
+        assert_eq!(ledgers.as_member(0, "link freeze s1")["in_force"], true);
+        assert_eq!(ledgers.as_member(0, "link reopen s1 --unchanged")["link"]["state"], "open");
+    }
 }

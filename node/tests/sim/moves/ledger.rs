@@ -65,6 +65,10 @@ pub(super) struct Ledger {
 impl Ledger {
     /// Its validators have names of the greatest length.
     pub(super) fn new(number: u32, validators: u32) -> Self {
+        Self::of_protocol(3, number, validators)
+    }
+
+    pub(super) fn of_protocol(protocol: u16, number: u32, validators: u32) -> Self {
         let first = (number + 1) << 24;
         let keys: Vec<_> = (0..2 * validators).map(|at| Arc::new(key(first - at))).collect();
         let validators = keys.chunks(2).enumerate().map(|(at, keys)| Validator {
@@ -73,9 +77,13 @@ impl Ledger {
             member_key: keys[1].public(),
             power: 10,
         });
-        let genesis =
-            Genesis::of_protocol(3, format!("ledger-{number}"), [0; 16], validators.collect())
-                .unwrap();
+        let genesis = Genesis::of_protocol(
+            protocol,
+            format!("ledger-{number}"),
+            [0; 16],
+            validators.collect(),
+        )
+        .unwrap();
         Self {
             keys: keys.into_iter().map(|it| (it.public(), it)).collect(),
             drawn: first,

@@ -16,7 +16,7 @@ use utoipa::{IntoResponses, OpenApi};
 
 use super::{
     super::{ApiState, PathSegment, error::ApiError},
-    accounts, assets, batch, blocks, classes, digests, erasures, federation, idempotency,
+    accounts, assets, batch, blocks, classes, digests, erasures, federation, idempotency, motions,
     parameters::QueryParameters,
     policy, receipts, related, select, stream, transactions,
 };
@@ -107,6 +107,7 @@ const SEARCHES: [&str; 8] = [
         policy::in_force,
         policy::votes,
         policy::proposals,
+        motions::votes,
         accounts::holders,
         accounts::supply,
         accounts::balances,

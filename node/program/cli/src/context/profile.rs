@@ -259,6 +259,14 @@ impl Profile {
         named.map(Path::to_owned).or_else(|| self.ca.clone())
     }
 
+    /// The one key with which a member signs.
+    pub(crate) fn member_key(&self, signer: &Signer) -> Result<MemberKey, Failure> {
+        match &self.keys(signer)?[..] {
+            [file] => MemberKey::read(file),
+            _ => Err(Failure::general("one member signs at a time: give one --key")),
+        }
+    }
+
     /// The key files of the flag, else that of the profile.
     pub(crate) fn keys(&self, signer: &Signer) -> Result<Vec<PathBuf>, Failure> {
         let given: Vec<PathBuf> =

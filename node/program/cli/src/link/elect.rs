@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use cairn_api_types::VoteCount;
+use cairn_api_types::{MotionVotes, VoteCount};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Client, Height, api::links::LinkVotes, ballot::Ballot};
+use cairn_client::{Client, Error, Height, TermsError, api::links::LinkVotes, ballot::Ballot};
 use cairn_keys::member::MemberKey;
 use cairn_ledger::{
     block::Lineage,
@@ -17,13 +17,14 @@ use clap::Args;
 use serde_json::json;
 
 use crate::{
+    class,
     console::{
         number,
         print::{Printed, harmless},
     },
     context::{
         Context,
-        client::failure,
+        client::{failure, repeatable_failure},
         profile::{Connection, Signer},
     },
     link::{
@@ -159,7 +160,33 @@ pub(crate) fn freeze(
     context: &Context,
 ) -> Result<Printed, Failure> {
     let own = Side::own(connection, context)?;
-    voter.cast(&own, Link { state: LinkState::Frozen, ..own.named(name)? }, context)
+    let link = own.named(name)?;
+    let Some(votes) = motion_votes(&own, &link)?.filter(|_| link.is_open()) else {
+        return voter.cast(&own, Link { state: LinkState::Frozen, ..link }, context);
+    };
+    let open = if voter.dry_run {
+        Some(votes)
+    } else {
+        let key = context.profile.member_key(&voter.signer)?;
+        key.sign_with(|key| own.client.vote_to_freeze_link(name, key))?
+            .map_err(repeatable_failure)?
+    };
+    let link = own.named(name)?;
+    let Some(votes) = open else { return Ok(printed(&link, None)) };
+    let count = class::close::count(&votes);
+    let fields =
+        [vec![("election", format!("not frozen yet: {count}"))], described(&link)].concat();
+    let mut json = json!({ "link": link, "in_force": false, "votes": votes });
+    json["votes"]["needed"] = votes.needed_power.into();
+    Ok(Printed::fields(&fields, json))
+}
+
+/// The votes to freeze a link, if the protocol has motions.
+fn motion_votes(own: &Side, link: &Link) -> Result<Option<MotionVotes>, Failure> {
+    match own.client.freezing_votes(link.chain) {
+        Err(Error::Terms(why)) if matches!(*why, TermsError::NoMotions(_)) => Ok(None),
+        votes => votes.map(Some).map_err(failure),
+    }
 }
 
 pub(crate) fn reopen(
@@ -192,7 +219,8 @@ pub(crate) fn reopen(
 /// A version that a proof has frozen has no votes. Half a quorum suffices, because members may have left.
 fn unpaused(current: Link, own: &Side) -> Result<Link, Failure> {
     let LinkVotes { power, needed, .. } = own.client.link_votes(&current).map_err(failure)?;
-    if !current.is_open() && power < needed.div_ceil(2) {
+    let is_by_motion = motion_votes(own, &current)?.is_some_and(|it| it.result.is_some());
+    if !current.is_open() && !is_by_motion && power < needed.div_ceil(2) {
         return Err(Failure::general(
             "the present members have not frozen this link, so the other ledger may have had a recovery or a fork: give --trust",
         ));
@@ -308,10 +336,7 @@ impl Voter {
         if self.dry_run {
             return Ok(printed(&link, Some(&own.client.link_votes(&link).map_err(failure)?)));
         }
-        let files = <[PathBuf; 1]>::try_from(context.profile.keys(&self.signer)?);
-        let [file] =
-            files.map_err(|_| Failure::general("a vote has one member: give one --key"))?;
-        let result = send(own, &link, &MemberKey::read(&file)?);
+        let result = send(own, &link, &context.profile.member_key(&self.signer)?);
         // Other members may have ended the election meanwhile.
         match own.named(&link.name) {
             Ok(now) if now == link => Ok(printed(&link, None)),
@@ -325,7 +350,7 @@ impl Voter {
 
 fn send(own: &Side, link: &Link, key: &MemberKey) -> Result<Printed, Failure> {
     let open = key.sign_with(|key| own.client.cast(&LinkBallot { own, link }, key))?;
-    Ok(printed(link, open.map_err(crate::context::client::repeatable_failure)?.as_ref()))
+    Ok(printed(link, open.map_err(repeatable_failure)?.as_ref()))
 }
 
 struct LinkBallot<'a> {

@@ -1,7 +1,10 @@
 //! The terms of a transaction in words. A co-signer reads them before signing.
 
 use cairn_client::{Subject, terms_in};
-use cairn_ledger::terms::{Declares, Escrow, Terms};
+use cairn_ledger::{
+    motion::Motion,
+    terms::{Declares, Escrow, Terms},
+};
 use cairn_tables::json::Json;
 
 use crate::{
@@ -66,6 +69,7 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         ("refund", refund.map(|it| format!("of move {}", it.record.id()))),
         ("statement", about),
         ("declares", declared.map(str::to_owned)),
+        ("motion", motion(transaction)),
     ];
     let mut fields: Vec<_> =
         single.into_iter().filter_map(|(name, it)| Some((name, it?))).collect();
@@ -80,6 +84,16 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
             .map(|it| ("file", format!("{}, {} bytes, SHA-256 {}", it.name, it.size, it.sha256))),
     );
     fields
+}
+
+/// What a member votes for, or carries out, by signing.
+fn motion(transaction: &Json) -> Option<String> {
+    let term =
+        Some(&transaction["metadata"]["$cairn"]["motion"]).filter(|it| **it != Json::Null)?;
+    Some(match serde_json::from_str::<Motion>(&term.to_string()) {
+        Ok(motion) => format!("to {motion}; a member's vote cannot be taken back"),
+        Err(_) => "it cannot be read: do not sign".to_owned(),
+    })
 }
 
 /// The line of an output, whose terms can matter more than its owners.

@@ -64,6 +64,12 @@ pub enum Plant {
     FormerValidatorsCount,
     /// A notice counts whichever Merkle path it has.
     PathIgnored,
+    /// A motion is carried out without votes.
+    MotionWithoutQuorum,
+    /// The votes that have frozen a link freeze it again.
+    MotionTwice,
+    /// A class or a link gets further versions although a motion against it is elected.
+    MotionStopsNothing,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

@@ -46,6 +46,9 @@ impl Checker<'_, '_> {
         view: &View,
         transaction: &Parsed,
     ) -> Result<(), Refusal> {
+        if let Some(motion) = transaction.motion() {
+            return self.check_motion(view, transaction, motion);
+        }
         match transaction.declaration() {
             Some(Declaration::Class(class)) => return self.check_version(view, transaction, class),
             Some(Declaration::PolicyVote(it)) => return self.check_vote(view, transaction, it),
@@ -72,8 +75,11 @@ impl Checker<'_, '_> {
         }
     }
 
-    /// Checks an asset, a further issue or an attestation.
-    fn check_new_shares(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+    pub(super) fn check_subject(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+    ) -> Result<(), Refusal> {
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
             && !view.is_committed(&asset)
             && !self.registry.is_voucher(view, asset)
@@ -81,6 +87,12 @@ impl Checker<'_, '_> {
             let why = "is not committed on this chain";
             return Err(Rule::SubjectUnknown.at("metadata.$cairn.about.asset", why));
         }
+        Ok(())
+    }
+
+    /// Checks an asset, a further issue or an attestation.
+    fn check_new_shares(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        self.check_subject(view, transaction)?;
         if let Some(reserved) = transaction.reserved()
             && let (Some(named), Some(keys)) = (&reserved.terms.class, reserved.class_keys)
         {
@@ -223,6 +235,7 @@ impl Checker<'_, '_> {
             let why = format_args!("must be {}, the next version of `{name}`", current + 1);
             return Err(Rule::ClassVersion.at("asset.data.version", why));
         }
+        self.check_not_closing(view, name)?;
         let (given, needed) = (signed(transaction, &old.administrators), old.threshold);
         if given < needed {
             let why =
@@ -289,7 +302,7 @@ impl Checker<'_, '_> {
     }
 }
 
-fn unknown_class(field: &str, name: &str) -> Refusal {
+pub(super) fn unknown_class(field: &str, name: &str) -> Refusal {
     Rule::ClassUnknown.at(field, format_args!("is `{name}`, and this chain has no such class"))
 }
 

@@ -70,7 +70,7 @@ impl Checker<'_, '_> {
             let why = "does not lead from the current version of the link to this one";
             return Err(Rule::LinkProof.at("asset.data.proof", why));
         }
-        Ok(())
+        if next.is_open() { self.check_not_freezing(view, &link) } else { Ok(()) }
     }
 
     fn check_next_link(&mut self, view: &View, next: &Link) -> Result<(), Refusal> {

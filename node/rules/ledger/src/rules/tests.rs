@@ -5,6 +5,7 @@ mod erased_blocks;
 mod erasures;
 mod exchange;
 mod exempt;
+mod motions;
 
 use std::sync::Arc;
 

@@ -40,7 +40,7 @@ pub(crate) struct Registration {
 impl Registration {
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
         // The state could refuse it, and with it the block of a recovery that members have signed.
-        if transaction.has_reserved_name() {
+        if transaction.earliest_protocol().has_terms() {
             return None;
         }
         let transaction = transaction.value();

@@ -19,7 +19,9 @@ use crate::{
     limits::DECLARATION_BYTES_MAX,
     link::{Count, Delivery, Link, LinkProof, Notice},
     merkle,
+    motion::Motion,
     policy::Policy,
+    protocol::Protocol,
     refusal::{Refusal, Rule, SchemaFault},
     registry::{self, Entry, Lock},
     terms::{Declares, Terms},
@@ -33,6 +35,7 @@ pub(crate) const RESERVED: &str = "$cairn";
 pub(crate) struct Reserved {
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<IdempotencyKey>,
+    pub(crate) motion: Option<Motion>,
     pub(crate) declaration: Option<Box<Declaration>>,
     pub(crate) body_hash: Option<Hash>,
     /// What it adds to the hash of its group.
@@ -133,9 +136,10 @@ impl Reserved {
         value: &Value<'_>,
         transaction: &Parsed,
         signing: &SigningHash,
+        rules: Protocol,
     ) -> Result<Self, Refusal> {
         let data = value.get("asset").and_then(|asset| asset.get("data")).unwrap_or(&Value::Null);
-        let mut read = Self::of_terms(reserved, transaction, data)?;
+        let mut read = Self::of_terms(reserved, transaction, data, rules)?;
         if read.terms.payout().is_some() {
             links::check_no_data(value, data)?;
         }
@@ -159,7 +163,9 @@ impl Reserved {
         kept: KeptHashes,
     ) -> Option<Self> {
         let mut read = match reserved {
-            Some(reserved) => Self::of_terms(reserved, transaction, &Value::Null).ok()?,
+            Some(reserved) => {
+                Self::of_terms(reserved, transaction, &Value::Null, Protocol::NEWEST).ok()?
+            }
             None => Self { kept_metadata: b"null".into(), ..Self::default() },
         };
         let unique = kept.unique.into_iter().filter(|_| !planted!(ErasedUniqueForgotten));
@@ -180,9 +186,10 @@ impl Reserved {
         reserved: &Value<'_>,
         transaction: &Parsed,
         data: &Value<'_>,
+        rules: Protocol,
     ) -> Result<Self, Refusal> {
         let field = Field::root(reserved, "metadata.$cairn");
-        let terms = syntax::terms(field, transaction)?;
+        let terms = syntax::terms(field, transaction, rules)?;
         check_combination(field, &terms, transaction, data)?;
         links::check_payout(field, &terms, transaction)?;
         let idempotency_key =
@@ -191,7 +198,8 @@ impl Reserved {
         let class_keys =
             class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
         let kept_metadata = kept_metadata(reserved, idempotency_key);
-        Ok(Self { terms, idempotency_key, class_keys, kept_metadata, ..Self::default() })
+        let motion = field.optional("motion", Motion::read)?;
+        Ok(Self { terms, idempotency_key, motion, class_keys, kept_metadata, ..Self::default() })
     }
 
     pub(super) fn kept_hashes(&self) -> KeptHashes {
@@ -292,6 +300,7 @@ impl Reserved {
         self.add_move(transaction);
         let (id, mut entries) = (transaction.id, std::mem::take(&mut self.entries));
         entries.extend(self.exclusive_keys().map(|key| (key, id)));
+        entries.extend(self.motion_key(transaction).map(|key| (key, id)));
         entries.extend(self.kind().map(|kind| (registry::kind_key(id), kind)));
         entries.extend(self.detail(transaction).map(|it| (registry::detail_key(id), it)));
         entries.extend(self.terms.escrow.iter().map(|escrow| {
@@ -301,6 +310,14 @@ impl Reserved {
             lock.entry(OutputReference { transaction: id, index: escrow.output })
         }));
         self.entries = entries;
+    }
+
+    fn motion_key(&self, transaction: &Parsed) -> Option<OutputReference> {
+        let motion = self.motion.as_ref()?;
+        match self.terms.declares {
+            Some(_) => Some(motion.result_key()),
+            None => transaction.inputs[0].owners_before.first().map(|it| motion.vote_key(it)),
+        }
     }
 
     /// What the rule of a class on erasure needs beside the kind.
@@ -316,6 +333,8 @@ impl Reserved {
 
     fn kind(&self) -> Option<TransactionId> {
         match self.terms {
+            // A vote cannot be withdrawn, so it cannot be revoked either.
+            _ if self.motion.is_some() => Some(registry::DECLARATION),
             Terms { about: Some(_), .. } => Some(registry::STATEMENT),
             Terms { declares: Some(_), .. } => Some(registry::DECLARATION),
             Terms { issue: Some(_), .. } => None,
@@ -332,7 +351,7 @@ fn check_combination(
     data: &Value<'_>,
 ) -> Result<(), Refusal> {
     /// Each member with those that it needs, and those that it excludes.
-    const COMBINATIONS: [(&str, &[&str], &[&str]); 7] = [
+    const COMBINATIONS: [(&str, &[&str], &[&str]); 8] = [
         ("move", &["chain"], &["group", "retire"]),
         ("class", &["chain"], &[]),
         ("group", &["chain", "until"], &[]),
@@ -340,6 +359,7 @@ fn check_combination(
         ("issue", &["class"], &["parents", "about"]),
         ("about", &[], &["parents", "escrow"]),
         ("declares", &["chain"], &["group", "class", "about", "escrow"]),
+        ("motion", &["chain"], &["group", "class"]),
     ];
     let has = |name: &str| field.get(name).is_some();
     let invalid = |why: &str| Err(field.fault(SchemaFault::Value, why));
@@ -351,6 +371,9 @@ fn check_combination(
         if let Some(other) = excluded.iter().find(|other| has(other)) {
             return invalid(&format!("cannot have both `{name}` and `{other}`"));
         }
+    }
+    if has("motion") && terms.has_shares() {
+        return invalid("has `motion`, so it needs `about` in a vote, or `declares`");
     }
     let mut outputs: Vec<_> = terms.escrow.iter().map(|it| it.output).chain(terms.retire).collect();
     outputs.sort_unstable();

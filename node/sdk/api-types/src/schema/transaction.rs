@@ -138,6 +138,23 @@ struct Terms {
     arrival: PayoutTerm,
     #[schema(required = false)]
     refund: PayoutTerm,
+    #[schema(required = false)]
+    motion: MotionTerm,
+}
+
+/// From protocol 4 on: what a member's statement votes for, or what a declaration carries out. It has either
+/// `close_class`, or `freeze_link` and `number`.
+#[derive(ToSchema)]
+struct MotionTerm {
+    /// The name of a class.
+    #[schema(required = false)]
+    close_class: String,
+    /// The id of a linked chain.
+    #[schema(required = false)]
+    freeze_link: Hash,
+    /// One more than the number of motions that have frozen this link.
+    #[schema(required = false)]
+    number: u32,
 }
 
 /// An output of a TRANSFER that moves to the chain `to`. Its condition names the receiver.

@@ -15,6 +15,9 @@ pub enum TermsError {
     /// The chain has this protocol, which lacks terms.
     #[error("this needs protocol 3, and this chain has protocol {0}; nothing was sent")]
     Protocol(Protocol),
+    /// The chain has this protocol, in which members cannot close a class, and freeze a link only by a vote for a version.
+    #[error("this needs protocol 4, and this chain has protocol {0}; nothing was sent")]
+    NoMotions(Protocol),
     /// The chain has no class of this name, or not that version of it.
     #[error("there is no class `{0}`")]
     UnknownClass(String),

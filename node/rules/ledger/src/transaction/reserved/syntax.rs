@@ -7,12 +7,17 @@ use crate::{
     ids::Hash,
     limits::{FILE_NAME_BYTES_MAX, FILES_MAX, GROUP_MEMBERS_MAX, OUTPUTS_MAX},
     link::{MoveTerm, Payout},
+    protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
     transaction::{Operation, Output, Parsed},
 };
 
-pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, Refusal> {
+pub(super) fn terms(
+    reserved: Field<'_>,
+    transaction: &Parsed,
+    rules: Protocol,
+) -> Result<Terms, Refusal> {
     #[rustfmt::skip]
     let names: &[&str] = match transaction.operation {
         Operation::Create => &[
@@ -24,7 +29,11 @@ pub(super) fn terms(reserved: Field<'_>, transaction: &Parsed) -> Result<Terms, 
             &["chain", "until", "idempotency"]
         }
     };
-    reserved.only(names)?;
+    // Blocks of an earlier protocol record a later term as unknown.
+    match transaction.operation == Operation::Create && rules.has_motions() {
+        true => reserved.only_of(&[names, &["motion"]])?,
+        false => reserved.only(names)?,
+    }
     if reserved.members()?.next().is_none() {
         return Err(reserved.fault(SchemaFault::Missing, "is empty: leave it out"));
     }

@@ -1,0 +1,111 @@
+//! Motions: what members elect against the will of another party. The votes name no version, so that party cannot
+//! void them by making a new one.
+//!
+//! A member votes by a statement with the term `motion`. With the votes of more than two thirds of the power, the
+//! other party makes no further version, and a declaration with the same term carries the motion out.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    class,
+    field::Field,
+    ids::{ChainId, OutputReference, PublicKey},
+    refusal::Refusal,
+    registry::{self, Registry},
+    rules::View,
+    signature::Sign,
+    terms::{Declares, Subject, Terms, add_members},
+    transaction::build::{self, BuildError},
+};
+
+/// The term `motion`. `Deserialize` is for displays, and checks less than the rules do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+#[non_exhaustive]
+pub enum Motion {
+    /// A class gets a last version, without issuers and administrators.
+    CloseClass {
+        /// The name of the class.
+        #[serde(rename = "close_class")]
+        name: String,
+    },
+    /// A link gets a frozen version.
+    FreezeLink {
+        /// The chain to which it leads.
+        #[serde(rename = "freeze_link")]
+        chain: ChainId,
+        /// One more than the number of motions that have frozen it, so that old votes do not freeze it again.
+        number: u32,
+    },
+}
+
+impl Motion {
+    pub(crate) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        if let Some(name) = field.get("close_class") {
+            field.only(&["close_class"])?;
+            return Ok(Self::CloseClass { name: class::read_name(name)? });
+        }
+        field.only(&["close_class", "freeze_link", "number"])?;
+        let chain = field.required("freeze_link")?.hash()?;
+        Ok(Self::FreezeLink { chain, number: field.required("number")?.integer(1..=u32::MAX - 1)? })
+    }
+
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("all names are texts")
+    }
+
+    /// The key of a member's vote in the registry.
+    pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
+        registry::hashed(&[b"cairn/motion-vote/1", self.to_json().as_bytes(), &member.0])
+    }
+
+    /// The key whose value is the declaration that has carried it out.
+    pub fn result_key(&self) -> OutputReference {
+        registry::hashed(&[b"cairn/motion/1", self.to_json().as_bytes()])
+    }
+
+    /// Builds and signs the vote of a member.
+    pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
+        let about = Some(Subject::Key(member.public()));
+        let data = serde_json::json!({ "title": format!("Vote to {self}") }).to_string();
+        self.signed(&data, &Terms { chain: Some(chain), about, ..Terms::default() }, member)
+    }
+
+    /// Builds and signs the declaration that carries it out. `version` is the JSON of the class or of the link.
+    pub fn declaration(
+        &self,
+        chain: ChainId,
+        version: &str,
+        member: &dyn Sign,
+    ) -> Result<Vec<u8>, BuildError> {
+        let (kind, data) = match self {
+            Self::CloseClass { .. } => (Declares::Class, version.to_owned()),
+            Self::FreezeLink { .. } => (Declares::Link, format!(r#"{{"link":{version}}}"#)),
+        };
+        self.signed(&data, &Terms::declaring(kind, chain), member)
+    }
+
+    fn signed(&self, data: &str, terms: &Terms, key: &dyn Sign) -> Result<Vec<u8>, BuildError> {
+        let term = format!(r#"{{"motion":{}}}"#, self.to_json());
+        build::statement(data, &add_members(&terms.add_to("null")?, &term)?, key)
+    }
+}
+
+/// Continues the words "a vote to".
+impl fmt::Display for Motion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CloseClass { name } => write!(f, "close the class {name}"),
+            Self::FreezeLink { chain, .. } => write!(f, "freeze the link to chain {chain}"),
+        }
+    }
+}
+
+impl Registry<'_> {
+    /// How many motions have frozen the link to a chain.
+    pub fn freezes(&mut self, view: &View, chain: ChainId) -> u32 {
+        self.last(view, |number| Motion::FreezeLink { chain, number }.result_key())
+    }
+}
