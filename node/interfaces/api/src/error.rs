@@ -257,6 +257,9 @@ impl ApiError {
             Self::Undecided { .. } => ErrorCode::NoQuorum,
             Self::StillPending(_) => ErrorCode::TxNotDecided,
             Self::Group(GroupError::TooLarge { .. }) => ErrorCode::GroupTooLarge,
+            Self::Group(GroupError::WrongHashes | GroupError::FalseMember) => {
+                ErrorCode::GroupIncomplete
+            }
             Self::Busy(_) | Self::Group(_) => ErrorCode::PoolFull,
             Self::NotCertifiable(_) => ErrorCode::NotCertifiable,
             Self::NotCertified(_) => ErrorCode::NotCertified,

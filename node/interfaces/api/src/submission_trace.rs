@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::Request;
+use axum::{extract::Request, http::HeaderValue};
 use cairn_ledger::ids::{Height, TransactionId};
 use tokio::sync::oneshot;
 
@@ -30,6 +30,8 @@ const TARGET: &str = "cairn::requests";
 pub(super) struct SubmissionTrace {
     /// The client that has sent it.
     pub(super) client: ClientId,
+    /// Its header `Cairn-Group-Members`, which is read only if a member of a group comes alone.
+    pub(super) group_members: Option<HeaderValue>,
     request: Arc<Current>,
     trace: Option<Arc<TransactionTrace>>,
 }
@@ -52,7 +54,8 @@ impl SubmissionTrace {
         if let Some(trace) = &trace {
             request.is_followed(trace);
         }
-        Self { client: client_of(http), request, trace }
+        let group_members = http.headers().get("cairn-group-members").cloned();
+        Self { client: client_of(http), group_members, request, trace }
     }
 
     /// The trace of the request's first transaction, if it is sampled.

@@ -3,7 +3,8 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use cairn_ledger::transaction::Admitted;
+use axum::http::HeaderValue;
+use cairn_ledger::{ids::Hash, transaction::Admitted};
 use tokio::{
     sync::{oneshot, watch},
     time::{Instant, sleep, sleep_until, timeout},
@@ -11,7 +12,7 @@ use tokio::{
 
 use super::{Api, NodeStatus, error::ApiError, submission_trace::SubmissionTrace};
 use cairn_base::clock;
-use cairn_mempool::{AdmissionMode, ClientId, SubmitOutcome};
+use cairn_mempool::{AdmissionMode, SubmitOutcome};
 
 /// When the client gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +48,7 @@ pub(super) async fn submit(
     let (client, trace) = (submission.client, submission.transaction_trace());
     let waiting = match admitted.as_slice() {
         [member] if can_wait_for_group(member) => {
-            vec![hold(api, client, Arc::clone(member)).await?]
+            vec![hold(api, submission, Arc::clone(member)).await?]
         }
         _ if wait == Wait::Accepted && !submission.logs_decision() => {
             api.mempool.submit_all(client, admitted, trace).map_err(ApiError::Busy)?;
@@ -96,12 +97,24 @@ fn can_wait_for_group(transaction: &Admitted) -> bool {
 
 async fn hold(
     api: &Api,
-    client: ClientId,
+    submission: &SubmissionTrace,
     member: Arc<Admitted>,
 ) -> Result<oneshot::Receiver<SubmitOutcome>, ApiError> {
     let (mempool, validators) = (Arc::clone(&api.mempool), validators(api));
-    let held = tokio::task::spawn_blocking(move || mempool.hold(client, &member, validators));
+    let client = submission.client;
+    let hashes = submission.group_members.as_ref().map(member_hashes).transpose()?;
+    let held =
+        tokio::task::spawn_blocking(move || mempool.hold(client, &member, hashes, validators));
     held.await.map_err(|_| ApiError::Stopping)?.map_err(ApiError::Group)
+}
+
+fn member_hashes(header: &HeaderValue) -> Result<Vec<Hash>, ApiError> {
+    let list = header.to_str().unwrap_or_default();
+    let hashes: Result<Vec<Hash>, _> = list.split(',').map(|hash| hash.trim().parse()).collect();
+    hashes.map_err(|_| ApiError::Parameter {
+        name: "Cairn-Group-Members",
+        text: "needs the hashes of all members, each as 64 hexadecimal digits, separated by commas",
+    })
 }
 
 /// Waits for decisions, for at most `commit_timeout`.

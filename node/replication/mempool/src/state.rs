@@ -10,7 +10,7 @@ use std::{
 use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
-    ids::{OutputReference, Position, TransactionId},
+    ids::{Hash, OutputReference, Position, TransactionId},
     limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX},
     refusal::{RecordedRefusal, Refusal},
     transaction::Admitted,
@@ -20,7 +20,7 @@ use tokio::{sync::oneshot, time::Instant};
 use super::{
     Busy, GroupError, Load, MempoolLimits, Prerequisite, SubmitOutcome,
     fairness::{ClientId, FairQueue, Turn, has_room, with_overflow},
-    groups::{Claimants, Group, HeldMembers},
+    groups::{Claim, Group, HeldMembers},
 };
 use cairn_order::Batch;
 use cairn_telemetry::traces::{DecisionTimes, TraceStage, TransactionTrace};
@@ -365,20 +365,21 @@ impl MempoolState {
         sizes.collect()
     }
 
-    /// Holds a member of a group, and returns the claimants of that group. There are none if the member is
+    /// Holds a member of a group, and returns the claims in that group. There are none if the member is
     /// pending already.
     pub(super) fn hold(
         &mut self,
-        member: &Arc<Admitted>,
+        claim: &Claim,
+        hashes: Option<Vec<Hash>>,
         waiter: oneshot::Sender<SubmitOutcome>,
         now: Instant,
-    ) -> Result<Claimants, GroupError> {
-        match self.pending.get_mut(&member.id()) {
+    ) -> Result<Vec<Claim>, GroupError> {
+        match self.pending.get_mut(&claim.transaction.id()) {
             Some(pending) => add_waiters(&mut pending.waiters, [waiter]),
             None if self.closed => answer(vec![waiter], &SubmitOutcome::Unknown),
-            None => return self.held.add(member, waiter, now),
+            None => return self.held.add(claim, hashes, waiter, now),
         }
-        Ok(Claimants::new())
+        Ok(Vec::new())
     }
 
     /// Returns the new entry, which the caller queues. A transaction that is pending only gets the receivers.

@@ -16,6 +16,7 @@ use cairn_store::testing::{Federation, create, key, transfer};
 use super::*;
 
 mod fairness;
+mod groups;
 
 /// The client of tests that have only one. [`Mempool::submit`] uses it too.
 const CLIENT: ClientId = ClientId::Node;

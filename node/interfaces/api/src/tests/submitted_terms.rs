@@ -226,8 +226,64 @@ async fn the_senders_of_a_held_member_learn_of_a_commit_or_of_the_timeout() {
     tokio::join!(world.commit(&a), world.commit(&a), elsewhere);
 }
 
+/// Posts a transaction with the header that lists the members of its group.
+async fn post_listed(world: &World, path: &str, member: &Signed, hashes: &str) -> Reply {
+    let request = Request::builder().method("POST").uri(path);
+    let request = request.header("content-type", "application/json");
+    let request = request.header("cairn-group-members", hashes);
+    ask(&world.router, request.body(Body::from(text(member))).unwrap()).await
+}
+
+fn hashes_of(members: &[Signed]) -> String {
+    let hash = |member: &Signed| {
+        let parsed = transaction::parse(Arc::clone(&member.bytes), Strictness::Strict).unwrap();
+        parsed.member_hash().unwrap().to_string()
+    };
+    Vec::from_iter(members.iter().map(hash)).join(", ")
+}
+
 #[tokio::test]
-async fn too_many_false_members_leave_the_way_through_a_list() {
+async fn the_hashes_from_one_party_keep_false_members_out_of_the_whole_group() {
+    for path in [V1, "/api/v2/transactions"] {
+        let (world, members) = (world(), group_of::<12>("twelve", FAR));
+        for member in &members {
+            let early = world.post(path, text(&impostor(member, 0))).await;
+            assert_eq!(early.status, StatusCode::ACCEPTED);
+        }
+        let first = post_listed(&world, path, &members[0], &hashes_of(&members)).await;
+        assert_eq!(first.status, StatusCode::ACCEPTED);
+        for member in &members[1..] {
+            assert!(!world.api.mempool.is_held(&impostor(member, 0).id));
+            let late = world.post(path, text(&impostor(member, 1))).await;
+            assert_eq!(late.status, StatusCode::BAD_REQUEST);
+        }
+        for member in &members[1..11] {
+            assert_eq!(world.post(path, text(member)).await.status, StatusCode::ACCEPTED);
+        }
+        world.commit(&members[11]).await;
+    }
+}
+
+#[tokio::test]
+async fn hashes_that_are_not_those_of_the_group_are_rejected_and_drop_no_member() {
+    let (world, members) = (world(), group_of::<2>("pair", FAR));
+    let [a, b] = &members;
+    assert_eq!(world.post(V1, text(a)).await.status, StatusCode::ACCEPTED);
+    let false_ones = [impostor(a, 0), impostor(b, 0)];
+    let table = [
+        (b, "none".to_owned(), "PARAM_INVALID"),
+        (b, hashes_of(&members[1..]), "GROUP_INCOMPLETE"),
+        (&false_ones[1], hashes_of(&false_ones), "GROUP_INCOMPLETE"),
+        (&false_ones[1], hashes_of(&members), "GROUP_INCOMPLETE"),
+    ];
+    for (member, hashes, code) in table {
+        assert_eq!(post_listed(&world, COMMIT, member, &hashes).await.json()["code"], code);
+    }
+    world.commit(b).await;
+}
+
+#[tokio::test]
+async fn too_many_false_members_from_the_same_client_leave_the_way_through_a_list() {
     let world = world();
     let members = group_of::<12>("twelve", FAR);
     for member in &members[1..] {

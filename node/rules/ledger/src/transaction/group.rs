@@ -36,7 +36,8 @@ pub(super) fn respelled() -> Refusal {
     Refusal::Schema { fault: SchemaFault::Value, message: message.to_owned() }
 }
 
-fn combined(members: impl IntoIterator<Item = Hash>) -> Hash {
+/// The hash of a group, from the [hashes of its members](Parsed::member_hash) in their order.
+pub fn combined(members: impl IntoIterator<Item = Hash>) -> Hash {
     let text: String = members.into_iter().map(|hash| hash.to_string()).collect();
     let mut sponge = [Sponge::default()];
     absorb(sponge.iter_mut().zip(once(once(text.as_bytes()))));
