@@ -12,7 +12,7 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Hash, OutputReference, Position, TransactionId},
     limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX},
-    refusal::{RecordedRefusal, Refusal},
+    refusal::{RecordedRefusal, Refusal, Rule},
     transaction::Admitted,
 };
 use tokio::{sync::oneshot, time::Instant};
@@ -366,7 +366,7 @@ impl MempoolState {
     }
 
     /// Holds a member of a group, and returns the claims in that group. There are none if the member is
-    /// pending already.
+    /// pending with its group. A copy that is pending alone does not count, because a block will refuse it.
     pub(super) fn hold(
         &mut self,
         claim: &Claim,
@@ -374,7 +374,7 @@ impl MempoolState {
         waiter: oneshot::Sender<SubmitOutcome>,
         now: Instant,
     ) -> Result<Vec<Claim>, GroupError> {
-        match self.pending.get_mut(&claim.transaction.id()) {
+        match self.pending.get_mut(&claim.transaction.id()).filter(|it| it.group.is_some()) {
             Some(pending) => add_waiters(&mut pending.waiters, [waiter]),
             None if self.closed => answer(vec![waiter], &SubmitOutcome::Unknown),
             None => return self.held.add(claim, hashes, waiter, now),
@@ -395,9 +395,12 @@ impl MempoolState {
             trace.reach(TraceStage::Admitted);
         }
         let (id, is_checked) = (transaction.id(), certifier.is_none());
+        // A member that is submitted alone, as by an observer, does not replace the one that is held.
+        let mut waiters = if group.is_some() { self.held.remove(&id) } else { Waiters::new() };
+        waiters.extend(waiter);
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_checked |= is_checked;
-            add_waiters(&mut pending.waiters, waiter);
+            add_waiters(&mut pending.waiters, waiters);
             add_waiters(&mut pending.certifiers, certifier);
             pending.group = pending.group.take().or(group);
             if let Some(trace) = trace {
@@ -421,8 +424,6 @@ impl MempoolState {
             }
         }
         self.by_age.push_back((now, entry_id));
-        let mut waiters = self.held.remove(&id);
-        waiters.extend(waiter);
         let certifiers = certifier.into_iter().collect();
         let serial = self.serial;
         let (appends, since) = (0, now);
@@ -649,7 +650,7 @@ impl MempoolState {
         answer(self.remove(id, outcome), outcome);
     }
 
-    /// Removes a transaction, and returns its receivers.
+    /// Removes a transaction, and returns its receivers. A held copy stays if its group can still be committed.
     fn remove(&mut self, id: &TransactionId, outcome: &SubmitOutcome) -> Waiters {
         let Some(mut pending) = self.pending.remove(id) else { return Waiters::new() };
         self.bytes -= pending.bytes;
@@ -678,6 +679,14 @@ impl MempoolState {
                 SubmitOutcome::Refused(place, why) => trace.refused(*place, why.code()),
                 SubmitOutcome::Unknown => trace.given_up(),
             }
+        }
+        let is_settled = match outcome {
+            SubmitOutcome::Committed(_) => true,
+            SubmitOutcome::Refused(_, why) => why.number != Rule::GroupIncomplete as u16,
+            SubmitOutcome::Unknown => false,
+        };
+        if is_settled {
+            pending.waiters.extend(self.held.remove(id));
         }
         pending.waiters.extend(pending.certifiers);
         pending.waiters

@@ -121,3 +121,29 @@ async fn among_clients_that_hold_equally_many_places_the_oldest_gives_way() {
     assert_eq!(outcomes[0].try_recv(), Ok(SubmitOutcome::Unknown));
     assert!(outcomes[2].try_recv().is_err());
 }
+
+#[tokio::test]
+async fn a_copy_that_is_submitted_alone_ends_the_wait_of_a_held_member_only_if_it_has_expired() {
+    use cairn_ledger::refusal::Rule;
+    let table = [
+        // The refusal, whether the lone copy comes first, and whether the member stays held.
+        (Rule::GroupIncomplete, false, true),
+        (Rule::GroupIncomplete, true, true),
+        (Rule::Expired, false, false),
+    ];
+    for (rule, is_first, stays) in table {
+        let (mempool, members) = (without_log(), group_of(2));
+        let (member, id) = (&members[0], members[0].id());
+        let submit_alone = || mempool.submit_all(STRANGER, vec![Arc::clone(member)], None).unwrap();
+        if is_first {
+            submit_alone();
+        }
+        let mut outcome = mempool.hold(party(0), member, None, 4).unwrap();
+        submit_alone();
+        let refused = Outcome::Refused(rule.at("group", "is refused").record());
+        decide(&mempool, &block(1, 0, &[(&member.bytes()[..], refused)]), id);
+        assert_eq!((mempool.is_held(&id), outcome.try_recv().is_err()), (stays, stays));
+        hold(&mempool, party(1), &members[1]).unwrap();
+        assert_eq!(mempool.waiting(), if stays { 2 } else { 0 });
+    }
+}
