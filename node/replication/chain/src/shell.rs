@@ -360,8 +360,8 @@ pub enum Fatal {
     Interrupted(String),
 }
 
-impl From<cairn_ledger::trust::TrustError> for Fatal {
-    fn from(error: cairn_ledger::trust::TrustError) -> Self {
+impl From<cairn_ledger::chain::TrustFault> for Fatal {
+    fn from(error: cairn_ledger::chain::TrustFault) -> Self {
         Self::Safety(format!(
             "the peers have another chain than `join.trust`: {error}; check the file and [peers] with the members, then start on an empty data directory"
         ))

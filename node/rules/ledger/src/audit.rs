@@ -151,6 +151,11 @@ impl Audit {
         self.federation.rules()
     }
 
+    /// The federation that votes on the next block.
+    pub fn federation(&self) -> &FederationTip {
+        &self.federation
+    }
+
     /// The validators that certify the next block.
     pub fn voters(&self) -> &Arc<ValidatorSet> {
         self.federation.set()

@@ -1,4 +1,5 @@
-//! Checks that blocks from a peer, a file or another ledger are decided, and form a chain.
+//! Checks that blocks from a peer, a file or another ledger are decided, and form a chain. [`Ancestry`] decides for
+//! validators, observers, sinks and restores whether that is the chain of their trust file.
 //!
 //! These checks need no state: the certificate proves that a quorum has executed the block. A caller that has the
 //! state also checks the state root and the time, with [`crate::block::follows`]. `cairn-verifier` has checks of
@@ -7,10 +8,14 @@
 use std::sync::Arc;
 
 use crate::{
-    block::{Block, BlockReference, Header},
+    block::{Block, BlockReference, Header, Lineage},
     execution::Outcome,
+    federation::FederationTip,
+    ids::Height,
+    recovery::is_recovery,
     refusal::Refusal,
     transaction::{Parsed, parse_all_stored},
+    trust::{Trust, TrustError},
     validator_set::ValidatorSet,
     vote::{Certificate, CertificateError},
 };
@@ -31,6 +36,98 @@ pub enum ChainFault {
     /// The certificate lacks the signatures of a quorum.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
+    /// The header commits to other voters or other recoveries than the reader knows.
+    #[error("it names other validators or recoveries")]
+    OtherLineage,
+    /// The trust file excludes the block.
+    #[error(transparent)]
+    Untrusted(#[from] TrustFault),
+}
+
+/// Why a block is not of the chain that a trust file names.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum TrustFault {
+    /// The file names another block at this height, or other validators.
+    #[error(transparent)]
+    Contradicted(#[from] TrustError),
+    /// The block is of a branch that the members have abandoned with this recovery.
+    #[error("its chain lacks the recovery {0} of the trust file")]
+    MissedRecovery(BlockReference),
+    /// This recovery begins a branch that does not lead to the checkpoint.
+    #[error(
+        "its chain has the recovery {0} before the checkpoint, and the trust file does not name it"
+    )]
+    EarlyRecovery(BlockReference),
+}
+
+/// What a reader knows about the chain before a block.
+#[derive(Clone, Copy, Debug)]
+pub struct Ancestry<'a> {
+    trust: &'a Trust,
+    voters: &'a ValidatorSet,
+    since: Height,
+    recoveries: &'a [BlockReference],
+}
+
+impl<'a> Ancestry<'a> {
+    /// `voters` vote on the block, and have voted on each one after the height `since`. `recoveries` are those of
+    /// the chain, oldest first. They may include later ones.
+    pub fn new(
+        trust: &'a Trust,
+        (voters, since): (&'a ValidatorSet, Height),
+        recoveries: &'a [BlockReference],
+    ) -> Self {
+        Self { trust, voters, since, recoveries }
+    }
+
+    /// The ancestry of a block on which this federation votes.
+    pub fn of(trust: &'a Trust, federation: &'a FederationTip) -> Self {
+        Self::new(trust, (&**federation.set(), federation.changed()), federation.recoveries())
+    }
+
+    /// Checks that the voters have decided a header, that it names them and the recoveries, and that the trust
+    /// file allows it. A reader that has the block before it also calls [`check_parent`].
+    pub fn check(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
+        check_decided(header, certificate, self.voters)?;
+        let named = header.federation.as_ref().and_then(|link| link.lineage);
+        let earlier = self.recoveries.partition_point(|it| it.height < header.height);
+        if named.is_some_and(|it| it != Lineage::of(self.voters, &self.recoveries[..earlier])) {
+            return Err(ChainFault::OtherLineage);
+        }
+        Ok(self.check_trusted(header)?)
+    }
+
+    /// Checks only that the trust file allows a header. It is for a reader that verifies the certificate earlier,
+    /// and executes the block.
+    pub fn check_trusted(&self, header: &Header) -> Result<(), TrustFault> {
+        self.trust.check(header)?;
+        self.check_before(header.height)
+    }
+
+    /// Checks that the chain before a height has the recoveries of the trust file, and the validators of its
+    /// checkpoint. It needs no header.
+    pub fn check_before(&self, height: Height) -> Result<(), TrustFault> {
+        let mut named = self.trust.recoveries().iter().filter(|it| it.height < height);
+        if let Some(missed) = named.find(|it| !self.recoveries.contains(it)) {
+            return Err(TrustFault::MissedRecovery(*missed));
+        }
+        let passed = self.trust.checkpoint();
+        let passed = passed.filter(|it| (self.since..height).contains(&it.block.height));
+        let other = passed.filter(|it| *it.validators != *self.voters);
+        other.map_or(Ok(()), |it| Err(TrustError::OtherValidators(it.block.height).into()))
+    }
+
+    /// Checks that the trust file names each recovery up to a header that is not after the checkpoint. It is for a
+    /// reader that passes blocks on before their parent links have led it to the checkpoint.
+    pub fn check_early_recoveries(&self, header: &Header) -> Result<(), TrustFault> {
+        let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
+        let own = is_recovery(header).then(|| header.reference());
+        let all = self.recoveries.iter().copied().chain(own);
+        let mut early = all.filter(|it| it.height <= checkpoint.block.height);
+        let other = early.find(|it| self.trust.blocks().all(|named| named != *it));
+        other.map_or(Ok(()), |it| Err(TrustFault::EarlyRecovery(it)))
+    }
 }
 
 /// Checks that a block directly follows `parent`, and that a quorum of `voters` has decided it.
@@ -74,7 +171,7 @@ pub fn parse_committed(block: &Block) -> Vec<Result<Parsed, Refusal>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{audit::tests::ledger, ids::Height};
+    use crate::audit::tests::ledger;
 
     #[test]
     fn a_block_continues_a_chain_only_after_its_parent_and_with_its_own_certificate() {

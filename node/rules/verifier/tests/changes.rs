@@ -4,7 +4,7 @@
 
 mod common;
 
-use cairn_ledger::{receipt::Receipt, trust::Trust};
+use cairn_ledger::{chain::Ancestry, ids::Height, receipt::Receipt, trust::Trust};
 use common::changing::{Changing, verified};
 use serde_json::{Value, json};
 
@@ -140,5 +140,50 @@ fn verifier_and_validators_accept_the_same_trust_files() {
         let text = file.to_string();
         assert_eq!(Trust::from_json(&text).is_ok(), is_valid, "{why}");
         assert_eq!(cairn_verifier::Trust::read(text.as_bytes()).is_ok(), is_valid, "{why}");
+    }
+}
+
+/// Whether the code of the nodes, and the verifier, accept the next block of a chain.
+fn verdicts(chain: &Changing, trust: &Trust, lacks_a_signature: bool) -> [bool; 2] {
+    let (mut block, set) = (chain.clone().decide(), chain.set());
+    if lacks_a_signature {
+        block.certificate.signatures.pop();
+    }
+    let since = chain.changes.last().map_or(Height(0), |it| it.height());
+    let ancestry = Ancestry::new(trust, (&set, since), &chain.recoveries);
+    let is_accepted = ancestry.check(&block.header, &block.certificate).is_ok()
+        && ancestry.check_early_recoveries(&block.header).is_ok();
+    let receipt = Receipt::after(&block, 0, &set, &chain.changes).unwrap().to_json();
+    [is_accepted, verified(&receipt, trust).is_ok()]
+}
+
+#[test]
+fn verifier_and_nodes_accept_the_same_chains() {
+    for protocol in [2, 3] {
+        let mut chain = Changing::new(protocol);
+        let (mut old_keys, mut member_keys) = (chain.clone(), chain.clone());
+        member_keys.recover(&[0, 1, 2, 3]);
+        (0..2).for_each(|at| chain.register(at));
+        let (mut abandoned, checkpoint) = (chain.clone(), chain.checkpoint());
+        chain.recover(&[0, 1, 2, 3]);
+        let (confirmed, later) = (chain.trust(), chain.checkpoint());
+        for _ in 0..4 {
+            for forger in [&mut old_keys, &mut member_keys, &mut abandoned] {
+                forger.decide();
+            }
+        }
+        #[rustfmt::skip]
+        let table = [
+            (&chain,       &confirmed,  true,  "the chain with its recovery"),
+            (&chain,       &later,      true,  "the chain after a checkpoint"),
+            (&abandoned,   &checkpoint, true,  "a file that lacks the recovery"),
+            (&abandoned,   &confirmed,  false, "the branch that the recovery has abandoned"),
+            (&old_keys,    &checkpoint, false, "keys from before the checkpoint"),
+            (&member_keys, &checkpoint, false, "a recovery before the checkpoint"),
+        ];
+        for (chain, trust, is_valid, why) in table {
+            assert_eq!(verdicts(chain, trust, false), [is_valid; 2], "{why}");
+            assert_eq!(verdicts(chain, trust, true), [false; 2], "{why}, without a quorum");
+        }
     }
 }

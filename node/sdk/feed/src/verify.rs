@@ -6,15 +6,14 @@ use std::sync::Arc;
 use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::{self, Header},
-    chain::{check_decided, parse_committed},
+    chain::{Ancestry, parse_committed},
     erasure::refused_id,
     execution::Outcome,
     federation::FederationTip,
     ids::TransactionId,
-    recovery::is_recovery,
     refusal::RecordedRefusal,
     transaction::Parsed,
-    trust::{Trust, TrustError},
+    trust::Trust,
     validator_set::ValidatorSet,
     vote::Certificate,
 };
@@ -79,32 +78,12 @@ impl Voters {
         trust: &Trust,
     ) -> Result<(), Fault> {
         let (height, Membership { changed, recoveries, .. }) = (header.height, &*self.membership);
-        check_decided(header, certificate, &self.set)
-            .map_err(|why| Fault::in_block(height, why))?;
-        trust.check(header).map_err(Fault::invalid)?;
-        let mut named = trust.recoveries().iter().filter(|it| it.height < height);
-        if let Some(missed) = named.find(|it| !recoveries.contains(it)) {
-            let why = format!("its chain lacks the recovery {missed} of the trust file");
-            return Err(Fault::in_block(height, why));
+        let ancestry = Ancestry::new(trust, (&*self.set, *changed), recoveries);
+        ancestry.check(header, certificate).map_err(|why| Fault::in_block(height, why))?;
+        if is_planted("sink-leaves-its-checkpoint") {
+            return Ok(());
         }
-        let Some(checkpoint) = trust.checkpoint() else { return Ok(()) };
-        // The file names every recovery up to its checkpoint, so any other one begins another branch.
-        let own = is_recovery(header).then(|| header.reference());
-        let mut early =
-            recoveries.iter().copied().chain(own).filter(|it| it.height <= checkpoint.block.height);
-        if let Some(other) = early.find(|it| trust.blocks().all(|named| named != *it))
-            && !is_planted("sink-leaves-its-checkpoint")
-        {
-            let why = format!(
-                "its chain has the recovery {other} before the checkpoint, and the trust file does not name it"
-            );
-            return Err(Fault::in_block(height, why));
-        }
-        let follows_checkpoint = (*changed..height).contains(&checkpoint.block.height);
-        if follows_checkpoint && checkpoint.validators != self.set {
-            return Err(Fault::invalid(TrustError::OtherValidators(checkpoint.block.height)));
-        }
-        Ok(())
+        ancestry.check_early_recoveries(header).map_err(|why| Fault::in_block(height, why))
     }
 
     /// Verifies a block apart from its parent, and becomes the validators after it.

@@ -8,13 +8,12 @@ use std::{io, path::PathBuf};
 use cairn_ledger::{
     audit::AuditError,
     block::{BlockReference, Place},
-    chain::ChainFault,
+    chain::{ChainFault, TrustFault},
     encoding::DecodeError,
     erasure::{FalseMark, Mark},
     genesis::GenesisError,
     ids::{ChainId, Height},
     limits::FRAME_BYTES_MAX,
-    trust::TrustError,
     vote::CertificateError,
 };
 use cairn_store::StoreError;
@@ -148,7 +147,7 @@ pub enum LedgerFault {
     ErasureMissing { place: Place, mark: Mark },
 
     #[error("is not the trusted chain: {0}")]
-    Untrusted(TrustError),
+    Untrusted(TrustFault),
     #[error(
         "was read up to block {last}, which is before the checkpoint at height {checkpoint}, so earlier keys could have made it"
     )]

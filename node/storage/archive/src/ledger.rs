@@ -108,12 +108,13 @@ fn walk(
             monitor.finish();
             return Ok(audit);
         };
+        let voters = audit.federation().clone();
         let checked = audit.check_on(&AllCores, prepared, |reads| replica.view(reads))?;
         let (mut block, changes) = checked.map_err(|source| {
             let height = if let AuditError::Mark(it) = &source { it.place.height } else { height };
             invalid(height, Box::new(LedgerFault::Invalid { height, source }))
         })?;
-        trusted.check(&block.header, &name)?;
+        trusted.check(&block.header, &voters, &name)?;
         unproven.extend(trusted.ahead.false_marks(&block).map(|it| (height, it.place.index)));
         trusted.ahead.set.apply(&mut block);
         replica.commit(block, &changes)?;

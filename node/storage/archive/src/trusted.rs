@@ -6,7 +6,9 @@ use cairn_base::planted::is_planted;
 use cairn_ledger::{
     audit::Audit,
     block::{Block, BlockReference, Header, Place},
+    chain::Ancestry,
     erasure::{ErasureSet, FalseMark},
+    federation::FederationTip,
     genesis::Genesis,
     ids::Height,
     recovery::is_recovery,
@@ -79,9 +81,15 @@ impl Trusted {
             || checkpoint.is_some_and(|it| recovery.height <= it.block.height)
     }
 
-    /// Checks a block of the ledger `name`.
-    pub(crate) fn check(&self, header: &Header, name: &str) -> Result<(), Error> {
-        self.trust.check(header).map_err(|error| Error::ledger(name, LedgerFault::Untrusted(error)))
+    /// Checks a block of the ledger `name`, on which `voters` have voted.
+    pub(crate) fn check(
+        &self,
+        header: &Header,
+        voters: &FederationTip,
+        name: &str,
+    ) -> Result<(), Error> {
+        let checked = Ancestry::of(&self.trust, voters).check_trusted(header);
+        checked.map_err(|fault| Error::ledger(name, LedgerFault::Untrusted(fault)))
     }
 
     /// Checks the ledger `name` after its last block.

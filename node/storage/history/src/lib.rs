@@ -14,7 +14,7 @@ use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header},
-    chain::{ChainFault, check_decided, parse_committed},
+    chain::{ChainFault, TrustFault, check_decided, parse_committed},
     federation::{Election, FederationTip},
     genesis::Genesis,
     ids::{Height, Position},
@@ -22,7 +22,7 @@ use cairn_ledger::{
     receipt::SetChange,
     recovery::is_recovery,
     transaction::Parsed,
-    trust::{Trust, TrustError},
+    trust::Trust,
     validator_set::ValidatorSet,
 };
 use cairn_store::{Store, StoreError};
@@ -81,7 +81,7 @@ pub enum SkipError {
     Undecided(Height, ChainFault),
     /// The trust file contradicts the block.
     #[error(transparent)]
-    Untrusted(#[from] TrustError),
+    Untrusted(#[from] TrustFault),
     /// The block changes nothing, or another change comes before it.
     #[error("block {0} is not the next change of the federation")]
     NotNext(Height),
@@ -359,8 +359,11 @@ impl History {
 
     /// The validators that vote on the block at a height.
     pub fn at(&self, height: Height) -> &Arc<ValidatorSet> {
-        let epoch = self.epochs.iter().rev().find(|epoch| epoch.made < height);
-        &epoch.unwrap_or(&self.epochs[0]).set
+        &self.epoch_at(height).set
+    }
+
+    fn epoch_at(&self, height: Height) -> &Epoch {
+        self.epochs.iter().rev().find(|epoch| epoch.made < height).unwrap_or(&self.epochs[0])
     }
 
     /// The protocol of the next block.

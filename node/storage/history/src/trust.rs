@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::Header,
+    chain::{Ancestry, TrustFault},
     ids::Height,
-    trust::{Trust, TrustError},
+    trust::Trust,
 };
 use cairn_store::Store;
 
@@ -18,7 +19,7 @@ impl History {
     /// # Errors
     /// When a stored block contradicts the file. A block that cannot be read now is checked at the
     /// next start. A pruned one is checked only if it changed the federation.
-    pub fn trusting(self, trust: Trust, store: &dyn Store) -> Result<Self, TrustError> {
+    pub fn trusting(self, trust: Trust, store: &dyn Store) -> Result<Self, TrustFault> {
         let history = Self { trust: Some(Arc::new(trust)), ..self };
         let named = history.trust.iter().flat_map(|trust| trust.blocks());
         for height in named.map(|block| block.height).chain([store.tip().0.height]) {
@@ -27,6 +28,11 @@ impl History {
             if let Ok(Some(header)) = store.header(height).or_else(copy) {
                 history.check_trusted(&header)?;
             }
+        }
+        let checkpoint = history.trust.as_ref().and_then(|trust| trust.checkpoint());
+        let after = checkpoint.map(|it| it.block.height.next());
+        if let Some(height) = after.filter(|it| *it <= store.tip().0.height) {
+            history.with_ancestry(height, |it| it.check_before(height))?;
         }
         Ok(history)
     }
@@ -39,19 +45,47 @@ impl History {
     /// Checks that a block may be part of the trusted chain. The history has all changes before it.
     ///
     /// # Errors
-    /// When the trust file names another block at its height, or when it follows the checkpoint and
-    /// the history does not lead through the validators of the checkpoint.
-    pub fn check_trusted(&self, header: &Header) -> Result<(), TrustError> {
+    /// As [`Ancestry::check_trusted`].
+    pub fn check_trusted(&self, header: &Header) -> Result<(), TrustFault> {
+        self.with_ancestry(header.height, |it| it.check_trusted(header))
+    }
+
+    /// Runs a check for the block at a height, if there is a trust file.
+    fn with_ancestry(
+        &self,
+        height: Height,
+        check: impl FnOnce(Ancestry<'_>) -> Result<(), TrustFault>,
+    ) -> Result<(), TrustFault> {
         let Some(trust) = &self.trust else { return Ok(()) };
-        trust.check(header)?;
-        let passed = trust.checkpoint().filter(|it| it.block.height < header.height);
-        let other = passed.filter(|it| it.validators != *self.at(it.block.height.next()));
-        other.map_or(Ok(()), |it| Err(TrustError::OtherValidators(it.block.height)))
+        let (epoch, tip) = (self.epoch_at(height), self.tip());
+        check(Ancestry::new(trust, (&*epoch.set, epoch.made), tip.recoveries()))
     }
 
     /// Why a chain that ends at `tip` may still be a forgery.
     pub fn unconfirmed_because(&self, tip: Height) -> Option<String> {
         let last = self.trust.as_ref()?.blocks().map(|block| block.height).max()?;
         (tip < last).then(|| format!("it has not reached block {last}, which its trust file names"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{block::BlockReference, ids::BlockId};
+    use cairn_store::{memory::MemoryStore, testing::Federation};
+
+    use super::*;
+
+    /// A node that joins from a snapshot never sees the block of this branch at the height of the recovery.
+    #[test]
+    fn a_block_of_a_branch_that_a_named_recovery_has_abandoned_is_not_trusted() {
+        let federation = Federation::newest(4);
+        let [abandoned, empty] = [(); 2].map(|()| MemoryStore::new(&federation.genesis));
+        let [first, _, third] = [(); 3].map(|()| federation.commit(&abandoned, &[]));
+        let recovery = BlockReference { height: Height(2), block_id: BlockId([7; 32]) };
+        let mut trust = Trust::of(Arc::clone(&federation.genesis));
+        trust.add_recovery(recovery).unwrap();
+        let history = History::founded(&federation.genesis).trusting(trust, &empty).unwrap();
+        assert_eq!(history.check_trusted(&first.header), Ok(()));
+        assert_eq!(history.check_trusted(&third.header), Err(TrustFault::MissedRecovery(recovery)));
     }
 }

@@ -3,7 +3,10 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use cairn_ledger::ids::Height;
+use cairn_ledger::{
+    ids::Height,
+    trust::{Checkpoint, Trust},
+};
 use cairn_testing::Scratch;
 
 use super::{
@@ -256,4 +259,24 @@ fn two_files_must_belong_together() {
     fs::remove_file(&files[1]).unwrap();
     let error = check(&out, &federation).unwrap_err();
     assert!(error.to_string().contains(".certificates"), "{error}");
+}
+
+#[test]
+fn a_checkpoint_with_other_validators_is_refused_as_a_validator_refuses_it() {
+    let scratch = Scratch::new("checkpoint");
+    let (federation, store) = chain();
+    let (out, genesis) = (scratch.0.join("ledger"), &federation.genesis);
+    blocks(&store, &federation).to_files(&out, &Unattended).unwrap();
+    let block = store.header(Height(2)).unwrap().unwrap().reference();
+    for (power, is_trusted) in [(1, true), (2, false)] {
+        let (mut trust, mut named) =
+            (Trust::of(Arc::clone(genesis)), genesis.validators().to_vec());
+        named[0].power = power;
+        let validators = Arc::new(genesis.set().with(named).unwrap());
+        trust.set_checkpoint(Checkpoint { block, validators }).unwrap();
+        assert_eq!(History::founded(genesis).trusting(trust.clone(), &store).is_ok(), is_trusted);
+        let mut source = LedgerReader::open(&out, genesis).unwrap();
+        let verified = verify(&mut source, &Trusted::strictly(trust), None, &Unattended);
+        assert_eq!(verified.is_ok(), is_trusted);
+    }
 }
