@@ -125,6 +125,12 @@ impl Connections {
         self.current.lock().get(&peer).map(Arc::clone)
     }
 
+    /// The connection to a peer, unless its process has proved a consensus key that is not the registered one.
+    pub(super) fn to_voter(&self, peer: Peer) -> Option<Arc<Connection>> {
+        self.to(peer)
+            .filter(|it| Rank::of(self.consensus_keys.get(), peer, it.key) != Rank::OtherKey)
+    }
+
     pub(super) fn all(&self) -> Vec<Arc<Connection>> {
         self.current.lock().values().map(Arc::clone).collect()
     }

@@ -366,6 +366,19 @@ impl Mesh {
         connection.ask(channel, request, within).await
     }
 
+    /// As [`Mesh::ask`], for an answer that counts with the power of a validator. A process that has proved
+    /// another consensus key than the registered one counts as disconnected: it may not know that it was replaced.
+    pub async fn ask_voter(
+        &self,
+        to: Peer,
+        channel: Channel,
+        request: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, AskError> {
+        let connection = self.connections.to_voter(to).ok_or(AskError::Disconnected(to))?;
+        connection.ask(channel, request, within).await
+    }
+
     /// Sends a request to the service for [`Channel::Blocks`] of whoever listens at an address, without
     /// a connection. `None` if there is no answer in time. The caller must verify the answer.
     pub async fn inquire(

@@ -542,6 +542,19 @@ async fn the_process_with_the_registered_key_wins_and_is_no_duplicate() {
 }
 
 #[tokio::test]
+async fn a_process_with_a_replaced_key_is_connected_and_does_not_answer_as_a_voter() {
+    let (listeners, at) = listeners(3).await;
+    let start = |((me, consensus), listener)| with_key(me, consensus, listener, &at);
+    let nodes: Vec<_> =
+        [(0, 100), (1, 66), (2, 102)].into_iter().zip(listeners).map(start).collect();
+    eventually("connected", || nodes[0].mesh.connected() == [1, 2]).await;
+    let ask =
+        |peer| nodes[0].mesh.ask_voter(peer, Channel::Blocks, Bytes::from_static(b"ab"), DEADLINE);
+    assert_eq!(ask(1).await, Err(AskError::Disconnected(1)));
+    assert_eq!(ask(2).await.unwrap(), "ba");
+}
+
+#[tokio::test]
 async fn a_former_member_may_inquire_and_a_stranger_may_not() {
     let (nodes, at) = connected(2).await;
     let (mut listeners, _) = listeners(1).await;

@@ -8,7 +8,8 @@
 //! same idea: Ongaro's dissertation, 6.4.)
 //!
 //! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block
-//! gains no more than by silence.
+//! gains no more than by silence. A machine whose consensus key was replaced is not asked: it may believe that it
+//! votes, and knows nothing of what its replacement has precommitted.
 
 use std::{sync::Arc, time::Duration};
 
@@ -83,7 +84,8 @@ impl QuorumHeightReader {
         let peers = self.mesh.connected().into_iter();
         let mut answers: FuturesUnordered<_> = peers
             .map(|peer| {
-                let asked = self.mesh.ask(peer, Channel::Blocks, request.clone(), ANSWER_WITHIN);
+                let asked =
+                    self.mesh.ask_voter(peer, Channel::Blocks, request.clone(), ANSWER_WITHIN);
                 async move { (peer, asked.await.ok().and_then(|bytes| decode(&bytes).ok())) }
             })
             .collect();
