@@ -48,17 +48,6 @@ pub(crate) async fn run(node: Arc<Node>, source: Arc<dyn BlockSource>) {
     }
 }
 
-/// Returns when the tree has all stored blocks, without which protocol 4 cannot begin here.
-pub(crate) async fn wait(node: &Node, source: &dyn BlockSource, set: &ValidatorSet) {
-    let mut is_logged = false;
-    while let Err(why) = complete(&*node.store, source, set, node.query.height()).await {
-        if !std::mem::replace(&mut is_logged, true) {
-            tracing::warn!(target: LOG_TARGET, %why, "waits for the ids of old blocks, which protocol 4 needs");
-        }
-        sleep(ROUND_EVERY).await;
-    }
-}
-
 /// Whether the tree has all stored blocks. It blocks.
 pub(crate) fn is_whole(store: &dyn Store) -> bool {
     let (tree, height) = (store.block_tree(), store.tip().0.height);

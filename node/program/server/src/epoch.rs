@@ -366,8 +366,3 @@ pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(
     }
     block_in_place(|| store.require(protocol)).map_err(store_failure)
 }
-
-/// Whether the next block is the first one here whose header commits to the past.
-pub(crate) fn lacks_past(history: &History, store: &dyn Store) -> bool {
-    history.rules().commits_to_past() && store.tip().1.blocks().is_none()
-}

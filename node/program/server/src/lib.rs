@@ -65,6 +65,7 @@ mod examination;
 mod failures;
 mod governance;
 mod observer;
+mod past;
 mod pruning;
 mod purge;
 mod recovery;

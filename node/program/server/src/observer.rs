@@ -26,9 +26,10 @@ use crate::{
     LOG_TARGET, block_tree,
     certified::ValidatorConnections,
     config::{Config, ObserverConfig},
-    epoch::{Node, join::SnapshotFetch, lacks_past, require_protocol},
+    epoch::{Node, join::SnapshotFetch, require_protocol},
     failures::fatal_failure,
     governance::listed_addresses,
+    past::Past,
     recovery::{
         first_difference,
         fork::{self, Fork, Stopped},
@@ -203,8 +204,8 @@ async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>)
         if let Err(failure) = require_protocol(&history, &*node.store) {
             return failure;
         }
-        if lacks_past(&history, &*node.store) {
-            block_tree::wait(&node, &*upstream, &history.epoch().set).await;
+        if let Err(failure) = Past::of(&node, &history).add(&*upstream, drop).await {
+            return failure;
         }
         if let Err(fatal) = cursor.follow_epoch().await {
             return fatal_failure(fatal);

@@ -35,7 +35,7 @@ mod recovery;
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
 use cairn_store::{
-    Store, StoreError, add_past,
+    Store, StoreError,
     pool::{self, AllCores, Job},
 };
 
@@ -227,6 +227,8 @@ impl std::fmt::Debug for Executor {
 
 impl Executor {
     /// An executor for the store of a chain. `federation` is that after the last block.
+    ///
+    /// From protocol 4 on, the store must have its past: see [`cairn_store::add_past`].
     pub fn new(store: Arc<dyn Store>, federation: FederationTip) -> Self {
         Self {
             store,
@@ -300,7 +302,7 @@ impl Executor {
             to = Some(entry.position);
         }
         let to = to.expect("limits let at least one entry fit in a block");
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone();
         let header = block::build_on(
@@ -321,7 +323,7 @@ impl Executor {
         now_ms: u64,
         extension: [u8; 16],
     ) -> Result<Header, StoreError> {
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         let to = Position(tip.order.0.saturating_add(ordered));
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
@@ -347,14 +349,6 @@ impl Executor {
         self.journaled.insert(id, body);
     }
 
-    /// The last block, with the state root of the protocol in force.
-    fn tip(&self) -> Result<Tip, StoreError> {
-        if self.federation.rules().commits_to_past() {
-            add_past(&*self.store)?;
-        }
-        Ok(self.store.tip().0)
-    }
-
     /// The header of the last block.
     pub fn last_header(&self) -> Result<Option<Header>, StoreError> {
         self.store.header(self.store.tip().0.height)
@@ -367,7 +361,7 @@ impl Executor {
     /// the verdict is [`Verdict::Missing`], so that the body is requested from the proposer.
     pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
         let id = header.id();
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         #[cfg(feature = "planted-bugs")]
         let tip = match self.plant {
             Some(ExecutorPlant::StateRootAfterVote) => Tip { state_root: header.state_root, ..tip },
@@ -466,7 +460,7 @@ impl Executor {
     }
 
     fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Decisions, StoreError> {
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         let read = |reads: &_| self.store.view(reads);
         execution::decide_at(read, &self.electorate, tip.next_time(now_ms), candidates)
     }
@@ -560,7 +554,7 @@ impl Executor {
             store.suspect();
             CommitError::Diverged { height: header.height, what }
         };
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         // The voters have accepted its time.
         block::follows(&tip, header, header.time_ms)
             .map_err(|fault| diverged(fault.to_string()))?;

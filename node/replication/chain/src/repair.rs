@@ -151,7 +151,7 @@ fn first_absent(store: &dyn Store) -> Option<Height> {
 }
 
 /// The log lines of a validator.
-pub(crate) fn log(peer: &str, Height(height): Height, outcome: RepairOutcome<'_>) {
+pub fn log(peer: &str, Height(height): Height, outcome: RepairOutcome<'_>) {
     match outcome {
         RepairOutcome::Replaced(blocks) => {
             tracing::info!(target: LOG_TARGET, height, blocks, peer, "damaged blocks were replaced with a peer's");

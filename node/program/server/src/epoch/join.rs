@@ -27,6 +27,7 @@ use std::{
 use cairn_base::{clock::Stopwatch, exit::Failure};
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
+    repair::{self, Repair},
     shell::{CertifiedHeader, Offer, SnapshotRequest},
 };
 use cairn_history::{History, SkipError};
@@ -49,11 +50,12 @@ use tokio::{
 pub(crate) use self::sources::has_a_correct_one;
 use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources};
 use super::{
-    Node, OpenedEpoch, lacks_past,
+    Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
 };
 use crate::{
     block_tree,
+    past::Past,
     recovery::fork::{self, Stopped},
     start::read_history,
     status::StatusPublisher,
@@ -174,25 +176,22 @@ impl Joiner<'_> {
 
     /// Gives the state its past if protocol 4 begins, because the chain starts with its root.
     pub(super) async fn add_past(&self, history: &Arc<History>) -> Result<(), Failure> {
-        let store = &*self.node.store;
-        while lacks_past(history, store) {
-            if !block_in_place(|| block_tree::is_whole(store)) {
-                let why = "it fetches the ids of old blocks, which protocol 4 needs";
-                self.status.report_pause(why.to_owned(), &self.node.metrics);
-                let source = self.connect(history)?;
-                block_tree::wait(self.node, &*source, &history.epoch().set).await;
-                source.close().await;
-            }
-            match block_in_place(|| cairn_store::add_past(store)) {
-                Err(error) if error.is_transient() => {
-                    let why = format!("it reads all rows for protocol 4: {error}");
-                    self.status.report_pause(why, &self.node.metrics);
-                    sleep(RETRY_AFTER).await;
-                }
-                added => added.map_err(store_failure)?,
-            }
+        let past = Past::of(self.node, history);
+        if past.try_add()?.is_none() {
+            return Ok(());
         }
-        Ok(())
+        let (source, known) = (self.connect(history)?, Arc::clone(history));
+        let repair = Repair {
+            source: Arc::clone(&source),
+            store: Arc::clone(&self.node.store),
+            write: self.node.store_repaired(),
+            history: Box::new(move || Arc::clone(&known)),
+            log: repair::log,
+        };
+        let report = |why| self.status.report_pause(why, &self.node.metrics);
+        let added = past.add_while_repairing(repair, report).await;
+        source.close().await;
+        added
     }
 
     /// Connects to the validators of a history, and serves them nothing.

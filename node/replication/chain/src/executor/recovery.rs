@@ -63,7 +63,7 @@ impl Executor {
                 return Err(RecoveryFault::Refused(why.text.to_string()));
             }
         }
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         let decided = (&*candidates, &*decisions.outcomes);
         let header = block::build_on(&OneCore, (&tip, tip.order, link), decided, (0, 0));
         let certificate = Certificate {
@@ -88,7 +88,7 @@ impl Executor {
         if !is_recovery(header) {
             return Err(RecoveryFault::NoRecovery);
         }
-        let tip = self.tip()?;
+        let tip = self.store.tip().0;
         if tip.block == header.id() {
             return Err(RecoveryFault::Applied(tip.height));
         }

@@ -204,6 +204,7 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
     let open =
         || Embedded::open(&path, Arc::clone(&federation.genesis), DamagedBlocks::Refuse).unwrap();
     let mut executor = Executor::new(Arc::new(open()), FederationTip::founded(&federation.genesis));
+    cairn_store::add_past(&*executor.store).unwrap();
     let plain = MemoryStore::new(&federation.genesis);
     // The first block takes two writes.
     let assets: Vec<_> = (0..2 * SHARE + 9).map(|at| asset(&format!("{at:04000}"))).collect();

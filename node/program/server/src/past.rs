@@ -1,0 +1,162 @@
+//! Gives the state its past when protocol 4 begins, before the node executes a block of that protocol.
+//!
+//! That needs the ids of all blocks and the index, so the node may have to wait for other validators. It fetches ids
+//! and damaged blocks meanwhile. A single validator has nobody to wait for, and ends instead.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_chain::{fetch::BlockSource, repair::Repair};
+use cairn_history::History;
+use cairn_store::{Store, StoreError};
+use tokio::{task::block_in_place, time::sleep};
+
+use crate::{LOG_TARGET, block_tree, epoch::Node, store_failure};
+
+const RETRY_AFTER: Duration = Duration::from_millis(250);
+
+const FETCHES_IDS: &str = "it fetches the ids of old blocks, which protocol 4 needs";
+const LOST_IDS: &str = "protocol 4 needs the ids of old blocks, which this validator has lost, and there is no other one: restore a backup";
+
+/// Adds the past to the store of one node.
+pub(crate) struct Past<'a> {
+    store: &'a dyn Store,
+    history: &'a History,
+    /// Whether this node is the only validator.
+    is_alone: bool,
+}
+
+impl<'a> Past<'a> {
+    pub(crate) fn of(node: &'a Node, history: &'a History) -> Self {
+        let own = node.member_key.public();
+        let is_alone = history.epoch().set.validators().iter().all(|it| it.member_key == own);
+        Self { store: &*node.store, history, is_alone }
+    }
+
+    /// Adds the past if the next block needs it. Returns what the node has to wait for, if anything.
+    pub(crate) fn try_add(&self) -> Result<Option<String>, Failure> {
+        let (store, (tip, state)) = (self.store, self.store.tip());
+        if !self.history.rules().commits_to_past() || state.blocks().is_some() {
+            return Ok(None);
+        }
+        let add = || -> Result<bool, StoreError> {
+            let tree = store.block_tree();
+            tree.catch_up(store)?;
+            if tree.size()? < tip.height.0 {
+                return Ok(false);
+            }
+            cairn_store::add_past(store).map(|()| true)
+        };
+        match block_in_place(add) {
+            Ok(true) => Ok(None),
+            Ok(false) if self.is_alone => Err(Failure::new(ExitCode::Corrupt, LOST_IDS)),
+            Ok(false) => Ok(Some(FETCHES_IDS.to_owned())),
+            Err(error @ StoreError::Damaged { .. }) if self.is_alone => Err(store_failure(error)),
+            Err(error)
+                if error.is_transient()
+                    || matches!(error, StoreError::Full { again: true, .. }) =>
+            {
+                Ok(Some(format!("it reads all rows for protocol 4: {error}")))
+            }
+            Err(error) => Err(store_failure(error)),
+        }
+    }
+
+    /// Tries until it has succeeded, and reports why it waits. A [`Repair`] must run meanwhile.
+    pub(crate) async fn add(
+        &self,
+        source: &dyn BlockSource,
+        report: impl Fn(String),
+    ) -> Result<(), Failure> {
+        let mut is_logged = false;
+        while let Some(why) = self.try_add()? {
+            if !std::mem::replace(&mut is_logged, true) {
+                tracing::warn!(target: LOG_TARGET, %why, "protocol 4 cannot begin here yet");
+            }
+            report(why);
+            sleep(RETRY_AFTER).await;
+            let (set, height) = (&self.history.epoch().set, self.store.tip().0.height);
+            // The next attempt finds out whether ids are still missing.
+            let _ = block_tree::complete(self.store, source, set, height).await;
+        }
+        Ok(())
+    }
+
+    /// The same for a validator, whose own repairs begin only with its chain.
+    pub(crate) async fn add_while_repairing(
+        &self,
+        repair: Repair,
+        report: impl Fn(String),
+    ) -> Result<(), Failure> {
+        let source = Arc::clone(&repair.source);
+        tokio::select! {
+            added = self.add(&*source, report) => added,
+            () = repair.run() => unreachable!("repairs go on until they are dropped"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use cairn_chain::fetch::Fetch;
+    use cairn_ledger::{
+        block::Block,
+        encoding::Writer,
+        ids::{Height, Peer},
+    };
+    use cairn_mesh::AskError;
+    use cairn_store::{memory::MemoryStore, testing::Federation};
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    /// A validator that has one block, and no ids.
+    struct Holder(Arc<Block>);
+
+    #[async_trait::async_trait]
+    impl BlockSource for Holder {
+        fn reachable(&self) -> Vec<Peer> {
+            vec![1]
+        }
+
+        async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
+            let Fetch::Blocks(..) = request else { return Err(AskError::Silent(peer)) };
+            let mut writer = Writer::default();
+            writer.bytes(&self.0.encode(4));
+            Ok(writer.finish().into())
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_validator_repairs_blocks_while_it_waits_and_a_single_one_does_not_wait() {
+        let (federation, upgraded) = (Federation::new(4), Federation::newest(4));
+        let memory = Arc::new(MemoryStore::new(&federation.genesis));
+        let store: Arc<dyn Store> = Arc::<MemoryStore>::clone(&memory);
+        let [_, _, last] = [(); 3].map(|()| federation.commit(&*store, &[]));
+        store.prune(Height(2)).unwrap();
+        memory.faults.write().damaged = vec![Height(3)];
+        let history = History::founded(&upgraded.genesis);
+        let past = |is_alone| Past { store: &*store, history: &history, is_alone };
+        assert_eq!(past(true).try_add().unwrap_err().message, LOST_IDS);
+
+        let (repaired, voters) =
+            (Arc::new(Notify::new()), Arc::new(History::founded(&federation.genesis)));
+        let written = Arc::clone(&repaired);
+        let repair = Repair {
+            source: Arc::new(Holder(last)),
+            store: Arc::clone(&store),
+            write: Arc::new(move |_| {
+                written.notify_one();
+                Ok(())
+            }),
+            history: Box::new(move || Arc::clone(&voters)),
+            log: cairn_chain::repair::log,
+        };
+        let waiting = past(false);
+        tokio::select! {
+            added = waiting.add_while_repairing(repair, drop) => panic!("it lacks ids: {added:?}"),
+            () = repaired.notified() => {}
+        }
+    }
+}
