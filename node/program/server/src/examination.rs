@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cairn_api::server::Expiry;
-use cairn_api_types::attention::Attention;
+use cairn_api_types::attention::{Attention, Cause};
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_query::Query;
@@ -190,8 +190,13 @@ fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
         let links = registry.links(view);
         links.iter().filter_map(|it| Attention::of_link(&it.name, it.state)).collect::<Vec<_>>()
     });
+    let ids = cairn_pruning::lacks_ids_because(&*opened.store, &opened.history);
+    let ids = ids.map(|why| Attention::new(Cause::HistoryAtRisk, why));
     // The registry cannot be read while a block of it is damaged, which is a finding already.
-    is_full.then(Attention::disk_full).into_iter().chain(frozen.unwrap_or_default()).collect()
+    ids.into_iter()
+        .chain(is_full.then(Attention::disk_full))
+        .chain(frozen.unwrap_or_default())
+        .collect()
 }
 
 #[cfg(test)]

@@ -68,6 +68,16 @@ pub struct Round {
     pub is_next_scarce: bool,
 }
 
+/// Why a node gives no digests, if it has lost the ids of pruned blocks. No stored block can bring them back.
+pub fn lacks_ids_because(store: &dyn Store, history: &History) -> Option<String> {
+    let Height(pruned_to) = store.pruned_to();
+    let lacks_ids =
+        history.rules().commits_to_past() && store.block_tree().size().ok()? < pruned_to;
+    lacks_ids.then(|| format!(
+        "this node gives no digests, because its file `block-tree` lacks ids of the pruned blocks up to {pruned_to}: start it and a validator that has them, or else move its data directory away and restore a backup"
+    ))
+}
+
 /// Prunes one store.
 pub struct Pruner {
     store: Arc<dyn Store>,
@@ -143,6 +153,8 @@ impl Pruner {
                 None => format!("this node lacks the blocks up to {pruned_to}, too few validators have them, and it knows no backup: {REMEDY}"),
             })
         });
+        let at_risk_because =
+            at_risk_because.or_else(|| lacks_ids_because(&*self.store, facts.history));
         self.set_cut_off(cut_off_because);
         self.metrics.pruned_height.set(value_of(pruned_to.0));
         self.metrics.pruning_held_blocks.set(value_of(held.unwrap_or(0)));

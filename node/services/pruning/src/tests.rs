@@ -132,3 +132,29 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
         assert_eq!(held, Some((10 - expected, "a sink".to_owned())));
     }
 }
+
+#[test]
+fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
+    let federation = Federation::newest(4);
+    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let range =
+        StoredRange { prunes: false, after: Height(0), last: Height(2), block: BlockId::default() };
+    let facts = Facts {
+        history: &history,
+        ranges: vec![(1, range), (2, range), (3, range)],
+        all_answered: true,
+        is_observer: false,
+        holds: &|_| Vec::new(),
+    };
+    for has_ids in [true, false] {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::new(&federation.genesis));
+        (0..3).for_each(|_| drop(federation.commit(&*store, &[])));
+        if has_ids {
+            store.block_tree().catch_up(&*store).unwrap();
+        }
+        store.prune(Height(2)).unwrap();
+        let pruner = Pruner::new(store, chain, None, Arc::new(Metrics::new())).unwrap();
+        let why = pruner.round(&facts).status.unwrap().at_risk_because.unwrap_or_default();
+        assert_eq!(why.contains("`block-tree`"), !has_ids, "{why}");
+    }
+}
