@@ -15,7 +15,7 @@ use crate::{
     cores::{Cores, OneCore},
     election::Electorate,
     encoding::DecodeError,
-    erasure::{Claims, FalseMark, Mark},
+    erasure::{Claims, Erasable, FalseMark, Mark},
     execution::{Candidate, Decisions, committed, decide_at},
     federation::FederationTip,
     genesis::Genesis,
@@ -144,6 +144,11 @@ impl Audit {
     /// The marks that name an erasure above the last block. While there is one, missing data is unexplained.
     pub fn open_marks(&self) -> impl Iterator<Item = (Place, Mark)> {
         self.claims.open()
+    }
+
+    /// The transactions that lack their data, although no erasure up to the last block covers them.
+    pub fn unproven(&self) -> impl Iterator<Item = (Place, &Erasable)> {
+        self.claims.unproven()
     }
 
     /// The rules of the next block.

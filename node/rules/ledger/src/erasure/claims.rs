@@ -1,15 +1,13 @@
 //! Compares marks with the erasures that the chain has committed.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use super::{Erasable, Erasure, Mark};
+use super::{Erasable, Erasure, ErasureSet, Mark};
 use crate::{
     block::{Block, Header, Place},
     execution::Outcome,
     ids::{Height, PublicKey},
+    protocol::Protocol,
     recovery::is_recovery,
     transaction::{Declaration, Parsed, parse_stored},
 };
@@ -58,6 +56,13 @@ impl Block {
     }
 }
 
+impl Protocol {
+    /// Whether readers demand a committed erasure for each mark, also for one that reaches across a recovery.
+    pub fn proves_all_marks(self) -> bool {
+        self.includes(Self::V4)
+    }
+}
+
 /// A mark that no committed erasure proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -74,14 +79,16 @@ pub struct FalseMark {
 /// Checks all marks of a chain that is read from its first block on.
 ///
 /// A restore to an earlier height keeps data erased, and its recovery takes back the erasure. So a mark is
-/// *abandoned* instead of false if a recovery lies between its block and the one that it names.
+/// *abandoned* instead of false if a recovery lies between its block and the one that it names. Any erasure that
+/// covers its transaction proves such a mark, so members prove it by erasing again.
 #[derive(Clone, Debug, Default)]
 pub struct Claims {
-    erasures: HashMap<Mark, CommittedErasure>,
+    erasures: ErasureSet,
     /// By the height of the erasure that they name.
     open: BTreeMap<Height, Vec<(Place, Mark, Erasable)>>,
     last_recovery: Height,
-    abandoned: usize,
+    /// The transactions whose marks name a block without their erasure, after a recovery.
+    abandoned: Vec<(Place, Erasable)>,
 }
 
 impl Claims {
@@ -94,7 +101,7 @@ impl Claims {
         if is_recovery(&block.header) {
             self.last_recovery = height;
         }
-        self.erasures.extend(block.erasures().into_iter().map(|it| (it.mark, it)));
+        self.erasures.add(block.erasures());
         for (index, mark) in block.marks() {
             let place = Place { height, index };
             let transaction = Erasable::at(block, index).map_err(|_| FalseMark { place, mark })?;
@@ -102,11 +109,11 @@ impl Claims {
         }
         while let Some(due) = self.open.first_entry().filter(|it| *it.key() <= height) {
             for (place, mark, transaction) in due.remove() {
-                if !self.erasures.get(&mark).is_some_and(|it| it.proves(mark, &transaction)) {
+                if !self.erasures.covering(&transaction).any(|it| it == mark) {
                     if place.height >= self.last_recovery {
                         return Err(FalseMark { place, mark });
                     }
-                    self.abandoned += 1;
+                    self.abandoned.push((place, transaction));
                 }
             }
         }
@@ -119,12 +126,19 @@ impl Claims {
         all.filter(|(place, _)| place.height >= self.last_recovery)
     }
 
-    /// The number of abandoned marks, which nothing proves.
+    /// The number of abandoned marks that no erasure proves.
     pub fn abandoned(&self) -> usize {
-        self.abandoned + self.open.values().flatten().count() - self.open().count()
+        self.unproven().filter(|(place, _)| place.height < self.last_recovery).count()
+    }
+
+    /// The transactions with an open or abandoned mark that no erasure so far covers.
+    pub fn unproven(&self) -> impl Iterator<Item = (Place, &Erasable)> {
+        let open = self.open.values().flatten().map(|(place, _, it)| (*place, it));
+        let all = self.abandoned.iter().map(|(place, it)| (*place, it)).chain(open);
+        all.filter(|(_, it)| self.erasures.covering(it).next().is_none())
     }
 
     pub(crate) fn erasures(&self) -> usize {
-        self.erasures.len()
+        self.erasures.all().len()
     }
 }

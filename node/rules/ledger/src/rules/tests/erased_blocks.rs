@@ -261,6 +261,25 @@ fn a_recovery_abandons_the_marks_that_reach_across_it() {
 }
 
 #[test]
+fn any_erasure_that_covers_its_transaction_proves_an_abandoned_mark() {
+    let made = named(json!(null));
+    let asset = id(&made);
+    // The mark names a block without an erasure, or one after the last.
+    for height in [2, 9] {
+        for (target, unproven) in [(asset, 0), (LONGEST.erasure, 1)] {
+            let again = election(vec![Target::new(target, target)]);
+            let mut all = blocks(3, &[vec![made.clone()], vec![made.clone()], again]);
+            all[1].header.federation.as_mut().unwrap().extension = crate::recovery::MARK;
+            all[0].erase(0, Mark { height: Height(height), ..LONGEST }).unwrap();
+            let mut claims = crate::erasure::Claims::default();
+            all.iter().for_each(|block| claims.note(block).unwrap());
+            let counts = (claims.erasures(), claims.abandoned(), claims.unproven().count());
+            assert_eq!(counts, (1, unproven, unproven), "{height}");
+        }
+    }
+}
+
+#[test]
 fn data_that_a_leaf_or_the_rules_need_stays() {
     let registration = |name| build::registration(name, &public(50), Height(0), &key(129)).unwrap();
     assert_eq!(blocks(2, &[vec![registration("nobody")]])[0].erase(0, LONGEST), Ok(true));
