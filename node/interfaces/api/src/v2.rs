@@ -84,6 +84,7 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/accounts/{key}/statement", get(accounts::statement)),
         ("/api/v2/accounts/{key}/escrows", get(accounts::escrows)),
         ("/api/v2/erasures", get(erasures::list)),
+        ("/api/v2/erasures/unproven", get(erasures::unproven)),
         ("/api/v2/erasures/{id}", get(erasures::one)),
         ("/api/v2/erasure-plans", post(erasures::plan)),
         ("/api/v2/links", get(links::list)),

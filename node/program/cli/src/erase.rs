@@ -1,6 +1,7 @@
 //! `cairn erase`: shows what an erasure removes, asks, and commits it or votes for it.
 
 mod preview;
+mod unproven;
 
 use std::{
     collections::BTreeSet,
@@ -50,6 +51,9 @@ pub(super) struct Arguments {
     /// A file with ids of transactions, one a line, or the output of an import; - is stdin
     #[arg(long, value_name = "FILE", group = "what")]
     file: Option<PathBuf>,
+    /// The transactions that lack their data because of an erasure that a restore has taken back
+    #[arg(long, group = "what", conflicts_with_all = ["transactions", "asset", "file"])]
+    unproven: bool,
     /// Erase only on this ground [default: the first one of the class that holds]
     #[arg(long, ignore_case = true, value_parser = ["issuer", "owner", "administrator", "retention"])]
     ground: Option<String>,
@@ -85,6 +89,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let request = arguments.request(&client, &keys)?;
     let plan = client.library().plan_erasure(&request).map_err(failure)?;
     preview::check(&plan)?;
+    if arguments.unproven {
+        unproven::check(&plan)?;
+    }
     if let Some(shard) = client.library().shard_name().filter(|_| !arguments.asset.is_empty()) {
         note!(
             "this erases on {shard} alone: cairn asset history shows the transactions on other shards"
@@ -130,6 +137,9 @@ impl Arguments {
     fn request(&self, client: &Client, keys: &[SigningKey]) -> Result<PlanRequest, Failure> {
         let mut ids = self.file.as_deref().map(read_ids).transpose()?.unwrap_or_default();
         ids.extend(&self.transactions);
+        if self.unproven {
+            ids.extend(unproven::ids(client)?);
+        }
         if ids.len() > PLAN_TRANSACTIONS_MAX {
             return Err(Failure::general(format!(
                 "these are {} transactions, and one command erases at most {PLAN_TRANSACTIONS_MAX}: divide the list",

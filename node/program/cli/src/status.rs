@@ -156,6 +156,7 @@ fn cells(status: &Json) -> Vec<String> {
     for field in ["no_election_because", "observers_problem", "links_problem"] {
         cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }
+    cells.extend(status["erasure"]["problem"].as_str().map(|why| format!("(erasure: {why})")));
     let pruning =
         serde_json::from_str::<cairn_api_types::PruningStatus>(&status["pruning"].to_string());
     cells.extend(pruning.map(|it| format!("({it})")));

@@ -73,6 +73,15 @@ impl Catalog {
         first.map(|slot| self.erasures[&slot].erasure.mark)
     }
 
+    /// Whether any erasure covers a transaction.
+    pub(crate) fn covers(&self, it: &Erasable) -> bool {
+        let names = match it {
+            Erasable::Committed { id, .. } => std::slice::from_ref(id),
+            Erasable::Refused { names, .. } => names.as_slice(),
+        };
+        self.cover(names, it).is_some()
+    }
+
     /// Erases all that is covered, and adds it to `copies`. Returns how many transactions still had data.
     pub(crate) fn erase_in(
         &self,

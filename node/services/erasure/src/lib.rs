@@ -5,6 +5,7 @@
 //! | `scan` | reads each block once, for erasures, refused copies and marks |
 //! | `catalog` | the erasures, and where the copies of their targets are |
 //! | `marks` | checks peers' *marks*, which claim that a transaction was erased, and erases a repaired block before it is stored |
+//! | `unproven` | lists the marks that the node keeps without proof after a recovery |
 //! | `work` | has the store and then the other holders purge the copies |
 //! | `retention` | declares the erasures that the periods of classes call for |
 //! | `handover` | gives the ids of what expires to a validator that has skipped their blocks |
@@ -28,6 +29,7 @@ mod scan;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod unproven;
 mod work;
 
 use std::{collections::HashMap, path::PathBuf, sync::Arc};

@@ -1,8 +1,8 @@
 //! A mark in a block from a peer is a claim, until a committed erasure proves it. A block with a false mark
 //! counts as damaged, and only a copy whose marks are all proven or abandoned replaces it.
 //!
-//! A restore to an earlier height leaves *abandoned* marks, whose erasures the chain has taken back. They cannot
-//! be proven, so the node keeps them only if no peer has a better copy.
+//! A restore to an earlier height leaves *abandoned* marks, whose erasures the chain has taken back. Only a new
+//! erasure proves them. Until then the node keeps them if no peer has a better copy, and lists them as unproven.
 //!
 //! A block passes from `unchecked` to `claims`, and with a false mark on to `hidden` in the notes. It enters each
 //! before it leaves the one before. Until it has left them all, the node certifies no read.
@@ -21,14 +21,14 @@ use cairn_ledger::{
 };
 use cairn_store::StoreError;
 
-use crate::{Eraser, LOG_TARGET, catalog::FIRST, scan::Scan};
+use crate::{Eraser, LOG_TARGET, catalog::FIRST, scan::Scan, unproven::unproven_block};
 
 /// A mark that names a later block is false once the node has been current for this long.
 const CURRENT_FOR: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 });
 
 /// How long peers are asked for a block without abandoned marks, and for how many blocks at a time.
 const ASKED_FOR: Duration = Duration::from_secs(8);
-const DOUBTED_MAX: usize = 64;
+pub(crate) const DOUBTED_MAX: usize = 64;
 
 /// The marks of one block that name erasures which are not known.
 pub(crate) struct Claim {
@@ -46,6 +46,11 @@ pub struct ProvenMarks {
 }
 
 impl Scan {
+    /// Has the marks of a block decided once the block `needs` is read.
+    pub(crate) fn claim(&mut self, height: Height, needs: Height) {
+        self.claims.insert(height, Claim { needs, since: Stopwatch::start() });
+    }
+
     /// Why an unproven mark may affect a read of the blocks after one height and up to another.
     fn doubt(&self, after: Height, to: Height) -> Option<String> {
         let is_read = |height: &Height| after < *height && *height <= to;
@@ -81,8 +86,12 @@ impl Eraser {
         height: Height,
         timeout: Duration,
     ) -> Result<ProvenMarks, String> {
-        let pruned_to = self.store.pruned_to();
+        let (pruned_to, rules) = (self.store.pruned_to(), self.query.history().rules());
         let check = |scan: &Scan| {
+            let unproven = scan.unproven.keys().find(|it| pruned_to < **it && **it <= height);
+            if let Some(block) = unproven.filter(|_| rules.proves_all_marks()) {
+                return Err(unproven_block(*block));
+            }
             let proven = ProvenMarks { unproven_repairs: scan.unproven_repairs };
             scan.doubt(pruned_to, height).map_or(Ok(proven), Err)
         };
@@ -164,17 +173,19 @@ impl Eraser {
     }
 
     pub(crate) fn check_marks(&self, block: &Block) {
+        let height = block.header.height;
+        let is_accepted = self.scan.lock().notes.abandoned.contains(height);
+        self.note_unproven(block, is_accepted);
+        if is_accepted {
+            return;
+        }
         // A restore excuses a mark only until its erasure is known, and the scan may not have come to that yet.
         let excused = block.marks().filter(|(_, mark)| {
             self.restored.contains_key(&mark.erasure) && mark.height <= self.query.height()
         });
         if let Some(needs) = excused.chain(self.unproven(block)).map(|(_, mark)| mark.height).max()
         {
-            let claim = Claim { needs, since: Stopwatch::start() };
-            let (height, mut scan) = (block.header.height, self.scan.lock());
-            if scan.notes.abandoned.after(Height(height.0 - 1)) != Some(height) {
-                scan.claims.insert(height, claim);
-            }
+            self.scan.lock().claim(height, needs);
         }
     }
 
@@ -228,6 +239,7 @@ impl Eraser {
         }
         tracing::warn!(target: LOG_TARGET, height = height.0, transactions = unproven.len(), "a block has a mark that no erasure covers: it is fetched again");
         if unproven.iter().all(|(_, mark)| self.is_abandoned(height, mark)) {
+            self.note_unproven(block, true);
             self.scan.lock().doubted.insert(height, (Stopwatch::start(), Arc::clone(block)));
         } else {
             self.metrics.erasure_false_marks.inc();
@@ -247,10 +259,22 @@ impl Eraser {
         self.query.history().recoveries().iter().any(|it| block < *it && *it <= mark.height)
     }
 
+    /// Whether the restore that made this directory has left a mark. It has not checked one that reaches across a
+    /// recovery among its own blocks.
+    pub(crate) fn is_restored(&self, block: Height, mark: &Mark) -> bool {
+        self.restored.get(&mark.erasure).is_some_and(|last| {
+            block <= *last && !self.is_abandoned(block, &Mark { height: *last, ..*mark })
+        })
+    }
+
     fn unproven(&self, block: &Block) -> Vec<(u32, Mark)> {
         let is_proven = |index: u32, mark: Mark| {
-            let is_restored =
-                self.restored.get(&mark.erasure).is_some_and(|last| block.header.height <= *last);
+            let is_restored = self.is_restored(block.header.height, &mark);
+            if self.is_abandoned(block.header.height, &mark)
+                && Erasable::at(block, index).is_ok_and(|it| self.catalog.read().covers(&it))
+            {
+                return true;
+            }
             if let Some(known) = self.catalog.read().get(&mark.erasure) {
                 // After a restore, the chain may commit the same erasure in another block.
                 let mark = if is_restored { known.erasure.mark } else { mark };

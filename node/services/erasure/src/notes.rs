@@ -84,6 +84,10 @@ impl Heights {
         self.0.extend((word != 0).then_some((height / 64, word)));
     }
 
+    pub(crate) fn contains(&self, Height(height): Height) -> bool {
+        self.0.get(&(height / 64)).is_some_and(|word| word & (1 << (height % 64)) != 0)
+    }
+
     pub(crate) fn add_all(&mut self, other: &Self) {
         other.0.iter().for_each(|(at, word)| *self.0.entry(*at).or_default() |= word);
     }

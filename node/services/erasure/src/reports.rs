@@ -156,9 +156,14 @@ impl Eraser {
             .ok_or_else(|| StoreError::Pruned { to: self.store.pruned_to() })
     }
 
-    /// Also sets the gauges. `None` while the chain has no erasure.
+    /// Also sets the gauges. `None` while the chain has no erasure and no unproven mark.
     pub(crate) fn progress(&self) -> Option<ErasureProgress> {
-        (!self.catalog.read().erasures.is_empty()).then_some(())?;
+        let unproven = self.unproven_problem();
+        let has_erasures = !self.catalog.read().erasures.is_empty();
+        if !has_erasures {
+            let scanned = self.scan.lock().notes.scanned;
+            return unproven.map(|it| ErasureProgress { scanned, pending: 0, problem: Some(it) });
+        }
         let (Undone { from, late }, problem) = self.undone();
         let pending =
             self.catalog.read().erasures.range(from..).count() + late.range(..from).count();
@@ -169,7 +174,11 @@ impl Eraser {
         let waited = oldest.into_iter().chain(blocked).map(|it| it.elapsed().as_secs()).max();
         self.metrics.erasures_pending.set(value_of(pending));
         self.metrics.erasure_pending_seconds.set(value_of(waited.unwrap_or(0)));
-        Some(ErasureProgress { scanned: scan.notes.scanned, pending, problem })
+        Some(ErasureProgress {
+            scanned: scan.notes.scanned,
+            pending,
+            problem: problem.or(unproven),
+        })
     }
 
     /// The erasures that are not carried out, and the obstacle if there is one. Work moves from the store's

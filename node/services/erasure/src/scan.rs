@@ -10,7 +10,7 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::{Block, Place},
-    erasure::{CommittedErasure, refused_names},
+    erasure::{CommittedErasure, Erasable, refused_names},
     ids::{Height, TransactionId},
 };
 use cairn_store::{Located, StoreError};
@@ -60,6 +60,11 @@ pub(crate) struct Scan {
     pub(crate) distrusted: BTreeSet<Height>,
     /// Those of them with only abandoned marks, and the node's own copies.
     pub(crate) doubted: BTreeMap<Height, (Stopwatch, Arc<Block>)>,
+    /// By their blocks, the transactions whose marks the node keeps although no erasure covers them.
+    pub(crate) unproven: BTreeMap<Height, Vec<Erasable>>,
+    /// When the node last reminded of them, and the last of their blocks for which it then asked its peers.
+    pub(crate) reminded: Option<Stopwatch>,
+    pub(crate) asked_to: Height,
     /// By a period, the file with the pruned block that expires next, which each round looks at.
     pub(crate) next_expiring: BTreeMap<u64, Arc<ExpiringFile>>,
     /// The last block in the saved notes.
@@ -113,6 +118,7 @@ impl Scan {
             || self.blocked_since.is_some()
             || !self.doubted.is_empty()
             || !self.claims.is_empty()
+            || self.reminded.is_some()
             || !self.notes.expiring.is_empty()
     }
 }
@@ -130,6 +136,7 @@ impl Eraser {
     /// Reads blocks for a short time. Returns whether more can be read at once.
     pub(crate) fn scan_round(&self, is_current: bool) -> bool {
         let (read, located) = (self.read_blocks(), self.locate_targets());
+        self.review_unproven();
         self.review_claims(is_current);
         let has_more = matches!(read, Ok(true));
         self.scan.lock().problem = read.and(located).err().map(|error| error.to_string());
@@ -233,6 +240,8 @@ impl Eraser {
         }
         if is_notable {
             self.check_marks(block);
+        } else {
+            self.scan.lock().unproven.remove(&height);
         }
         self.note_expiring(block)?;
         let scan = &mut *self.scan.lock();

@@ -437,6 +437,60 @@ fn an_erasure_that_a_restore_has_abandoned_can_be_repeated() {
     assert_eq!(Vec::from_iter(block.marks()), [(0, mark)]);
 }
 
+#[tokio::test]
+async fn a_mark_that_a_restore_has_left_is_unproven_until_a_new_erasure_or_the_data_comes() {
+    for is_erased_again in [true, false] {
+        let name = format!("unproven-{is_erased_again}");
+        let mut world = World::new(&name, &json!({"by": ["issuer"]}));
+        let ann = world.order("Ann Lee");
+        let whole = world.commit(&ann.bytes);
+        let lost = Mark { erasure: TransactionId([9; 32]), height: Height(99), time_ms: 99_000 };
+        let mut marked = Block::clone(&whole);
+        marked.erase(0, lost).unwrap();
+        world.put(&marked);
+        fs::write(world.data.join("later-erasures"), format!("{} 2\n", lost.erasure)).unwrap();
+        world.restart();
+        world.work();
+        assert_eq!(world.eraser.unproven_targets()[0].transaction_id, ann.id);
+        let problem = world.eraser.progress().unwrap().problem.unwrap();
+        assert!(problem.contains("cairn erase --unproven"), "{problem}");
+        assert!(world.doubt(2).await.contains("cairn erase --unproven"));
+        assert_eq!(world.doubt(1).await, "");
+
+        world.eraser.remind_of_unproven();
+        world.work();
+        assert_eq!(world.eraser.metrics.erasure_false_marks.get(), 1);
+        assert!(world.eraser.store.damaged().is_empty() && world.host.submitted.lock().is_empty());
+
+        if is_erased_again {
+            world.erase(Ground::Issuer, ann.id);
+        } else {
+            world.eraser.store.distrust(Height(2));
+            world.eraser.repair(&whole).unwrap();
+        }
+        world.work();
+        assert!(world.eraser.unproven_targets().is_empty());
+        assert_eq!(world.eraser.progress().and_then(|it| it.problem), None);
+        assert_eq!(world.doubt(2).await, "");
+    }
+}
+
+#[tokio::test]
+async fn peers_are_asked_again_for_a_block_whose_mark_was_accepted() {
+    let world = World::new("asked-again", &json!({"by": ["issuer"]}));
+    let mut marked = Block::clone(&world.commit(&world.order("Ann Lee").bytes));
+    let lost = Mark { erasure: TransactionId([9; 32]), height: Height(99), time_ms: 99_000 };
+    marked.erase(0, lost).unwrap();
+    world.put(&marked);
+    world.eraser.scan.lock().notes.abandoned.insert(Height(2));
+    world.work();
+    assert!(world.eraser.store.damaged().is_empty());
+    assert!(world.doubt(2).await.contains("cairn erase --unproven"));
+    world.eraser.remind_of_unproven();
+    world.scan();
+    assert_eq!(world.eraser.store.damaged(), [Height(2)]);
+}
+
 #[test]
 fn data_of_pruned_blocks_is_erased_when_its_period_has_ended() {
     let mut world = World::new("pruned-retention", &json!({"retention_seconds": 1}));

@@ -10,7 +10,9 @@ use axum::{
 };
 use cairn_api_types::{
     Page, Problem,
-    erasures::{ConfirmationRequest, ErasureEntry, ErasurePlan, ErasureStatus, PlanRequest},
+    erasures::{
+        ConfirmationRequest, ErasureEntry, ErasurePlan, ErasureStatus, ErasureTarget, PlanRequest,
+    },
     schema,
 };
 use cairn_base::text::bare;
@@ -87,6 +89,43 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     }
     let last = items.last().filter(|_| has_more);
     let next_cursor = last.map(|it| Cursor { as_of, mark: it.id.0.to_vec() }.text(&scope));
+    Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
+}
+
+/// Transactions with an unproven mark
+///
+/// The transactions that lack their data on this node, although no committed erasure covers them. A restore to an
+/// earlier block leaves them, and a new erasure proves them. The list is in the order of the ids.
+#[utoipa::path(
+    get,
+    path = "/api/v2/erasures/unproven",
+    operation_id = "list_unproven_marks",
+    tag = "erasures",
+    params(
+        ("limit" = Option<u64>, Query, description = "Maximum number of rows in a page", minimum = 1, maximum = 1000),
+        ("cursor" = Option<schema::Cursor>, Query, description = "`next_cursor` of the previous page, with the same query"),
+    ),
+    responses((status = 200, description = "A page", body = Page<ErasureTarget>), CommonFailures),
+)]
+pub(super) async fn unproven(State(api): ApiState, uri: Uri) -> Response {
+    respond(unproven_page(&api, &uri).await)
+}
+
+async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = QueryParameters::ask(api, uri, &["limit", "cursor"]).await?;
+    let scope = CursorScope::to(api.query.genesis().chain(), "unproven", &parameters);
+    let cursor = Cursor::of(&parameters, &scope, None)?;
+    let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
+    let after = cursor.map(|it| it.mark.try_into().map(TransactionId)).transpose();
+    let (after, most) = (after.map_err(|_| ApiError::Cursor)?, parameters.limit()?);
+    let (eraser, _) = api.erasing(as_of).await?;
+    let mut items = eraser.unproven_targets();
+    items.retain(|it| after.is_none_or(|after| it.transaction_id > after));
+    let has_more = items.len() > most;
+    items.truncate(most);
+    let last = items.last().filter(|_| has_more);
+    let next_cursor =
+        last.map(|it| Cursor { as_of, mark: it.transaction_id.0.to_vec() }.text(&scope));
     Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 

@@ -114,6 +114,7 @@ const SEARCHES: [&str; 8] = [
         accounts::statement,
         accounts::escrows,
         erasures::list,
+        erasures::unproven,
         erasures::one,
         erasures::plan,
         super::links::list,

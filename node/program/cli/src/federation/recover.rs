@@ -272,7 +272,7 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     port.put("/recovery", text_of(&document).as_bytes())?;
     let height = document.height.next();
     let block = document.block().map_err(Failure::general)?.header.id();
-    wait_for_quorum(port).map_err(|why| {
+    let status = wait_for_quorum(port).map_err(|why| {
         Failure::general(format!(
             "the recovery {height}:{block} is stored and belongs in every trust file, and there is still no quorum: {why}; if validators have other keys than the document names, recover again: that gives them new ones"
         ))
@@ -286,6 +286,7 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
             ),
         ),
     ];
+    fields.extend(status.erasure.and_then(|it| it.problem).map(|why| ("erasure", why)));
     let without = document.terms().into_iter().flat_map(|terms| &terms.without);
     fields.extend(without.map(|name| {
         ("next", format!("if {name} is gone for good: cairn federation propose remove {name} --key member.key"))
@@ -294,14 +295,14 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
 }
 
 /// The error is the validator's last reason.
-fn wait_for_quorum(port: &AdminPort<'_>) -> Result<(), String> {
+fn wait_for_quorum(port: &AdminPort<'_>) -> Result<NodeStatus, String> {
     let waited = Stopwatch::start();
     loop {
         let status = port.get("/status").map_err(|failure| failure.message)?.0;
         let status: NodeStatus =
             serde_json::from_slice(&status).map_err(|error| error.to_string())?;
-        match status.no_quorum_because {
-            None => return Ok(()),
+        match status.no_quorum_because.clone() {
+            None => return Ok(status),
             Some(why) if waited.elapsed() > QUORUM_WITHIN => return Err(why),
             Some(_) => std::thread::sleep(Duration::from_millis(200)),
         }

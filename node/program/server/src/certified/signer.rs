@@ -113,8 +113,9 @@ impl ReadSigner {
         let results = self.results.read().clone();
         let results =
             results.ok_or_else(|| Uncertified::Unavailable("it does not serve".to_owned()))?;
-        // No mark changes the state, so a node that still fetches old blocks signs such a read.
-        let has_data = read.question.parameter("source") != Some("state");
+        // No mark changes the state or the validators, so a node that still fetches old blocks signs such a read.
+        let has_data = read.question.parameter("source") != Some("state")
+            && read.question.path() != "/api/v2/validators";
         let proven_marks = move || async move {
             match has_data && !is_planted("signer-believes-marks") {
                 true => self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some),

@@ -1,0 +1,37 @@
+//! `cairn erase --unproven`: finds the transactions that lack their data without a committed erasure.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    Query, TransactionId,
+    api::erasures::{ErasurePlan, ErasureTarget, PLAN_TRANSACTIONS_MAX},
+};
+
+use crate::context::client::{Client, failure};
+
+/// As many as one plan takes. Members whose validators have the same marks get the same ids.
+pub(super) fn ids(client: &Client) -> Result<Vec<TransactionId>, Failure> {
+    let query = Query::new().page_size(1000);
+    let pages = client.library().pages::<ErasureTarget>("/api/v2/erasures/unproven", query);
+    let listed = pages.items().take(PLAN_TRANSACTIONS_MAX + 1);
+    let ids: Result<Vec<_>, _> = listed.map(|it| it.map(|it| it.transaction_id)).collect();
+    let mut ids = ids.map_err(failure)?;
+    if ids.len() > PLAN_TRANSACTIONS_MAX {
+        ids.truncate(PLAN_TRANSACTIONS_MAX);
+        note!(
+            "these are the first {PLAN_TRANSACTIONS_MAX} transactions: run the command again for the others"
+        );
+    }
+    Ok(ids)
+}
+
+/// Fails if the plan would remove data that still exists.
+pub(super) fn check(plan: &ErasurePlan) -> Result<(), Failure> {
+    let Some(item) = super::preview::erasable(plan).find(|it| !it.fields.is_empty()) else {
+        return Ok(());
+    };
+    let why = format!(
+        "transaction {} is listed as unproven, and a validator has its data; nothing was sent",
+        item.transaction_id
+    );
+    Err(Failure::general(why).advise("name the transactions that are to be erased by their ids"))
+}
