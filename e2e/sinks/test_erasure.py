@@ -120,7 +120,11 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
         chain.restore(backup, "--to-height", before)
         with chain.client() as restored:
             eventually(lambda: add_block(restored) > before + 4)
-        assert back_up(tmp_path / "continued")["unproven"] == 4
+        continued = tmp_path / "continued"
+        cairn("backup", "create", "--to", continued, "--admin", chain.admin_urls[0])
+        assert "in 4 of its transactions" in cairn("backup", "verify", continued, check=False).stderr
+        assert run("erase", "--unproven", "--vote", "--yes", "--wait", key=member)["transactions"] == 4
+        assert back_up(continued)["unproven"] == 0
         load(url, database, "--rewind")
         check(url, database)
         assert tables_with_the_name(database) == set()

@@ -95,7 +95,7 @@ pub(super) fn read_trusted(path: &Path) -> Result<Trusted, Failure> {
 /// The flag of the commands that verify a ledger.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Unproven {
-    /// Accept that data is missing whose erasure would lie after the last block
+    /// Accept that data is missing whose erasure would lie after the last block, or on an abandoned branch
     #[arg(long)]
     accept_unproven_erasures: bool,
 }
@@ -163,25 +163,23 @@ fn add_erased(
     trusted: &Trusted,
     fields: &mut Vec<(&'static str, String)>,
 ) -> serde_json::Value {
-    let ErasedTotals { committed, refused, erasures, abandoned } = audit.erased();
-    let later = audit.open_marks().count() as u64;
+    let ErasedTotals { committed, refused, erasures, .. } = audit.erased();
+    let (later, unproven) = (audit.open_marks().count(), trusted.unproven(audit).len());
     if committed + refused > 0 {
         let limit =
             "their ids, signatures and data were not checked again, and rest on the certificates";
         fields.push(("erased", format!("{committed} committed, {refused} refused: {limit}")));
     }
     if later > 0 {
-        let proof = if trusted.accepts_unproven {
-            "NOT PROVEN"
-        } else {
-            "as later blocks of the backup show"
-        };
+        let proof = if unproven > 0 { "NOT PROVEN" } else { "as later blocks of the backup show" };
         fields.push(("erased later", format!("{later} of them after the last block, {proof}")));
     }
-    if abandoned > 0 {
-        let why = "their erasures would lie on a branch that a recovery has abandoned";
-        fields.push(("not proven", format!("{abandoned} of them: {why}")));
+    if unproven > 0 {
+        let next = "if a restore has taken back their erasure, run `cairn erase --unproven` on the running chain";
+        fields.push((
+            "not proven",
+            format!("no committed erasure covers {unproven} of them: {next}"),
+        ));
     }
-    let unproven = abandoned + if trusted.accepts_unproven { later } else { 0 };
     json!({"committed": committed, "refused": refused, "erasures": erasures, "later": later, "unproven": unproven})
 }

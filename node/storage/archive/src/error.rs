@@ -145,6 +145,11 @@ pub enum LedgerFault {
         place.index, place.height, mark.height
     )]
     ErasureMissing { place: Place, mark: Mark },
+    #[error(
+        "lacks data that no committed erasure covers, in {count} of its transactions; the first is transaction {} of block {}",
+        first.index, first.height
+    )]
+    UnprovenMarks { first: Place, count: usize },
 
     #[error("is not the trusted chain: {0}")]
     Untrusted(TrustFault),

@@ -39,10 +39,12 @@ pub fn verify(
     scratch: Option<&Path>,
     monitor: &dyn Monitor,
 ) -> Result<Audit, Error> {
-    visit(source, (trusted, scratch), monitor, |_| Ok(()))
+    let audit = visit(source, (trusted, scratch), monitor, |_| Ok(()))?;
+    trusted.check_marks(&audit, &source.name)?;
+    Ok(audit)
 }
 
-/// Does [`verify`], and passes each valid block to a function.
+/// Does [`verify`], but accepts marks that a recovery has abandoned. Passes each valid block to a function.
 pub(crate) fn visit(
     source: &mut LedgerReader,
     (trusted, scratch): (&Trusted, Option<&Path>),

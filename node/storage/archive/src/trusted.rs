@@ -24,7 +24,7 @@ pub struct Trusted {
     /// Whether a recovery that is not confirmed is an error. Otherwise it is only shown: members
     /// restore their own backups with a genesis or a chain id, also unattended.
     is_strict: bool,
-    /// Whether data may be missing whose erasure would lie after the last block.
+    /// Whether data may be missing whose erasure would lie after the last block, or on an abandoned branch.
     pub accepts_unproven: bool,
     /// What was read ahead, also after the last block.
     pub(crate) ahead: Erasures,
@@ -81,6 +81,25 @@ impl Trusted {
             || checkpoint.is_some_and(|it| recovery.height <= it.block.height)
     }
 
+    /// The transactions that lack their data, although no erasure covers them, not even one that was read ahead.
+    pub fn unproven(&self, audit: &Audit) -> Vec<Place> {
+        let unproven =
+            audit.unproven().filter(|(_, it)| self.ahead.set.covering(it).next().is_none());
+        unproven.map(|(place, _)| place).collect()
+    }
+
+    /// Checks that the ledger `name` has no unproven mark, if its last protocol demands that. A restore does not
+    /// check this, because the members need a running chain to erase again.
+    pub(crate) fn check_marks(&self, audit: &Audit, name: &str) -> Result<(), Error> {
+        let unproven = self.unproven(audit);
+        match unproven.first() {
+            Some(&first) if audit.rules().proves_all_marks() && !self.accepts_unproven => Err(
+                Error::ledger(name, LedgerFault::UnprovenMarks { first, count: unproven.len() }),
+            ),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks a block of the ledger `name`, on which `voters` have voted.
     pub(crate) fn check(
         &self,
@@ -106,5 +125,38 @@ impl Trusted {
             return Err(Error::ledger(name, LedgerFault::UnconfirmedRecoveries(unconfirmed)));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{erasure::Mark, ids::TransactionId};
+    use cairn_store::{
+        memory::MemoryStore,
+        testing::{Federation, create, key},
+    };
+
+    use super::*;
+
+    #[test]
+    fn an_unproven_mark_fails_a_verification_from_protocol_4_on() {
+        let validators = Federation::new(1).genesis.validators().to_vec();
+        for (protocol, accepts, passes) in [(3, false, true), (4, false, false), (4, true, true)] {
+            let genesis =
+                Genesis::of_protocol(protocol, "marks".to_owned(), [7; 16], validators.clone());
+            let federation =
+                Federation { genesis: Arc::new(genesis.unwrap()), ..Federation::new(1) };
+            let store = MemoryStore::new(&federation.genesis);
+            let asset = create(&key(1), "a", &[(&[key(1).public()], 1)]);
+            let mut block = Block::clone(&federation.commit(&store, &[asset.bytes]));
+            let mark = Mark { erasure: TransactionId([9; 32]), height: Height(9), time_ms: 9000 };
+            block.erase(0, mark).unwrap();
+            let mut audit = Audit::new(Arc::clone(&federation.genesis));
+            audit.check(&block.encode(1)).unwrap();
+            let mut trusted = Trusted::of(Arc::clone(&federation.genesis));
+            trusted.accepts_unproven = accepts;
+            assert_eq!(trusted.unproven(&audit).len(), 1);
+            assert_eq!(trusted.check_marks(&audit, "ledger").is_ok(), passes, "{protocol}");
+        }
     }
 }

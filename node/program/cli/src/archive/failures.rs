@@ -122,6 +122,9 @@ fn of_ledger(fault: &LedgerFault) -> String {
         LedgerFault::ErasureMissing { .. } => format!(
             "{fault}: continue the backup or export again, or do without the proof by --accept-unproven-erasures"
         ),
+        LedgerFault::UnprovenMarks { .. } => format!(
+            "{fault}: if a restore has taken back their erasure, run cairn erase --unproven, and then continue the backup or export again; if a node has the data, make a new copy from that node; or do without the proof by --accept-unproven-erasures"
+        ),
         LedgerFault::UnconfirmedRecoveries(all) => format!("has {}", trust::how_to_confirm(all)),
         _ => fault.to_string(),
     }

@@ -31,12 +31,16 @@ fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
         format!("{unread} of these blocks cannot be read, so this list lacks what they have")
     });
     let targets = erasures.iter().flat_map(|it| &it.targets);
+    let erase_again = format!(
+        "after the recovery, run `cairn erase --unproven` to erase these transactions again, {} in all",
+        targets.clone().count()
+    );
     let classes = classes.iter().map(|(name, version)| format!("{name} version {version}"));
     let links = links.iter().map(|(name, state)| format!("{name} became {state}"));
     let all = [
         ("not restored", Some(left_out)),
         ("unknown", unread),
-        ("erased", listed(targets, "run `cairn erase` for these transactions again")),
+        ("erased", listed(targets, &erase_again)),
         ("observers", listed(&abandoned.revoked_observers, "revoke these keys again")),
         ("moves", listed(&abandoned.moves, "compare the ledgers with `cairn link check`")),
         ("links", listed(links, "vote again where the members had frozen or closed a link")),

@@ -37,6 +37,7 @@ impl<'a> Blocks<'a> {
         if is_wrong || manifest.certified > manifest.height {
             return Err(manifest_damaged(place, ManifestDefect::ContradictsBlocks));
         }
+        self.trusted.check_marks(&audit, &place.to_string())?;
         Ok(Verified { backup, audit })
     }
 }
