@@ -86,6 +86,21 @@ impl Ledger {
         Err(SinkError::Retry(faults.join("; ")))
     }
 
+    /// Whether the chain is known to be of a protocol in which a mark across a recovery needs no proof.
+    async fn accepts_abandoned_marks(&self) -> bool {
+        let Some(tip) = self.known_tip() else { return false };
+        for at in self.sources_from(0) {
+            let source = &self.sources[at];
+            if let Ok(Some(block)) = source.block_at(tip.height).await
+                && block.header.id() == tip.block
+                && let Ok(federation) = source.federation_after(&block.header).await
+            {
+                return !federation.rules().proves_all_marks();
+            }
+        }
+        false
+    }
+
     /// The CREATE of an asset or the first arrival of a voucher, from its certified block. The id proves neither
     /// an erased CREATE nor an arrival.
     pub async fn first_transaction(&self, id: TransactionId) -> Option<Parsed> {
@@ -121,7 +136,8 @@ pub(crate) struct MarkChecker {
 
 impl MarkChecker {
     /// Fails at a false mark. Returns a block with a mark that a correct source may be unable to prove: a recovery has
-    /// abandoned the erasure, or it was pruned before a copy was refused.
+    /// abandoned the erasure, or it was pruned before a copy was refused. From protocol 4 on, an abandoned mark fails
+    /// too: a correct source replaces it when the members erase again.
     pub(crate) async fn check(
         &mut self,
         ledger: &Ledger,
@@ -132,7 +148,7 @@ impl MarkChecker {
             self.known.clear();
         }
         self.add(blocks);
-        let (mut asked, mut unproven) = (HashSet::new(), None);
+        let (mut asked, mut unproven, mut abandoned) = (HashSet::new(), None, None);
         for Block { header, transactions, .. } in blocks {
             for transaction in transactions {
                 let Some(mark) = transaction.mark() else { continue };
@@ -154,13 +170,18 @@ impl MarkChecker {
                 match self.known.get(&mark) {
                     Some(erasure) if erasure.proves(mark, &erasable) => {}
                     None if is_abandoned(ledger, header.height, mark) => {
-                        unproven = Some(header.height)
+                        abandoned = Some(header.height)
                     }
                     _ => return Err(fault()),
                 }
             }
         }
-        Ok(unproven)
+        if let Some(height) = abandoned
+            && !ledger.accepts_abandoned_marks().await
+        {
+            return Err(Fault::Unproven(height));
+        }
+        Ok(abandoned.or(unproven))
     }
 
     fn add(&mut self, blocks: &[Block]) {

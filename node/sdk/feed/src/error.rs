@@ -64,7 +64,9 @@ pub(crate) enum Fault {
     Invalid(String),
     #[error("has pruned the blocks: {0}")]
     Pruned(String),
-    #[error("lacks data of block {0}, and cannot show its erasure")]
+    #[error(
+        "lacks data of block {0}, and cannot show its erasure: if a restore has taken that back, run `cairn erase --unproven`"
+    )]
     Unproven(Height),
     #[error("is on another branch of the chain")]
     OtherBranch,

@@ -122,6 +122,14 @@ impl Source {
         }
     }
 
+    /// The federation that votes on the block after a header.
+    pub(crate) async fn federation_after(&self, header: &Header) -> Result<FederationTip, Fault> {
+        match header.federation.as_ref().filter(|_| header.changes_federation()) {
+            Some(link) => self.federation(header.height, link.next).await,
+            None => self.federation_before(header).await,
+        }
+    }
+
     async fn voters_of(&self, header: &Header) -> Result<Voters, Fault> {
         let federation = self.federation_before(header).await?;
         if !header.changes_federation() && federation.follow(header, []).is_none() {

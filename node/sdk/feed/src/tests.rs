@@ -364,3 +364,18 @@ async fn data_is_missing_only_by_an_erasure_or_if_no_source_has_it_after_a_recov
     TestSink::of(&[&node, &node]).assert_reads(None, &restored).await;
     TestSink::of(&[&node, &Node::honest(&recovered)]).assert_reads(None, &recovered).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn in_protocol_4_a_mark_across_a_recovery_needs_a_new_erasure() {
+    for whole in [Chain::new(4).grown(2).recovered(), Chain::new(3).grown(2).recovered().upgraded()]
+    {
+        let erased = whole.with_erasure();
+        let mut restored = whole.clone();
+        restored.blocks[0].erase(1, erased.blocks[0].marks().next().unwrap().1).unwrap();
+        let node = Node::honest(&restored);
+        let (blocks, error) = TestSink::of(&[&node, &node]).read(None).await;
+        assert!(blocks.is_empty() && error.unwrap().to_string().contains("erase --unproven"));
+        TestSink::of(&[&node, &Node::honest(&whole)]).assert_reads(None, &whole).await;
+        TestSink::of(&[&Node::honest(&erased)]).assert_reads(None, &erased).await;
+    }
+}
