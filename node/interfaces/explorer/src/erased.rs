@@ -15,12 +15,14 @@ pub(super) fn notice(reader: &Reader, erased: &Erased) -> Markup {
     let signers: Vec<_> = erased.signers.iter().map(ToString::to_string).collect();
     html! {
         p.notice.erased {
-            b { "The data was erased" } " on " (layout::time(erased.time_ms))
-            @match erased.ground.as_deref().and_then(Ground::named) {
-                Some(ground) => { ", at the request of " (reader.keys(&signers)) " " (reason(ground)) ". " }
-                None => ", by an erasure that this node does not have. ",
+            @if let Some(ground) = erased.ground.as_deref().and_then(Ground::named) {
+                b { "The data was erased" } " on " (layout::time(erased.time_ms))
+                ", at the request of " (reader.keys(&signers)) " " (reason(ground)) ". "
+                a href={ "/explorer/transactions/" (erased.erasure) } { "See the erasure" }
+            } @else {
+                b { "The data is missing, and its erasure is not proven." }
+                " The transaction claims an erasure on " (layout::time(erased.time_ms)) ", which this node does not have."
             }
-            a href={ "/explorer/transactions/" (erased.erasure) } { "See the erasure" }
         }
     }
 }

@@ -60,6 +60,13 @@ pub(super) fn file(file: &Json) -> String {
 pub(crate) fn erasure(of: &Json) -> Option<String> {
     let erased = &of["erased"];
     let (id, ground) = (erased["erasure"].as_str()?, erased["ground"].as_str());
+    // The mark inside a whole transaction has neither a ground nor signers.
+    if ground.is_none() && !erased["signers"].is_null() {
+        let when = time(&erased["time_ms"]);
+        return Some(format!(
+            "(NOT PROVEN): the node lacks erasure {id}, which is claimed for {when}"
+        ));
+    }
     let by = ground.map(|ground| {
         format!(" by {}", crate::erasure::authority(ground, &keys(&erased["signers"])))
     });
@@ -114,4 +121,18 @@ fn without(value: &Json, path: &[&str]) -> Json {
     });
     let kept: Vec<_> = kept.collect();
     if kept.is_empty() && !members.is_empty() { Json::Null } else { Json::Object(kept) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mark_whose_erasure_the_node_lacks_is_shown_as_not_proven() {
+        for (ground, is_proven) in [(Some("election"), true), (None, false)] {
+            let erased = json!({"erasure": "e", "time_ms": 1000, "ground": ground, "signers": []});
+            let shown = erasure(&json!({ "erased": erased }).into()).unwrap();
+            assert_eq!(!shown.contains("NOT PROVEN"), is_proven, "{shown}");
+        }
+    }
 }
