@@ -30,8 +30,16 @@ impl Client {
         let path = format!("/api/v2/erasure-plans?min_height={}", self.current_height()?);
         let body = serde_json::to_vec(request).expect("it has only texts");
         let answer = self.post(&path, BodyKind::Json, &body)?.success()?;
-        let plan = answer.json()?;
-        answers(&plan, request).then_some(plan).ok_or_else(|| answer.invalid(Fault::OtherErasure))
+        let plan: ErasurePlan = answer.json()?;
+        let mut vouchers = Vec::new();
+        for asset in &request.assets {
+            let has_creation = plan.items.iter().any(|it| it.transaction_id == *asset);
+            if !has_creation && self.voucher(asset)?.is_some() {
+                vouchers.push(*asset);
+            }
+        }
+        let is_valid = answers(&plan, request, &vouchers);
+        is_valid.then_some(plan).ok_or_else(|| answer.invalid(Fault::OtherErasure))
     }
 
     /// Commits the erasures of a plan, and returns their ids, the newest last. They cannot be undone. After
@@ -112,8 +120,8 @@ pub fn planned_erasures(plan: &ErasurePlan) -> Result<Vec<Erasure>> {
 }
 
 /// Whether a plan has all that was named, and its declarations erase exactly what it shows. A target with a
-/// false asset erases nothing.
-fn answers(plan: &ErasurePlan, request: &PlanRequest) -> bool {
+/// false asset erases nothing. No transaction has the id of one of the `vouchers`.
+fn answers(plan: &ErasurePlan, request: &PlanRequest, vouchers: &[TransactionId]) -> bool {
     let Ok(erasures) = planned_erasures(plan) else { return false };
     let (named, assets) =
         (BTreeSet::from_iter(&request.transactions), BTreeSet::from_iter(&request.assets));
@@ -134,8 +142,11 @@ fn answers(plan: &ErasurePlan, request: &PlanRequest) -> bool {
     } else {
         declared == open
     };
+    let has_arrived = |id: &TransactionId| {
+        vouchers.contains(id) && plan.items.iter().any(|it| it.asset_id == Some(*id))
+    };
     is_exact
-        && named.union(&assets).all(|id| listed.contains(id))
+        && named.union(&assets).all(|id| listed.contains(id) || has_arrived(id))
         && all.iter().all(|(asset, id)| named.contains(id) || assets.contains(asset))
 }
 
@@ -144,6 +155,20 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn only_the_plan_for_a_voucher_may_lack_a_creation() {
+        let [asset, arrival] = [1, 2].map(|it| TransactionId([it; 32]));
+        let item = json!({"transaction_id": arrival, "asset_id": asset, "state": "no_data", "salted": false, "refused": false, "fields": [], "unique": []});
+        let plan = |items: Value| -> ErasurePlan {
+            let plan = json!({"as_of": 1, "items": items, "declarations": []});
+            serde_json::from_str(&plan.to_string()).unwrap()
+        };
+        let request = PlanRequest { assets: vec![asset], ..PlanRequest::default() };
+        assert!(answers(&plan(json!([item])), &request, &[asset]));
+        assert!(!answers(&plan(json!([item])), &request, &[]));
+        assert!(!answers(&plan(json!([])), &request, &[asset]));
+    }
 
     #[test]
     fn a_plan_with_more_or_less_than_was_asked_for_is_invalid() {
@@ -174,7 +199,7 @@ mod tests {
                 ..PlanRequest::default()
             };
             assert_eq!(
-                answers(&serde_json::from_str(&plan.to_string()).unwrap(), &request),
+                answers(&serde_json::from_str(&plan.to_string()).unwrap(), &request, &[]),
                 is_valid,
                 "{plan}"
             );
