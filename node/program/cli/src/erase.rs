@@ -1,6 +1,10 @@
 //! `cairn erase`: shows what an erasure removes, asks, and commits it or votes for it.
 
+mod commit;
+mod left;
 mod preview;
+mod reach;
+mod shards;
 mod unproven;
 
 use std::{
@@ -10,7 +14,7 @@ use std::{
 };
 
 use cairn_api_types::VoteCount;
-use cairn_base::{exit::Failure, text};
+use cairn_base::{clock::Stopwatch, exit::Failure, text};
 use cairn_client::{
     SigningKey, TransactionId,
     api::erasures::{ErasurePlan, PLAN_TRANSACTIONS_MAX, PlanRequest},
@@ -21,21 +25,24 @@ use cairn_ledger::erasure::Ground;
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
+use self::{commit::Committed, left::Left, reach::Reach};
 use crate::{
     console::{pasted::pasted, print::Printed},
     context::{
         Context,
         client::{Client, failure, repeatable_failure},
+        ledgers::Ledgers,
         names::AssetName,
         profile::{Connection, Signer},
     },
-    erasure::{self, Waiting},
+    erasure::Waiting,
 };
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("what").required(true).multiple(true)), after_help = "\
 Data and metadata go; ids, keys, amounts and times stay. It cannot be undone. After an error, run the command
-again: it leaves out what is erased.
+again: it leaves out what is erased. With a list of shards, --asset erases on all of them. If data of the
+asset may be left on another ledger, the command says how to erase it there, and exits with 1.
 
 Examples:
   cairn erase --asset ID --key shop.key --wait
@@ -60,6 +67,9 @@ pub(super) struct Arguments {
     /// Vote for the erasure with a member key; the vote that completes a quorum erases
     #[arg(long, conflicts_with = "ground")]
     vote: bool,
+    /// Succeed although the asset may have data on other federations' ledgers, or with --shard or --url on other shards
+    #[arg(long, requires = "asset")]
+    only_here: bool,
     /// Show what would go and what would stay, and send nothing
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
@@ -75,8 +85,8 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let (files, client) =
-        (context.profile.keys(&arguments.signer)?, Client::new(&arguments.connection, context)?);
+    let files = context.profile.keys(&arguments.signer)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
     let (member, mut keys) = match (arguments.vote, &files[..]) {
         (true, [file]) => (Some(MemberKey::read(file)?), Vec::new()),
         (true, _) => return Err(Failure::general("one member votes at a time: give one --key")),
@@ -86,33 +96,37 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     keys.sort_by_key(SigningKey::public);
     keys.dedup_by_key(|key| key.public());
+    // An id of a transaction and a member key belong to one shard.
+    let spans_shards =
+        arguments.transactions.is_empty() && arguments.file.is_none() && !arguments.vote;
+    if let Some(all) = ledgers.shards().filter(|it| spans_shards && it.all().len() > 1) {
+        return shards::run(arguments, all, &keys, context);
+    }
+    let client = ledgers.only("this")?;
     let request = arguments.request(&client, &keys)?;
     let plan = client.library().plan_erasure(&request).map_err(failure)?;
     preview::check(&plan)?;
     if arguments.unproven {
         unproven::check(&plan)?;
     }
-    if let Some(shard) = client.library().shard_name().filter(|_| !arguments.asset.is_empty()) {
-        note!(
-            "this erases on {shard} alone: cairn asset history shows the transactions on other shards"
-        );
-    }
+    let left = arguments.left_beside(&client, &request)?;
+    let finish = |plan: &ErasurePlan, keys: &[SigningKey]| {
+        left::conclude(erase(&client, plan, keys, &arguments.waiting, &left)?, &left, context)
+    };
     if let Some(member) = &member {
         client.library().member_name(member.public()).map_err(failure)?;
     }
     if arguments.dry_run {
         let json = serde_json::to_string(&plan).map_err(Failure::general)?;
-        return Ok(Printed {
-            table: preview::text(&plan),
-            json: cairn_tables::json::Json::parse(json.as_bytes()).ok(),
-        });
+        let json = cairn_tables::json::Json::parse(json.as_bytes()).ok();
+        return left::conclude(Printed { table: preview::text(&plan), json }, &left, context);
     }
     note!("{}", preview::text(&plan).trim_end());
     if !plan.declarations.is_empty() && !arguments.yes {
-        confirm(arguments.vote)?;
+        confirm(arguments.vote, &left)?;
     }
     let Some(member) = member.filter(|_| !plan.declarations.is_empty()) else {
-        return erase(&client, &plan, &keys, &arguments.waiting);
+        return finish(&plan, &keys);
     };
     vote(client.library(), &plan, &member)?;
     // Later transactions of an asset are no part of what the members have seen.
@@ -128,7 +142,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         // Anybody may declare what is elected. With this key, two members that do so send the same bytes.
         None => {
             let chain = client.library().chain_for_terms().map_err(repeatable_failure)?;
-            erase(&client, &plan, &[SigningKey::from_seed(chain.0)], &arguments.waiting)
+            finish(&plan, &[SigningKey::from_seed(chain.0)])
         }
     }
 }
@@ -146,13 +160,30 @@ impl Arguments {
                 ids.len()
             )));
         }
-        let elected = self.vote.then(|| Ground::Election.to_string());
         Ok(PlanRequest {
             transactions: Vec::from_iter(ids),
             assets: self.asset.iter().map(|it| it.resolve(client)).collect::<Result<_, _>>()?,
+            ..self.authority(keys)
+        })
+    }
+
+    /// A request with only the signers and the ground.
+    fn authority(&self, keys: &[SigningKey]) -> PlanRequest {
+        let elected = self.vote.then(|| Ground::Election.to_string());
+        PlanRequest {
             signers: keys.iter().map(SigningKey::public).collect(),
             ground: elected.or_else(|| self.ground.as_deref().map(str::to_lowercase)),
-        })
+            ..PlanRequest::default()
+        }
+    }
+
+    /// The other ledgers with data of the assets of a request.
+    fn left_beside(&self, client: &Client, request: &PlanRequest) -> Result<Vec<Left>, Failure> {
+        if self.only_here {
+            return Ok(Vec::new());
+        }
+        let starts = Vec::from_iter(request.assets.iter().map(|id| (client.clone(), *id)));
+        Ok(Reach::of(&starts)?.left_beside(client, request))
     }
 }
 
@@ -161,31 +192,14 @@ fn erase(
     plan: &ErasurePlan,
     keys: &[SigningKey],
     waiting: &Waiting,
+    left: &[Left],
 ) -> Result<Printed, Failure> {
-    let new = client.library().erase(plan, &Vec::from_iter(keys)).map_err(repeatable_failure)?;
-    let earlier: BTreeSet<_> = plan.items.iter().filter_map(|it| it.erasure).collect();
-    let all: Vec<_> = earlier.iter().chain(&new).collect();
-    let count = preview::erasable(plan).count();
-    let mut json =
-        json!({"erasures": all, "transactions": count, "committed": true, "confirmed": false});
-    let mut fields: Vec<_> = all.iter().map(|id| ("erasure", id.to_string())).collect();
-    // A confirmation includes all earlier erasures.
-    let last = new.last().or(earlier.first().filter(|_| earlier.len() == 1));
-    let state = if all.is_empty() {
-        "there was nothing to erase".to_owned()
-    } else if waiting.is_asked() {
-        let status = erasure::awaited(client, last.copied(), waiting);
-        let confirmed = status.and_then(|it| erasure::require_all(&it));
-        confirmed.map_err(|it| {
-            it.advise("the erasure is committed, and `cairn erasure status` asks again")
-        })?;
-        json["confirmed"] = true.into();
-        "confirmed by all validators".to_owned()
-    } else {
-        "committed; `cairn erasure status` shows which validators have carried it out".to_owned()
-    };
-    fields.push(("state", state));
-    Ok(Printed::fields(&fields, json))
+    let mut committed = Committed::send(client, plan, keys)?;
+    let confirmed = committed.await_validators(client, waiting, &Stopwatch::start());
+    confirmed.map_err(|it| if left.is_empty() { it } else { it.advise(&left::text(left)) })?;
+    let mut json = json!(committed);
+    json["left"] = json!(left);
+    Ok(Printed::fields(&committed.fields(), json))
 }
 
 /// Sends the votes that this member has not cast yet. A plan is no [`cairn_client::ballot::Ballot`]: it can need several elections,
@@ -226,11 +240,14 @@ fn open_election(plan: &ErasurePlan) -> Option<Printed> {
     })
 }
 
-fn confirm(is_vote: bool) -> Result<(), Failure> {
+fn confirm(is_vote: bool, left: &[Left]) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
         return Err(Failure::general(
             "an erasure cannot be undone: add --yes to confirm it; nothing was sent",
         ));
+    }
+    if !left.is_empty() {
+        note!("{}", left::text(left));
     }
     note!(
         "{} It cannot be undone. [y/N]",

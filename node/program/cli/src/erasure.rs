@@ -77,12 +77,17 @@ impl Waiting {
     pub(super) fn is_asked(&self) -> bool {
         self.wait
     }
+
+    fn goes_on(&self, since: &Stopwatch) -> bool {
+        self.wait && since.elapsed() < Duration::from_millis(self.timeout)
+    }
 }
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Status { id, waiting, source } => {
-            let status = awaited(&source.client(context, Client::new)?, *id, waiting)?;
+            let client = source.client(context, Client::new)?;
+            let status = awaited(&client, *id, waiting, &Stopwatch::start())?;
             print::out(&printed(&status).text(context.output))?;
             require_all(&status)?;
         }
@@ -107,10 +112,10 @@ pub(super) fn awaited(
     client: &Client,
     mut id: Option<TransactionId>,
     waiting: &Waiting,
+    since: &Stopwatch,
 ) -> Result<ErasureStatus, Failure> {
-    let since = Stopwatch::start();
     loop {
-        let goes_on = waiting.wait && since.elapsed() < Duration::from_millis(waiting.timeout);
+        let goes_on = waiting.goes_on(since);
         match (status_of(client.library(), id), id) {
             (Ok(Some(status)), _) if status.complete || !goes_on => return Ok(status),
             (Ok(Some(status)), _) => id = Some(status.erasure.id),

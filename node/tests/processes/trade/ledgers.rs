@@ -1,5 +1,7 @@
 //! Links, moves and shards with the command. Each ledger has one validator.
 
+mod erasure;
+
 use cairn_client::{Client, Query, ShardList, Shards};
 use cairn_testing::{closed_address, stub::Stub};
 use serde_json::{Value, json};

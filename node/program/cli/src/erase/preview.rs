@@ -15,14 +15,17 @@ pub(super) fn erasable(plan: &ErasurePlan) -> impl Iterator<Item = &PlanItem> {
     in_state(plan, PlanState::Erasable)
 }
 
+/// The transactions that the signers cannot erase.
+pub(super) fn blocked(plan: &ErasurePlan) -> impl Iterator<Item = &PlanItem> {
+    in_state(plan, PlanState::Impossible).chain(in_state(plan, PlanState::NeedsElection))
+}
+
 /// Fails unless everything can be erased, so that a part never passes for the whole.
 pub(super) fn check(plan: &ErasurePlan) -> Result<(), Failure> {
-    let blocked =
-        in_state(plan, PlanState::Impossible).chain(in_state(plan, PlanState::NeedsElection));
     let line = |it: &PlanItem| {
         format!("{}: {}", it.transaction_id, it.reason.as_deref().unwrap_or_default())
     };
-    let lines: Vec<_> = blocked.map(line).collect();
+    let lines: Vec<_> = blocked(plan).map(line).collect();
     let advice = match in_state(plan, PlanState::NeedsElection).next() {
         _ if lines.is_empty() => return Ok(()),
         Some(_) => {
@@ -64,7 +67,7 @@ fn in_state(plan: &ErasurePlan, state: PlanState) -> impl Iterator<Item = &PlanI
     plan.items.iter().filter(move |it| it.state == state)
 }
 
-fn transactions(count: usize) -> String {
+pub(super) fn transactions(count: usize) -> String {
     format!("{count} transaction{}", if count == 1 { "" } else { "s" })
 }
 
