@@ -168,7 +168,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     }
 }
 
-fn open_place(name: &Path) -> Result<Place, Failure> {
+pub(crate) fn open_place(name: &Path) -> Result<Place, Failure> {
     Place::open(name, report::print_notice).map_err(failure)
 }
 

@@ -40,6 +40,11 @@ pub(crate) struct ReadSource {
 }
 
 impl ReadSource {
+    /// The flags that say how to reach validators.
+    pub(crate) fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
     /// The ledgers of `plain`. A trust file is of one chain, so `--certified` needs one shard.
     pub(crate) fn ledgers(
         &self,

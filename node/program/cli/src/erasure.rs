@@ -1,12 +1,15 @@
-//! `cairn erasure`: lists erasures, and verifies which validators confirm one.
+//! `cairn erasure`: lists erasures, and shows who has carried one out.
+
+mod backups;
+mod copies;
+mod ledger;
+mod nodes;
+mod sinks;
+mod status;
 
 use std::{thread::sleep, time::Duration};
 
-use cairn_base::{
-    clock::Stopwatch,
-    exit::Failure,
-    terminal::{harmless, table},
-};
+use cairn_base::{clock::Stopwatch, exit::Failure, terminal::harmless};
 use cairn_client::{
     Error, ErrorCode, Height, TransactionId,
     api::erasures::{ErasureEntry, ErasureStatus},
@@ -15,11 +18,9 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
-    certified::ReadSource,
     console::{
         number,
-        pasted::pasted,
-        print::{self, Printed, Row, Rows},
+        print::{Printed, Row, Rows},
     },
     context::{
         Context,
@@ -35,23 +36,17 @@ const ASK_EVERY: Duration = Duration::from_millis(400);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Verify which validators have carried out an erasure and all earlier ones; exits with 0 if all have
+    /// Show which validators, observers, sinks and backups have carried out an erasure and all earlier ones
     #[command(after_help = "\
 Each validator signs its answer now, and this command verifies the signatures. With --certified it also proves
-who the validators are. Observers, sinks and backups erase by themselves, and are not asked.
+who the validators are. It exits with 0 if all validators and all places that you name are done. The table
+says what was not checked, and which flag checks it. With a list of shards it checks each of them.
 
 Examples:
   cairn erasure status --wait
-  cairn erasure status ID --certified --trust genesis.json")]
-    Status {
-        /// The id of an erasure, or of a transaction that it has erased [default: the newest erasure]
-        #[arg(value_parser = pasted::<TransactionId>)]
-        id: Option<TransactionId>,
-        #[command(flatten)]
-        waiting: Waiting,
-        #[command(flatten)]
-        source: ReadSource,
-    },
+  cairn erasure status ID --certified --trust genesis.json
+  cairn erasure status --observer https://audit.example:9984 --backup s3://backups/bikes --all")]
+    Status(Box<status::Arguments>),
     /// List the erasures, the oldest first
     #[command(after_help = "Example:\n  cairn erasure list")]
     List {
@@ -65,7 +60,7 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(super) struct Waiting {
-    /// Wait until every validator has confirmed
+    /// Wait until every validator has confirmed, and all else that the exit code depends on is done
     #[arg(long)]
     wait: bool,
     /// How long --wait waits
@@ -85,12 +80,7 @@ impl Waiting {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
-        Command::Status { id, waiting, source } => {
-            let client = source.client(context, Client::new)?;
-            let status = awaited(&client, *id, waiting, &Stopwatch::start())?;
-            print::out(&printed(&status).text(context.output))?;
-            require_all(&status)?;
-        }
+        Command::Status(arguments) => status::run(arguments, context)?,
         Command::List { from, connection } => {
             let rows =
                 Rows::new(context.output, &["ERASURE", "BLOCK", "TIME", "TRANSACTIONS", "BY"]);
@@ -119,12 +109,7 @@ pub(super) fn awaited(
         match (status_of(client.library(), id), id) {
             (Ok(Some(status)), _) if status.complete || !goes_on => return Ok(status),
             (Ok(Some(status)), _) => id = Some(status.erasure.id),
-            (Ok(None), None) => return Err(Failure::general("this chain has no erasure")),
-            (Ok(None), Some(id)) => {
-                return Err(Failure::general(format!(
-                    "{id} is neither an erasure nor an erased transaction"
-                )));
-            }
+            (Ok(None), id) => return Err(unknown(id)),
             (Err(error), _) if goes_on && error.is_transient() => {}
             (Err(error), None) if error.code() == Some(&ErrorCode::NotCurrent) => {
                 return Err(failure(error)
@@ -148,6 +133,13 @@ pub(super) fn require_all(status: &ErasureStatus) -> Result<(), Failure> {
         ))
     };
     status.complete.then_some(()).ok_or_else(why)
+}
+
+fn unknown(id: Option<TransactionId>) -> Failure {
+    Failure::general(match id {
+        Some(id) => format!("{id} is neither an erasure nor an erased transaction"),
+        None => "this chain has no erasure".to_owned(),
+    })
 }
 
 fn status_of(
@@ -180,24 +172,4 @@ fn row(it: &ErasureEntry) -> Row {
         vec![it.id.to_string(), it.height.to_string(), time, it.targets.len().to_string(), by],
         &json!(it),
     )
-}
-
-fn printed(status: &ErasureStatus) -> Printed {
-    let ErasureEntry { id, height, time_ms, ground, signers, targets, .. } = &status.erasure;
-    let fields = [
-        ("erasure", id.to_string()),
-        ("committed", format!("{}, in block {height}", dates::utc(*time_ms))),
-        ("by", authority(ground, &names::all_shown(signers))),
-        ("transactions", targets.len().to_string()),
-    ];
-    let mut rows = vec![vec!["VALIDATOR".to_owned(), "CONFIRMED".to_owned()]];
-    for it in &status.validators {
-        let answer = match &it.confirmation {
-            Some(signed) => format!("yes, by signature, up to block {}", signed.height),
-            None => format!("no: {}", it.reason.as_deref().unwrap_or_default()),
-        };
-        rows.push(vec![it.name.clone(), answer]);
-    }
-    let head = Printed::fields(&fields, json!(status));
-    Printed { table: format!("{}\n{}", head.table, table(&rows)), ..head }
 }

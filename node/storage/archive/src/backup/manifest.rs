@@ -215,6 +215,11 @@ impl Manifest {
         self.erased_to.get_or_insert(0);
     }
 
+    /// The block up to which every erasure was applied; 0 while the backup has none.
+    pub fn erased_to(&self) -> u64 {
+        self.erased_to.unwrap_or(0)
+    }
+
     /// Whether a stopped backup has left erasures to apply.
     pub fn has_pending_erasures(&self) -> bool {
         self.erased_to.is_some_and(|it| it < self.height)

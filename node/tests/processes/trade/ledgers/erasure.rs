@@ -1,8 +1,11 @@
 //! An erasure covers all shards or names what is left, and its status shows every copy.
 
 use cairn_simulator::run_in_simulator;
+use cairn_testing::stub::Stub;
+use serde_json::{Value, json};
 
 use super::{Ledgers, text, words};
+use crate::observers;
 
 const NAME: &str = "qzmarzipanowska";
 
@@ -44,4 +47,47 @@ fn an_erasure_of_an_asset_covers_all_shards_or_names_what_is_left() {
     ledgers.others[0].nodes[0].kill();
     ledgers.market.refuses(&erase, "left on\n  s1: ");
     ledgers.market.run(&format!("erase --asset {} --yes --shard s0", text(&unmoved, "asset_id")));
+}
+
+/// The states of the copies of one kind.
+fn states<'a>(status: &'a Value, kind: &str) -> Vec<&'a str> {
+    let copies = status["copies"].as_array().unwrap().iter();
+    copies.filter(|it| it["kind"] == kind).map(|it| text(it, "state")).collect()
+}
+
+#[test]
+fn the_status_of_an_erasure_shows_shards_observers_sinks_and_backups() {
+    run_in_simulator!();
+    let (ledgers, asset) = with_moved_asset("erase-status");
+    let (market, second) = (&ledgers.market, ledgers.federation(1));
+    let mut observer = observers::set_up(second, "auditor", 0);
+    observers::admit(second, &observer);
+    let backup = format!("backup create --to backup --admin 127.0.0.1:{}", second.nodes[0].admin);
+    market.run(&backup);
+    market.run(&format!("erase --asset {asset} --yes --wait"));
+
+    let status = market.run("erasure status");
+    assert_eq!(states(&status, "validator"), ["done", "done"]);
+    assert_eq!(states(&status, "observer"), ["not_checked"]);
+    assert_eq!(states(&market.run("erasure status --shard s0"), "shard"), ["not_checked"]);
+    market.refuses("erasure status --all", "not checked: auditor on s1");
+    market.refuses("erasure status --backup backup", "run cairn backup create");
+    market.refuses("erasure status --backup backup --shard s0", "it is of chain");
+    let named = format!("erasure status --observer http://127.0.0.1:{}", observer.api);
+    market.refuses(&named, "not confirmed by http://");
+
+    observer.start();
+    market.run(&backup);
+    let status = market.run(&format!("{named} --backup backup --all --wait --timeout 60s"));
+    assert_eq!([states(&status, "observer"), states(&status, "backup")], [["done"], ["done"]]);
+
+    let height = status["shards"][1]["erasure"]["height"].as_u64().unwrap();
+    let [behind, current] = [height - 1, height].map(|height| {
+        let sink = json!({"name": "postgres", "state": "running", "height": height, "behind_blocks": 0, "behind_seconds": 0, "errors": 0});
+        json!({"sinks": [sink]}).to_string()
+    });
+    let sink = Stub::start(vec![(200, behind.as_str()), (200, current.as_str())]);
+    let named = format!("erasure status --sink s1={}", sink.url);
+    market.refuses(&named, &format!("erases at block {height}"));
+    assert_eq!(states(&market.run(&named), "sink"), ["done"]);
 }

@@ -1,0 +1,97 @@
+//! The erasure that `cairn erasure status` checks on one ledger, and the confirmations of its validators.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    TransactionId,
+    api::erasures::{ErasureEntry, ErasureStatus},
+};
+
+use super::{
+    copies::{CopyRow, Evidence, Finding, Need},
+    status_of, unknown,
+};
+use crate::context::client::{Client, failure};
+
+/// The only ledger, or a shard.
+pub(super) struct Ledger {
+    pub client: Client,
+    /// `None` for a shard without erasures.
+    pub status: Result<Option<ErasureStatus>, Failure>,
+    /// The erasure of the last answer. Later erasures do not prolong a wait.
+    pub erasure: Option<TransactionId>,
+    chain: Option<String>,
+}
+
+impl Ledger {
+    pub(super) fn new(client: Client) -> Self {
+        Self { client, status: Ok(None), erasure: None, chain: None }
+    }
+
+    /// Asks each shard for the erasure of `id`, or else for its newest one.
+    pub(super) fn ask_shards(all: &mut [Self], id: Option<TransactionId>) -> Result<(), Failure> {
+        let mut may_exist = false;
+        for ledger in all {
+            let client = ledger.client.library();
+            let named = id.map_or(Ok(None), |id| status_of(client, Some(id)));
+            let lacks_named = matches!(named, Ok(None));
+            let status = if lacks_named { status_of(client, ledger.erasure) } else { named };
+            may_exist |= if id.is_some() { !lacks_named } else { !matches!(status, Ok(None)) };
+            ledger.record(status.map_err(failure));
+        }
+        may_exist.then_some(()).ok_or_else(|| unknown(id))
+    }
+
+    pub(super) fn record(&mut self, status: Result<Option<ErasureStatus>, Failure>) {
+        if let Ok(found) = &status {
+            self.erasure = found.as_ref().map(|it| it.erasure.id);
+            self.chain = match found {
+                Some(found) => Some(found.chain_id.to_string()),
+                None => self.client.library().chain_for_terms().ok().map(|it| it.to_string()),
+            };
+        }
+        self.status = status;
+    }
+
+    pub(super) fn shard(&self) -> Option<&str> {
+        self.client.library().shard_name()
+    }
+
+    pub(super) fn has_chain(&self, chain: &str) -> bool {
+        self.chain.as_deref() == Some(chain)
+    }
+
+    /// Compares a copy of this ledger with its erasure.
+    pub(super) fn judge(&self, check: impl FnOnce(&ErasureEntry) -> Finding) -> Finding {
+        match &self.status {
+            Ok(Some(status)) => check(&status.erasure),
+            Ok(None) => Ok("this shard has no erasure".to_owned()),
+            Err(error) => Err(error.message.clone()),
+        }
+    }
+
+    /// A row for each validator, or one for a shard that has no erasure or does not answer.
+    pub(super) fn rows(&self) -> Vec<CopyRow> {
+        let status = match &self.status {
+            Ok(Some(status)) if !status.validators.is_empty() => status,
+            _ => {
+                let finding = self.judge(|_| Err("the node lists no validators".to_owned()));
+                let row = CopyRow::checked("validator", "all", finding, Evidence::Word);
+                return vec![row.on(self.shard())];
+            }
+        };
+        let rows = status.validators.iter().map(|it| {
+            let finding = match &it.confirmation {
+                Some(signed) => Ok(format!("up to block {}", signed.height)),
+                None => Err(it.reason.clone().unwrap_or_default()),
+            };
+            CopyRow::checked("validator", &it.name, finding, Evidence::Signature).on(self.shard())
+        });
+        rows.collect()
+    }
+}
+
+/// The row of a named place that belongs to none of the ledgers.
+pub(super) fn of_other_chain(kind: &'static str, name: &str, chain: &str) -> CopyRow {
+    let detail = format!("it is of chain {chain}, which no ledger of this command has reported");
+    CopyRow::unchecked(kind, name, &detail, Need::Always)
+}

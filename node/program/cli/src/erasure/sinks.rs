@@ -1,0 +1,123 @@
+//! Compares the position of sinks with the block of an erasure.
+
+use std::str::FromStr;
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{
+    Height,
+    api::{SinkState, SinkStatus},
+};
+use serde::Deserialize;
+
+use super::{
+    copies::{CopyRow, Evidence, Finding, Need},
+    ledger::Ledger,
+};
+use crate::{admin_port::AdminPort, context::Context, top::Admin};
+
+/// The value of `--sink`. The status of a sink names no chain, so the user names its shard.
+#[derive(Clone, Debug)]
+pub(super) struct SinkAddress {
+    shard: Option<String>,
+    port: Admin,
+}
+
+/// The answer of `cairn sink --listen` at `/status`.
+#[derive(Deserialize)]
+struct Served {
+    #[serde(default)]
+    sinks: Vec<SinkStatus>,
+}
+
+impl FromStr for SinkAddress {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (shard, address) = text.split_once('=').map_or((None, text), |it| (Some(it.0), it.1));
+        Ok(Self { shard: shard.map(str::to_owned), port: address.parse()? })
+    }
+}
+
+impl SinkAddress {
+    /// The rows of the sinks that run at this address.
+    pub(super) fn rows(
+        &self,
+        ledgers: &[Ledger],
+        context: &Context,
+    ) -> Result<Vec<CopyRow>, Failure> {
+        let (ledger, place) = (self.ledger(ledgers)?, self.port.to_string());
+        let served = AdminPort::new(&self.port, None, context)?.get("/status").and_then(|it| {
+            let invalid = |error| Failure::general(format!("this is no status of a sink: {error}"));
+            serde_json::from_slice::<Served>(&it.0).map_err(invalid)
+        });
+        let mut found = match served {
+            Ok(served) => rows(&served.sinks, &place, ledger),
+            Err(error) => {
+                vec![CopyRow::checked("sink", &place, Err(error.message), Evidence::Word)]
+            }
+        };
+        if found.is_empty() {
+            found.push(CopyRow::unchecked("sink", &place, "no sink runs there", Need::Always));
+        }
+        Ok(found.into_iter().map(|it| it.on(ledger.shard())).collect())
+    }
+
+    fn ledger<'a>(&self, ledgers: &'a [Ledger]) -> Result<&'a Ledger, Failure> {
+        let found = match (&self.shard, ledgers) {
+            (None, [only]) => Some(only),
+            (None, _) => None,
+            (Some(name), _) => ledgers
+                .iter()
+                .find(|it| it.shard().is_some_and(|own| own.eq_ignore_ascii_case(name))),
+        };
+        found.ok_or_else(|| {
+            let why =
+                format!("--sink must name a shard that is checked, as in SHARD={}", self.port);
+            Failure::new(ExitCode::Usage, why)
+        })
+    }
+}
+
+/// A row for each sink of one process. The resolver has no position.
+pub(super) fn rows(sinks: &[SinkStatus], place: &str, ledger: &Ledger) -> Vec<CopyRow> {
+    let row = |sink: &SinkStatus| {
+        let finding = ledger.judge(|erasure| has_passed(sink, erasure.height));
+        CopyRow::checked("sink", &format!("{} in {place}", sink.name), finding, Evidence::Word)
+    };
+    sinks.iter().filter(|it| it.name != "resolve").map(row).collect()
+}
+
+fn has_passed(sink: &SinkStatus, Height(needed): Height) -> Finding {
+    let error = sink.error.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+    match sink.height {
+        // After a restore its height may be of the abandoned branch.
+        _ if sink.state == SinkState::Stopped => Err(format!("it has stopped{error}")),
+        Some(own) if own >= needed && sink.name == "postgres" => Ok(format!("at block {own}")),
+        Some(own) if own >= needed => {
+            Ok(format!("at block {own}; receivers of events must erase their own copies"))
+        }
+        Some(own) => Err(format!("it is at block {own}, and erases at block {needed}{error}")),
+        None => Err(format!("it has not reached its target yet{error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sink_is_done_from_the_block_of_the_erasure_on_unless_it_has_stopped() {
+        #[rustfmt::skip]
+        let table = [
+            (SinkState::Running,  Some(7), true),
+            (SinkState::Failing,  Some(8), true),
+            (SinkState::Running,  Some(6), false),
+            (SinkState::Stopped,  Some(9), false),
+            (SinkState::Starting, None,    false),
+        ];
+        for (state, height, is_done) in table {
+            let sink = SinkStatus { state, height, ..SinkStatus::default() };
+            assert_eq!(has_passed(&sink, Height(7)).is_ok(), is_done, "{sink:?}");
+        }
+    }
+}
