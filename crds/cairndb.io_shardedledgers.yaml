@@ -2177,6 +2177,10 @@ spec:
                                       maxItems: 64
                                       type: array
                                       x-kubernetes-list-type: atomic
+                                    digestInterval:
+                                      description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                      maxLength: 1024
+                                      type: string
                                     events:
                                       description: Kinds of events. Those of transactions by default.
                                       items:
@@ -2525,6 +2529,10 @@ spec:
                                       maxItems: 64
                                       type: array
                                       x-kubernetes-list-type: atomic
+                                    digestInterval:
+                                      description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                      maxLength: 1024
+                                      type: string
                                     events:
                                       description: Kinds of events. Those of transactions by default.
                                       items:

@@ -192,7 +192,7 @@ pub struct NatsSink {
     pub filter: Option<EventFilter>,
 }
 
-/// The filters of /api/v2/stream.
+/// The filters of /api/v2/stream, and the interval of digests.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EventFilter {
@@ -220,4 +220,7 @@ pub struct EventFilter {
     /// Whether refused transactions have events, too. False by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<bool>,
+    /// The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest_interval: Option<String>,
 }

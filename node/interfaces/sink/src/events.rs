@@ -5,6 +5,7 @@
 //! message itself.
 
 mod cursor;
+mod digests;
 mod erasure;
 mod event;
 pub mod nats;

@@ -8,9 +8,11 @@ use std::ops::Range;
 use sha2::{Digest, Sha256};
 
 use crate::{
+    block::{BlockReference, Header},
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, ChainId, Hash},
     merkle::{self, LEAF_PREFIX, hash_children},
+    state::root_with_past,
 };
 
 /// The hash of an entry.
@@ -96,6 +98,41 @@ impl Frontier {
         (roots.len() == size.count_ones() as usize).then_some(Self { size, roots })
     }
 
+    /// The tree up to the block of a header. `state_hash` and `path` are those of its certified digest. `None` unless
+    /// the header commits to them. The caller must check that the header is decided.
+    pub fn of_header(header: &Header, state_hash: Hash, path: &[Hash]) -> Option<Self> {
+        let roots = path.iter().rev().copied().collect();
+        let mut tree = Self::new(header.height.0.checked_sub(1)?, roots)?;
+        if root_with_past(state_hash, tree.size, tree.root()) != header.state_root {
+            return None;
+        }
+        tree.push(header.id());
+        Some(tree)
+    }
+
+    /// The earlier tree that ends with a block. `None` unless `path` proves the [`inclusion`] of that block in this
+    /// tree.
+    pub fn up_to(&self, block: BlockReference, path: &[Hash]) -> Option<Self> {
+        let entry = block.height.0.checked_sub(1).filter(|it| *it < self.size)?;
+        let nodes = inclusion(entry, self.size);
+        let (mut root, mut earlier) = (leaf(block.block_id), Vec::new());
+        for (node, hash) in nodes.iter().zip(path) {
+            // The nodes to the left of the entry are the subtrees of the entries before it.
+            if node.start < entry {
+                earlier.insert(0, *hash);
+                root = hash_children(hash, &root);
+            } else {
+                root = hash_children(&root, hash);
+            }
+        }
+        if nodes.len() != path.len() || root != self.root() {
+            return None;
+        }
+        let mut tree = Self::new(entry, earlier)?;
+        tree.push(block.block_id);
+        Some(tree)
+    }
+
     /// The number of entries.
     pub fn size(&self) -> u64 {
         self.size
@@ -151,9 +188,52 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::ids::Height;
 
     /// An independent implementation of the RFC has made them.
     const VECTORS: &str = include_str!("../../../../docs/digest-vectors/trees.json");
+
+    const CASES: &str = include_str!("../../../../docs/digest-vectors/cases.json");
+
+    #[test]
+    fn a_header_gives_only_the_tree_that_it_commits_to() {
+        let cases: Value = serde_json::from_str(CASES).unwrap();
+        let file: Value =
+            serde_json::from_str(cases["digests"][1]["proof"].as_str().unwrap()).unwrap();
+        let header = hex::decode(file["header"].as_str().unwrap()).unwrap();
+        let header = Header::decode(&header).unwrap();
+        let state: Hash = serde_json::from_value(file["state_hash"].clone()).unwrap();
+        let mut path: Vec<Hash> = serde_json::from_value(file["path"].clone()).unwrap();
+        let tree = Frontier::of_header(&header, state, &path).unwrap();
+        assert_eq!(json!(tree.digest(header.chain)), file["digest"]);
+        path[0].0[0] ^= 1;
+        assert_eq!(Frontier::of_header(&header, state, &path), None);
+    }
+
+    #[test]
+    fn only_a_true_path_leads_back_to_an_earlier_tree() {
+        let vectors: Value = serde_json::from_str(VECTORS).unwrap();
+        let ids: Vec<BlockId> = serde_json::from_value(vectors["block_ids"].clone()).unwrap();
+        let tree = |size: u64| {
+            let mut tree = Frontier::default();
+            for id in &ids[..size as usize] {
+                tree.push(*id);
+            }
+            tree
+        };
+        for case in vectors["inclusion"].as_array().unwrap() {
+            let [height, size] = ["height", "size"].map(|it| case[it].as_u64().unwrap());
+            let path: Vec<Hash> = serde_json::from_value(case["path"].clone()).unwrap();
+            let block =
+                BlockReference { height: Height(height), block_id: ids[height as usize - 1] };
+            assert_eq!(tree(size).up_to(block, &path), Some(tree(height)), "{case}");
+            for at in 0..path.len() {
+                let mut forged = path.clone();
+                forged[at].0[0] ^= 1;
+                assert_eq!(tree(size).up_to(block, &forged), None, "{case}");
+            }
+        }
+    }
 
     #[test]
     fn roots_and_proofs_are_those_of_the_published_vectors() {

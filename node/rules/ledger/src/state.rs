@@ -189,7 +189,7 @@ fn hash_of_sums(outputs: &RowSum, rows: &RowSum) -> Hash {
     Hash(hash.chain_update(rows.to_bytes()).finalize().into())
 }
 
-fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash {
+pub(crate) fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash {
     let hash = Sha256::new().chain_update(STATE_TAG_2).chain_update(sums.0);
     Hash(hash.chain_update(blocks.to_be_bytes()).chain_update(blocks_root.0).finalize().into())
 }

@@ -8,10 +8,12 @@
 //! * `position`: a sink's place in the chain, which also identifies its branch.
 //! * `transport`, `source`, `ledger`: requests, verified reads from one node, and from several.
 //! * `cursor`: chooses the source, and notices a restored chain.
+//! * `digests`: proves the tree over all blocks up to a position.
 //! * `context`, `reporter`: the interface of a sink.
 
 mod context;
 mod cursor;
+mod digests;
 mod erasures;
 mod error;
 mod ledger;

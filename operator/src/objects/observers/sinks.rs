@@ -139,10 +139,20 @@ pub(super) fn ports(sinks: &SinksSpec) -> impl Iterator<Item = u16> {
 }
 
 fn filter(filter: &EventFilter) -> Value {
-    let EventFilter { asset_id, operation, public_key, class, issuer, events, include, refused } =
-        filter;
+    let EventFilter {
+        asset_id,
+        operation,
+        public_key,
+        class,
+        issuer,
+        events,
+        include,
+        refused,
+        digest_interval,
+    } = filter;
     json!({
         "asset_id": asset_id, "operation": operation, "public_key": public_key, "class": class,
         "issuer": issuer, "events": events, "include": include, "refused": refused,
+        "digest_interval": digest_interval,
     })
 }

@@ -69,7 +69,8 @@ pub(crate) struct Cursor {
     pub(crate) time_ms: u64,
     /// The number of recoveries up to that block.
     pub(crate) recoveries: usize,
-    /// The index of the next transaction in that block. `None`: the block is complete.
+    /// The index of the next transaction in that block, where a digest counts as one after the last. `None`: the
+    /// block is complete.
     pub(crate) next: Option<u32>,
 }
 

@@ -32,6 +32,11 @@ pub(crate) enum EventData {
     Block(BlockEvent),
     /// It takes the place of the event of its transaction.
     Erasure(ErasureEvent),
+    /// The text that binds the blocks up to `height`.
+    Digest {
+        digest: String,
+        height: Height,
+    },
     /// Earlier events of blocks above `height` are void.
     Restored {
         height: Height,
@@ -62,6 +67,7 @@ impl Event {
             EventData::Transaction(it) => it.index.to_string(),
             EventData::Erasure(it) => it.index.to_string(),
             EventData::Block(_) => "block".to_owned(),
+            EventData::Digest { .. } => "digest".to_owned(),
             EventData::Restored { .. } => "restored".to_owned(),
             EventData::Ping {} => format!("ping{}", clock::unix_ns()),
         };
@@ -99,6 +105,7 @@ impl Event {
             EventData::Transaction(it) => ("io.cairndb.transaction.refused", it.asset_id, time()),
             EventData::Erasure(_) => ("io.cairndb.data.erased", None, time()),
             EventData::Block(_) => ("io.cairndb.block.decided", None, time()),
+            EventData::Digest { .. } => ("io.cairndb.chain.digest", None, time()),
             EventData::Restored { .. } => ("io.cairndb.chain.restored", None, None),
             EventData::Ping {} => ("io.cairndb.ping", None, None),
         };

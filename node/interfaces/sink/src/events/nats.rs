@@ -16,12 +16,11 @@ use async_nats::jetstream::{
 };
 use cairn_base::clock::Stopwatch;
 use cairn_feed::{Context, SinkError};
-use cairn_query::streams::Filter;
 use checkpoint::{Checkpoints, Mark};
 use message::Outgoing;
 pub use settings::Settings;
 
-use crate::events::{cursor::Cursor, event::Event, reader::EventReader};
+use crate::events::{cursor::Cursor, event::Event, reader::EventReader, selection::EventFilter};
 
 /// The number of messages that may wait for their acknowledgement.
 const IN_FLIGHT_MAX: usize = 256;
@@ -61,7 +60,7 @@ impl From<SinkError> for Interruption {
 
 struct Publisher<'a> {
     settings: &'a Settings,
-    filter: &'a Filter,
+    filter: &'a EventFilter,
     context: &'a Context,
     jetstream: jetstream::Context,
     checkpoints: Checkpoints,
@@ -74,7 +73,7 @@ impl<'a> Publisher<'a> {
     async fn open(
         client: &async_nats::Client,
         settings: &'a Settings,
-        filter: &'a Filter,
+        filter: &'a EventFilter,
         context: &'a Context,
     ) -> Result<Self, SinkError> {
         let jetstream = jetstream::new(client.clone());

@@ -13,9 +13,11 @@ use cairn_query::streams::{
 
 use crate::events::{
     cursor::Cursor,
+    digests::Digests,
     erasure::ErasureEvent,
     event::{Event, EventData},
     origins::{OriginCache, require_assets},
+    selection::EventFilter,
 };
 
 pub(crate) struct EventReader {
@@ -26,6 +28,7 @@ pub(crate) struct EventReader {
     /// The conditions that need no origin, which can cost a request.
     prefilter: Filter,
     origins: OriginCache,
+    digests: Option<Digests>,
 }
 
 /// The selected events of a block, and the position after it.
@@ -39,11 +42,15 @@ pub(crate) struct SelectedBlock {
 impl EventReader {
     pub(crate) async fn open(
         start: Cursor,
-        filter: &Filter,
+        EventFilter { stream: filter, digest_interval_ms }: &EventFilter,
         context: &Context,
     ) -> Result<Self, SinkError> {
         let position = start.verify(&context.ledger).await?;
         require_assets(&filter.assets, &context.ledger).await?;
+        let digests = match *digest_interval_ms {
+            Some(ms) => Some(Digests::open(ms, &position, &context.ledger).await?),
+            None => None,
+        };
         Ok(Self {
             feed: context.follow(&position),
             ledger: context.ledger.clone(),
@@ -51,6 +58,7 @@ impl EventReader {
             filter: filter.clone(),
             prefilter: Filter { classes: Vec::new(), issuers: Vec::new(), ..filter.clone() },
             origins: OriginCache::default(),
+            digests,
         })
     }
 
@@ -93,6 +101,14 @@ impl EventReader {
             }
             // Inside a node, the API shares this runtime.
             tokio::task::consume_budget().await;
+        }
+        let place = block.header.transactions;
+        if let Some(digests) = &mut self.digests
+            && let Some(digest) = digests.add(&block.position, &self.ledger).await?
+            && first.is_none_or(|next| next <= place)
+        {
+            let data = EventData::Digest { digest, height: end.height };
+            events.push(Event::new(Cursor { next: Some(place + 1), ..end }, data));
         }
         if self.filter.blocks {
             events.push(Event::new(end, EventData::Block(block_event(&block.header))));

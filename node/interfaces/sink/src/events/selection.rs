@@ -1,8 +1,8 @@
-//! The filters of `/api/v2/stream`, as flags and as a table of `cairn.toml`.
+//! The filters of `/api/v2/stream` and the interval of digests, as flags and as a table of `cairn.toml`.
 
 use std::collections::BTreeSet;
 
-use cairn_api_types::{address::parse_key, operation_named};
+use cairn_api_types::{address::parse_key, operation_named, time::period_ms};
 use cairn_base::text::bare;
 use cairn_feed::SinkError;
 use cairn_ledger::{class::is_name, ids::PublicKey, transaction::Operation};
@@ -31,7 +31,7 @@ pub struct Selection {
     /// Only assets that one of these keys has issued
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub issuer: Option<Vec<String>>,
-    /// The kinds of events: transaction (the default), block
+    /// The kinds of events: transaction (the default), block; digest alone sends only digests
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     pub events: Option<Vec<String>>,
     /// Add to each event: transaction (with its data), asset (class and issuers)
@@ -40,12 +40,23 @@ pub struct Selection {
     /// Also send refused transactions
     #[arg(long)]
     pub refused: bool,
+    /// Also send a digest with the first block of each such interval, such as 1h; needs protocol 4
+    #[arg(long, value_name = "DURATION")]
+    pub digest_interval: Option<String>,
+}
+
+/// A checked [`Selection`].
+pub(crate) struct EventFilter {
+    /// Selects the events that the API's stream has too.
+    pub(crate) stream: Filter,
+    /// At least 1. `None`: no digests.
+    pub(crate) digest_interval_ms: Option<u64>,
 }
 
 impl Selection {
     /// Whether its events need the transactions that created their assets, which may be of any age.
     pub fn needs_origins(&self) -> bool {
-        self.filter().is_ok_and(|it| it.needed_details().asset)
+        self.filter().is_ok_and(|it| it.stream.needed_details().asset)
     }
 
     /// An empty list is often a mistake. It is no error, because released configurations rely on it.
@@ -63,15 +74,24 @@ impl Selection {
         }
     }
 
-    pub(crate) fn filter(&self) -> Result<Filter, SinkError> {
-        let words = |name, values, known: [&'static str; 2]| {
-            let find = |text: &str| known.into_iter().find(|it| it.eq_ignore_ascii_case(text));
+    pub(crate) fn filter(&self) -> Result<EventFilter, SinkError> {
+        let words = |name, values, known: &[&'static str]| {
+            let find = |text: &str| known.iter().copied().find(|it| it.eq_ignore_ascii_case(text));
             parse(name, values, &known.join(" or "), find)
         };
-        let kinds = words("events", self.events.as_deref(), ["transaction", "block"])?;
-        let parts = words("include", self.include.as_deref(), ["transaction", "asset"])?;
+        let kinds = words("events", self.events.as_deref(), &["transaction", "block", "digest"])?;
+        let parts = words("include", self.include.as_deref(), &["transaction", "asset"])?;
         let operations = Operation::ALL.map(|it| it.name()).join(" or ");
-        Ok(Filter {
+        let digest_interval_ms = self.digest_interval.as_deref().map(|it| period_ms(bare(it)));
+        let digest_interval_ms = digest_interval_ms
+            .transpose()
+            .map_err(|why| SinkError::config(format!("`digest_interval` {why}")))?;
+        if kinds.contains(&"digest") && digest_interval_ms.is_none() {
+            return Err(SinkError::config(
+                "`events` has `digest`, which needs a `digest_interval` such as 1h",
+            ));
+        }
+        let stream = Filter {
             transactions: kinds.is_empty() || kinds.contains(&"transaction"),
             blocks: kinds.contains(&"block"),
             refused: self.refused,
@@ -90,12 +110,15 @@ impl Selection {
                 asset: parts.contains(&"asset"),
                 transaction: parts.contains(&"transaction"),
             },
-        })
+        };
+        Ok(EventFilter { stream, digest_interval_ms })
     }
 }
 
 /// The conditions of a filter, whatever their order and spelling were. The text is stored, and must not change.
-pub(crate) fn canonical(filter: &Filter) -> String {
+pub(crate) fn canonical(
+    EventFilter { stream: filter, digest_interval_ms }: &EventFilter,
+) -> String {
     let flags = [
         (filter.transactions, "events=transaction"),
         (filter.blocks, "events=block"),
@@ -108,6 +131,7 @@ pub(crate) fn canonical(filter: &Filter) -> String {
     parts.extend(filter.owners.iter().map(|it| format!("public_key={it}")));
     parts.extend(filter.classes.iter().map(|it| format!("class={it}")));
     parts.extend(filter.issuers.iter().map(|it| format!("issuer={it}")));
+    parts.extend(digest_interval_ms.map(|it| format!("digest_interval_ms={it}")));
     Vec::from_iter(parts).join("&")
 }
 
@@ -131,4 +155,27 @@ fn parse<T>(
     let invalid =
         |text| SinkError::config(format!("the filter `{name}` takes {wanted}, not {text:?}"));
     values.into_iter().flatten().map(|text| read(bare(text)).ok_or_else(|| invalid(text))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_interval_of_digests_is_part_of_the_stored_filter() {
+        #[rustfmt::skip]
+        let table = [
+            (json!({}),                                             Some("events=transaction")),
+            (json!({"digest_interval": "1m"}),                      Some("digest_interval_ms=60000&events=transaction")),
+            (json!({"digest_interval": "60s", "events": ["digest"]}), Some("digest_interval_ms=60000")),
+            (json!({"digest_interval": "0s"}),                      None),
+            (json!({"events": ["digest"]}),                         None),
+        ];
+        for (settings, stored) in table {
+            let filter = Selection::deserialize(&settings).unwrap().filter();
+            assert_eq!(filter.ok().as_ref().map(canonical).as_deref(), stored, "{settings}");
+        }
+    }
 }

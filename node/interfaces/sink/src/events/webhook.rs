@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use cairn_base::backoff::{Backoff, jitter};
 use cairn_feed::{Context, SinkError};
-use cairn_query::streams::Filter;
 pub use command::{DeadLetterCommand, DeadLetterReport};
 use dead_letters::{DeadLetter, DeadLetters};
 use endpoint::Endpoint;
@@ -29,6 +28,7 @@ use crate::events::{
     cursor::Cursor,
     event::{Event, EventData},
     reader::EventReader,
+    selection::EventFilter,
 };
 
 const BACKOFF: Backoff = Backoff::from_millis(250, 60_000);
@@ -88,7 +88,7 @@ struct WebhookSender<'a> {
 }
 
 impl WebhookSender<'_> {
-    async fn run(&mut self, filter: &Filter) -> Result<(), SinkError> {
+    async fn run(&mut self, filter: &EventFilter) -> Result<(), SinkError> {
         match self.follow(filter).await {
             Err(SinkError::Restored { .. }) if self.context.rewind => {}
             ended => return ended,
@@ -102,7 +102,7 @@ impl WebhookSender<'_> {
         Ok(())
     }
 
-    async fn follow(&mut self, filter: &Filter) -> Result<(), SinkError> {
+    async fn follow(&mut self, filter: &EventFilter) -> Result<(), SinkError> {
         let mut reader = EventReader::open(self.position.cursor(), filter, self.context).await?;
         while let Some(blocks) = reader.next().await? {
             let erasures: Vec<_> = blocks.iter().flat_map(|it| &it.erasures).collect();

@@ -10,7 +10,6 @@ use async_nats::jetstream::{
     stream::{RawMessageErrorKind, Stream},
 };
 use cairn_feed::{Context, SinkError};
-use cairn_query::streams::Filter;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -18,7 +17,11 @@ use super::{
     message::{POSITION_HEADER, expecting},
     open_stream, transient,
 };
-use crate::events::{cursor::Cursor, reader::EventReader, selection::canonical};
+use crate::events::{
+    cursor::Cursor,
+    reader::EventReader,
+    selection::{EventFilter, canonical},
+};
 
 /// The search for the last event passes this many messages of other programs.
 const FOREIGN_MESSAGES_MAX: usize = 1000;
@@ -52,7 +55,7 @@ impl Checkpoints {
     pub(super) async fn open(
         jetstream: &jetstream::Context,
         settings: &Settings,
-        filter: &Filter,
+        filter: &EventFilter,
     ) -> Result<Self, SinkError> {
         let config = settings.position_stream();
         let (stream, subject) = (config.name.clone(), config.subjects[0].clone());
@@ -104,7 +107,7 @@ impl Checkpoints {
     pub(super) async fn cursor_at_end(
         &self,
         events: &Stream,
-        filter: &Filter,
+        filter: &EventFilter,
         context: &Context,
     ) -> Result<Option<Cursor>, SinkError> {
         let name = &events.cached_info().config.name;
@@ -152,7 +155,7 @@ impl StreamCheckpoint {
     async fn count_to(
         &self,
         sequence: u64,
-        filter: &Filter,
+        filter: &EventFilter,
         context: &Context,
     ) -> Result<Cursor, SinkError> {
         // After a restore, only the events of the blocks that the chain has kept can be counted.

@@ -71,6 +71,7 @@ fn tokens(data: &EventData) -> String {
         }
         EventData::Erasure(_) => "erased".to_owned(),
         EventData::Block(_) => "block".to_owned(),
+        EventData::Digest { .. } => "digest".to_owned(),
         EventData::Restored { .. } => "restored".to_owned(),
         EventData::Ping {} => "ping".to_owned(),
     }
