@@ -1,10 +1,12 @@
-//! Digests, which bind all blocks up to a height. Their proofs are verified on this machine.
+//! Digests, which bind all blocks up to a height. Their proofs are verified on this machine. Each call asks
+//! one validator after the other until a proof is valid, and otherwise fails with the error of the first.
 
 use cairn_verifier::digest::{CertifiedDigest, Digest, Included};
 use serde_json::Value;
 
 use crate::{
-    Client, Fault, Height, NotFound, Query, Result, Trust, http::Response,
+    Client, Fault, Height, NotFound, Query, Result, Trust,
+    http::{Request, Response},
     receipts::from_checkpoint,
 };
 
@@ -27,10 +29,7 @@ impl Client {
     /// # Errors
     /// [`NotFound::Digest`] before the first block of protocol 4, and [`crate::Error::InvalidAnswer`] for a false one.
     pub fn digest(&self, trust: &Trust) -> Result<DigestProof<CertifiedDigest>> {
-        let answer = self.certified_digest(trust)?;
-        let proven = trust.verify_digest(&answer.body);
-        let proven = proven.map_err(|error| answer.invalid(Fault::Digest(error)))?;
-        Ok(DigestProof { proven, json: answer.body })
+        self.certified_digest(trust, None)
     }
 
     /// Proves that the present chain begins with the blocks of an earlier digest. Returns the present digest.
@@ -42,16 +41,18 @@ impl Client {
         old: &Digest,
         trust: &Trust,
     ) -> Result<DigestProof<CertifiedDigest>> {
-        let answer = self.certified_digest(trust)?;
-        let invalid = |error| answer.invalid(Fault::Digest(error));
-        let size = trust.verify_digest(&answer.body).map_err(invalid)?.digest.size;
-        let mut file: Value = answer.json()?;
-        // The verifier says that a shorter chain is none that extends the digest.
-        let query = Query::new().parameter("from", old.size.min(size)).parameter("to", size);
-        file["consistency"] =
-            self.read("/api/v2/digest/consistency", query, Height(size))?.success()?.json()?;
-        let json = format!("{file:#}\n").into_bytes();
-        Ok(DigestProof { proven: trust.verify_extension(old, &json).map_err(invalid)?, json })
+        let latest = self.certified_digest(trust, Some(old))?;
+        let size = latest.proven.digest.size;
+        let query = Query::new().parameter("from", old.size).parameter("to", size);
+        self.first_proof("/api/v2/digest/consistency", query, Height(size), |answer| {
+            let answer = answer.success()?;
+            let mut file: Value = serde_json::from_slice(&latest.json).unwrap_or_default();
+            file["consistency"] = answer.json()?;
+            let json = format!("{file:#}\n").into_bytes();
+            let proven = trust.verify_extension(old, &json);
+            let proven = proven.map_err(|error| answer.invalid(Fault::Digest(error)))?;
+            Ok(DigestProof { proven, json })
+        })
     }
 
     /// Proves that the block of a receipt lies under a digest. That rests on no validator's key.
@@ -66,19 +67,110 @@ impl Client {
         // The verifier says what is wrong with a receipt that has no such block.
         let height = height_of(receipt).unwrap_or(1).clamp(1, digest.size.max(1));
         let query = Query::new().parameter("height", height).parameter("size", digest.size);
-        let answer = self.read("/api/v2/digest/inclusion", query, Height(0))?.success()?;
-        let proven = digest.verify_receipt(receipt, &answer.body);
-        let proven = proven.map_err(|error| answer.invalid(Fault::Digest(error)))?;
-        Ok(DigestProof { proven, json: answer.body })
+        self.first_proof("/api/v2/digest/inclusion", query, Height(0), |answer| {
+            let answer = answer.success()?;
+            let proven = digest.verify_receipt(receipt, &answer.body);
+            let proven = proven.map_err(|error| answer.invalid(Fault::Digest(error)))?;
+            Ok(DigestProof { proven, json: answer.body })
+        })
     }
 
-    fn certified_digest(&self, trust: &Trust) -> Result<Response> {
-        let answer = self.read("/api/v2/digest", from_checkpoint(trust), Height(0))?;
-        if answer.status == 404 { Err(NotFound::Digest.into()) } else { answer.success() }
+    /// With `old`, a validator whose chain is shorter is passed over.
+    fn certified_digest(
+        &self,
+        trust: &Trust,
+        old: Option<&Digest>,
+    ) -> Result<DigestProof<CertifiedDigest>> {
+        self.first_proof("/api/v2/digest", from_checkpoint(trust), self.seen_height(), |answer| {
+            if answer.status == 404 {
+                return Err(NotFound::Digest.into());
+            }
+            let answer = answer.success()?;
+            let proven = trust.verify_digest(&answer.body).and_then(|proven| match old {
+                // This gives the verifier's own error.
+                Some(old)
+                    if old.size > proven.digest.size || old.chain_id != proven.digest.chain_id =>
+                {
+                    trust.verify_extension(old, &answer.body)
+                }
+                _ => Ok(proven),
+            });
+            let proven = proven.map_err(|error| answer.invalid(Fault::Digest(error)))?;
+            Ok(DigestProof { proven, json: answer.body })
+        })
+    }
+
+    /// The first answer that `verify` accepts.
+    fn first_proof<T>(
+        &self,
+        path: &str,
+        query: Query,
+        min_height: Height,
+        verify: impl Fn(Response) -> Result<T>,
+    ) -> Result<T> {
+        let again = format!("{path}{}", query.clone().parameter("min_height", min_height));
+        let first = self.read(path, query, min_height);
+        let at = first.as_ref().map_or(self.current(), |answer| answer.at);
+        first.and_then(&verify).or_else(|error| {
+            let request = Request { path: &again, body: None };
+            let mut others = self.others(at).filter_map(|it| self.ask(it, &request, &mut false));
+            let proof = others.find_map(|answer| verify(answer).ok()).ok_or(error)?;
+            self.fail_over(at);
+            Ok(proof)
+        })
     }
 }
 
 fn height_of(receipt: &[u8]) -> Option<u64> {
     let file: Value = serde_json::from_slice(receipt).ok()?;
     u64::from_str_radix(file["header"].as_str()?.get(HEIGHT_DIGITS)?, 16).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{Error, client_of};
+
+    const CASES: &str = include_str!("../../../../docs/digest-vectors/cases.json");
+    const GENESIS: &[u8] = include_bytes!("../../../../docs/digest-vectors/genesis.json");
+    const FALSE: &str = "{}";
+
+    /// A field of the first case in a list, which is valid.
+    fn vector(list: &str, field: &str) -> String {
+        let cases: Value = serde_json::from_str(CASES).unwrap();
+        cases[list][0][field].as_str().unwrap().to_owned()
+    }
+
+    fn validators(answers: [&[&str]; 2]) -> ([Stub; 2], Client) {
+        let stubs = answers.map(|all| Stub::start(all.iter().map(|it| (200, *it)).collect()));
+        let client = client_of(&[&stubs[0], &stubs[1]]);
+        (stubs, client)
+    }
+
+    #[test]
+    fn the_next_validator_is_asked_after_a_false_proof() {
+        let (trust, short) = (Trust::read(GENESIS).unwrap(), vector("digests", "proof"));
+        let (_stubs, client) = validators([&[FALSE], &[short.as_str()]]);
+        assert_eq!(client.digest(&trust).unwrap().proven.digest.size, 1);
+        let (_stubs, client) = validators([&[FALSE], &[FALSE]]);
+        assert!(matches!(client.digest(&trust), Err(Error::InvalidAnswer { .. })));
+
+        let [digest, receipt, proof] =
+            ["digest", "receipt", "proof"].map(|it| vector("receipts", it));
+        let (_stubs, client) = validators([&[FALSE], &[proof.as_str()]]);
+        let included = client.verify_inclusion(receipt.as_bytes(), &digest.parse().unwrap());
+        assert_eq!(included.unwrap().proven.height, 3);
+
+        let [old, long] = ["digest", "proof"].map(|it| vector("extensions", it));
+        let path = serde_json::from_str::<Value>(&long).unwrap()["consistency"].to_string();
+        let (short, long, path) = (short.as_str(), long.as_str(), path.as_str());
+        let table: [[&[&str]; 2]; 2] = [[&[long, FALSE], &[path]], [&[short], &[long, path]]];
+        for answers in table {
+            let (_stubs, client) = validators(answers);
+            let extended = client.verify_extension(&old.parse().unwrap(), &trust);
+            assert_eq!(extended.unwrap().proven.digest.size, 20);
+        }
+    }
 }
