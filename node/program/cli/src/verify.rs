@@ -181,9 +181,9 @@ impl ReceiptCheck {
         }
     }
 
-    fn json(&self) -> Value {
+    fn json(&self, basis: &Basis) -> Value {
         let mut json = match &self.answer {
-            Ok(proven) => proven.to_json(),
+            Ok(proven) => verdict(proven, basis),
             Err(ReceiptFault::Invalid(invalid)) => invalid.to_json(),
             Err(ReceiptFault::Unreadable(why)) => {
                 serde_json::json!({"valid": false, "field": "receipt", "reason": why})
@@ -205,9 +205,15 @@ fn print_all(checks: &[ReceiptCheck], basis: &Basis) -> Printed {
             Some(table(check, check.answer.as_ref().ok()?, basis, checks.len() > 1))
         })
         .collect();
-    let mut json: Vec<Value> = checks.iter().map(ReceiptCheck::json).collect();
+    let mut json: Vec<Value> = checks.iter().map(|check| check.json(basis)).collect();
     let json = if json.len() == 1 { json.pop() } else { Some(json.into()) };
     Printed { table: tables.join("\n"), json: json.map(Into::into) }
+}
+
+fn verdict(proven: &Proven, basis: &Basis) -> Value {
+    let mut json = proven.to_json();
+    json["rests_on"] = basis.json(&proven.signers, proven.signed_power, proven.total_power);
+    json
 }
 
 fn table(check: &ReceiptCheck, proven: &Proven, basis: &Basis, named: bool) -> String {

@@ -18,6 +18,24 @@ export function summary(receipt) {
   return rows
 }
 
+/**
+ * Says what a valid verdict rests on, in the rows of node/program/cli/src/verify/basis.rs. `trust` is the parsed trust file
+ * or genesis.
+ */
+export function basis(trust, verdict) {
+  const { checkpoint, genesis = trust } = trust
+  const start = checkpoint ? `the checkpoint at height ${checkpoint.height}, which names validators and binds no earlier block` : 'the genesis'
+  const remedy = 'if the validators have changed since, set a later checkpoint with `cairn trust checkpoint`'
+  const rows = [['rests on', `${start}: a quorum of its validators, or of any later set, can forge this; ${remedy}`]]
+  const isQuorum = (power, total) => 3 * power > 2 * total
+  const { validators } = checkpoint ?? genesis
+  const total = validators.reduce((sum, it) => sum + it.power, 0)
+  const hasSoleSigner = verdict.signers.length === 1 && isQuorum(verdict.signed_power, verdict.total_power)
+  const sole = validators.find((it) => isQuorum(it.power, total))?.name ?? (hasSoleSigner && verdict.signers[0])
+  if (sole) rows.push(['one key', `the key of ${sole} alone can forge this; only a checkpoint after the federation has grown ends that`])
+  return rows
+}
+
 const REFUSALS = { TX_DUPLICATE: 29, BODY_DUPLICATE: 50, EXPIRED: 52 }
 
 function refusedRows(number, transaction, { until, group }) {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { load, FILE_BYTES_MAX } from './index.mjs'
+import { basis } from './summary.mjs'
 
 const vectors = new URL('../../../../docs/receipt-vectors/', import.meta.url)
 const vector = (name) => readFileSync(new URL(name, vectors), 'utf8')
@@ -110,4 +111,14 @@ test('the module imports nothing and loads from any source', async () => {
   assert.equal(again.verify(vector('weighted.json'), vector('genesis-weighted.json')).signed_power, 80)
   const response = new Response(wasm, { headers: { 'content-type': 'application/wasm' } })
   assert.equal((await load(Promise.resolve(response))).verify('', '').valid, false)
+})
+
+test('the page says what a verdict rests on', () => {
+  const validators = (...powers) => ({ validators: powers.map((power, at) => ({ name: `member-${at}`, power })) })
+  const verdict = { signers: ['member-0', 'member-1', 'member-2'], signed_power: 3, total_power: 4 }
+  const grown = { genesis: validators(1), checkpoint: { height: 9, ...validators(1, 1, 1, 1) } }
+  assert.match(basis(validators(1), verdict).join(), /^rests on,the genesis.*one key,the key of member-0 /)
+  assert.match(basis({ ...grown, checkpoint: null }, verdict).join(), /^rests on,the genesis.*one key/)
+  assert.match(basis(grown, verdict).join(), /^rests on,the checkpoint at height 9(?!.*one key)/)
+  assert.match(basis(grown, { signers: ['member-1'], signed_power: 1, total_power: 1 }).join(), /the key of member-1 /)
 })

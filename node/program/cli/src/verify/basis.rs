@@ -6,6 +6,7 @@ use std::path::Path;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_ledger::quorum::is_quorum;
 use cairn_verifier::Trust;
+use serde_json::{Value, json};
 
 /// The validators with which a verification begins.
 pub(super) struct Basis {
@@ -43,12 +44,22 @@ impl Basis {
         let limit = "a quorum of its validators, or of any later set, can forge this";
         let remedy = "if the validators have changed since, set a later checkpoint with `cairn trust checkpoint`";
         let mut rows = vec![("rests on", format!("{start}: {limit}; {remedy}"))];
-        let sole_signer = signers.first().filter(|_| signers.len() == 1 && is_quorum(power, total));
-        rows.extend(self.sole.as_ref().or(sole_signer).map(|name| {
+        rows.extend(self.one_key(signers, power, total).map(|name| {
             let remedy = "only a checkpoint after the federation has grown ends that";
             ("one key", format!("the key of {name} alone can forge this; {remedy}"))
         }));
         rows
+    }
+
+    /// The facts of those rows, as the field `rests_on` of a verdict.
+    pub(super) fn json(&self, signers: &[String], power: u64, total: u64) -> Value {
+        json!({ "checkpoint": self.checkpoint, "one_key": self.one_key(signers, power, total) })
+    }
+
+    /// The validator whose key alone can forge the verdict.
+    fn one_key<'a>(&'a self, signers: &'a [String], power: u64, total: u64) -> Option<&'a String> {
+        let sole_signer = signers.first().filter(|_| signers.len() == 1 && is_quorum(power, total));
+        self.sole.as_ref().or(sole_signer)
     }
 }
 
@@ -108,6 +119,8 @@ mod tests {
             assert!(rows[0].1.starts_with(start) && rows[0].1.contains("cairn trust checkpoint"));
             let named = rows.get(1).and_then(|it| it.1.split(' ').nth(3));
             assert_eq!(named, sole, "{rows:?}");
+            let facts = basis.json(&names[..usize::from(signers)], u64::from(signers), total);
+            assert_eq!(facts, serde_json::json!({"checkpoint": basis.checkpoint, "one_key": sole}));
         }
     }
 }

@@ -128,10 +128,13 @@ pub(super) fn extension(
             format!("{} ({signed_power} of {total_power} voting power)", signers.join(", ")),
         ),
     ];
+    let mut json = proven.to_json();
     if let Some(trust) = trust {
-        fields.extend(Basis::read(trust)?.1.rows(signers, *signed_power, *total_power));
+        let basis = Basis::read(trust)?.1;
+        fields.extend(basis.rows(signers, *signed_power, *total_power));
+        json["rests_on"] = basis.json(signers, *signed_power, *total_power);
     }
-    Ok(Printed::fields(&fields, proven.to_json()))
+    Ok(Printed::fields(&fields, json))
 }
 
 /// With a trust file, the receipt must be valid by that too.

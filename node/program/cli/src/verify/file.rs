@@ -9,7 +9,7 @@ use cairn_verifier::{Outcome, Trust};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{Basis, ReceiptCheck, table};
+use super::{Basis, ReceiptCheck, table, verdict};
 use crate::{
     console::{
         pasted::pasted,
@@ -94,7 +94,7 @@ fn proof(check: &ReceiptCheck, file: &File, basis: &Basis) -> Result<(String, Va
             described(file)
         ));
     };
-    let mut json = proven.to_json();
+    let mut json = verdict(proven, basis);
     (json["name"], json["asset_id"]) = (json!(attached.name), json!(content.asset()));
     Ok((table(check, proven, basis, false), json))
 }

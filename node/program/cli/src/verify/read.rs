@@ -84,6 +84,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     json.set("result", results.remove(0));
     json.set("further_pages", Json::Array(results));
     json.set("next_cursor", json!(last.next_cursor));
+    json.set("rests_on", basis.json(&first.signers, first.signed_power, first.total_power));
     json.set("complete", json!(missing.is_none()));
     Ok(Printed::fields(&fields, json))
 }
