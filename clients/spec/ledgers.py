@@ -13,7 +13,11 @@ from urllib.request import urlopen
 from cairn_client import voucher_id
 
 # The flags of `cairn dev` for each kind of ledger.
-KINDS = {"federation": "--validators=4", "pruning": "--validators=1", "shards": "--validators=1 --shards=3"}
+KINDS = {
+    "federation": "--validators=4",
+    "pruning": "--validators=1 --protocol=4",
+    "shards": "--validators=1 --shards=3",
+}
 KEPT_BLOCKS = 16
 PATIENCE_S = 300
 

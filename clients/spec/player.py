@@ -66,7 +66,13 @@ class Player:
         if "file" in step:
             (self.folder / "file").write_text(self.name + step["file"])
             operation["file"] = str(self.folder / "file")
-        if step["do"] == "verify_file":
+        if "receipt" in step:
+            [receipt] = self.ledger.read(f"transactions/{step['receipt']}/receipt")
+            (self.folder / "receipt").write_text(json.dumps(receipt))
+            operation["receipt"] = str(self.folder / "receipt")
+        if operation.pop("other_root", False):
+            operation["digest"] = step["digest"][:-64] + "0" * 64
+        if step["do"] in ("verify_file", "digest", "verify_extension"):
             operation["trust"] = str(self.ledger.folder / "genesis.json")
         return operation
 

@@ -34,6 +34,9 @@ COMMANDS = {
     "assets": "query assets --issuer {signer}",
     "search": "query text assets {words}",
     "verify_file": "verify file {file}",
+    "digest": "digest",
+    "verify_inclusion": "verify receipt {receipt}",
+    "verify_extension": "verify digest {digest}",
 }
 FLAGS = {
     "by": "key",
@@ -111,6 +114,10 @@ def result(do: str, rows: list[Step]) -> Step:
             return {"value": [it["id"] for it in rows]}
         case "verify_file":
             return {"value": [it["transaction_id"] for it in rows[0]["attachments"]]}
+        case "digest" | "verify_extension":
+            return {"value": rows[0]["digest"]}
+        case "verify_inclusion":
+            return {"value": rows[0]["transaction_id"]}
         case "open":
             return {"value": rows[0]["fields"][0]["value"]}
         case "vote":

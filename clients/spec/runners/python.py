@@ -134,6 +134,14 @@ def read(ledger: Any, step: Step) -> object:
             return [it["id"] for it in client.search(step["words"]).items]
         case "first_event":
             return next(iter(client.stream(from_=1, public_key=step["owners"], events="transaction")))["id"]
+        case "digest":
+            return str(client.digest(cairn.Trust.read(step["trust"])).proven.digest)
+        case "verify_inclusion":
+            receipt, digest = Path(step["receipt"]).read_bytes(), cairn.Digest.parse(step["digest"])
+            return client.verify_inclusion(receipt, digest).proven.transaction_id
+        case "verify_extension":
+            old, trust = cairn.Digest.parse(step["digest"]), cairn.Trust.read(step["trust"])
+            return str(client.verify_extension(old, trust).proven.digest)
         case "verify_file":
             file, trust = cairn.attachment(step["file"]), cairn.Trust.read(step["trust"])
             return [

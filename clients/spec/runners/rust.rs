@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail};
 use cairn_client::{
     AttachedBy, ClassDefinition, Client, Condition, Create, Error, Group, Height, Move, PublicKey,
     Query, ReaderKeys, Seals, Searched, Sent, ShardList, Shards, SigningKey, Split, Subject, Swap,
-    TransactionId, Transfer, Trust, Wait, api::erasures::PlanRequest, attachment, keys,
+    TransactionId, Transfer, Trust, Wait, api::erasures::PlanRequest, attachment, digest::Digest,
+    keys,
 };
 use serde_json::{Value, json};
 
@@ -241,6 +242,7 @@ impl Ledger {
                     .map(|it| TransactionId(it).to_string())
                     .collect()
             }
+            ("digest" | "verify_inclusion" | "verify_extension", _) => with_digest(client, step)?,
             (other, _) => bail!("no operation {other}"),
         };
         Ok(json!({ "value": value }))
@@ -254,6 +256,21 @@ impl Ledger {
             .zip(id(transaction).ok())
             .map_or(Ok(&self.client), |(all, id)| all.having(&id))?)
     }
+}
+
+fn with_digest(client: &Client, step: &Value) -> Result<Value> {
+    let file = |name: &str| std::fs::read(text(&step[name]));
+    let digest = || text(&step["digest"]).parse::<Digest>();
+    if step["do"] == "verify_inclusion" {
+        let proven = client.verify_inclusion(&file("receipt")?, &digest()?)?.proven;
+        return Ok(json!(proven.transaction_id.map(TransactionId)));
+    }
+    let trust = Trust::read(&file("trust")?)?;
+    let proof = match text(&step["do"]) {
+        "digest" => client.digest(&trust)?,
+        _ => client.verify_extension(&digest()?, &trust)?,
+    };
+    Ok(json!(proof.proven.digest.to_string()))
 }
 
 fn create(step: &Value) -> Result<Create> {

@@ -1,7 +1,7 @@
 // Performs the operations of the clients' specification with the TypeScript library: one JSON line in, one out.
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { attachment, Client, canonical, parseExact, ShardedWallet, Shards, Trust, Wallet } from 'cairn-client'
+import { attachment, Client, canonical, Digest, parseExact, ShardedWallet, Shards, Trust, Wallet } from 'cairn-client'
 import { addReaderKey, readKeyFile, readReaderFile } from 'cairn-client/node'
 
 let ledger
@@ -90,6 +90,11 @@ const reads = (client) => ({
   async first_event({ owners }) {
     for await (const { id } of client.stream({ from: 1, public_key: owners, events: 'transaction' })) return id
   },
+  digest: async ({ trust }) => (await client.digest(new Trust(readFileSync(trust)))).proven.digest,
+  verify_inclusion: async ({ receipt, digest }) =>
+    (await client.verifyInclusion(readFileSync(receipt), new Digest(digest))).proven.transaction_id,
+  verify_extension: async ({ digest, trust }) =>
+    (await client.verifyExtension(new Digest(digest), new Trust(readFileSync(trust)))).proven.digest,
   verify_file: async ({ file, trust, ...by }) =>
     (await client.verifyFile(fileOf(file), new Trust(readFileSync(trust)), by)).map((it) => it.proven.transaction_id),
 })
