@@ -81,6 +81,8 @@ class Player:
             return self.ledger.prune(self.key_file("filler"))
         if step["do"] == "give_nested":
             return self.give_nested(step)
+        if step["do"] == "demand_seal":
+            return self.demand_seal(step)
         before = len(self.network.sent)
         self.network.arm(step.get("fault"))
         result = self.perform(self.operation(step))
@@ -100,6 +102,12 @@ class Player:
         gift = Transfer(step["asset"], to=[(Threshold(1, [Threshold(1, [step["owner"]])]), 1)])
         with Client(f"http://127.0.0.1:{self.ledger.ports[0]}") as client:
             client.transfer(gift, SigningKey.read(self.key_file(step["by"])))
+
+    def demand_seal(self, step: Step) -> None:
+        """Declare the next version of a class with a sealed field, past the client that is tested."""
+        sealed = [{"field": step["field"], "readers": [step["reader"]]}]
+        with Client(f"http://127.0.0.1:{self.ledger.ports[0]}") as client:
+            client.change_class(step["name"], {"sealed": sealed}, SigningKey.read(self.key_file(step["by"])))
 
     def check(self, step: Step) -> None:
         match step.pop("check"):

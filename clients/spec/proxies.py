@@ -7,7 +7,7 @@ import threading
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-FAULTS = ("lost_request", "lost_answer", "outage", "busy", "duplicate", "first_down", "lagging_index")
+FAULTS = ("lost_request", "lost_answer", "outage", "busy", "duplicate", "first_down", "lagging_index", "hidden_demand")
 
 
 class Network:
@@ -55,6 +55,8 @@ class Proxy(BaseHTTPRequestHandler):
             self.answer(429, {"Retry-After": "0", "Cairn-Height": "0"}, b'{"code": "RATE_LIMITED"}')
         elif network.fault == "lagging_index" and (empty := self.lagging_answer()):
             self.answer(200, {"Cairn-Height": "0"}, empty)
+        elif network.fault == "hidden_demand" and self.target == network.targets[0] and "/classes/" in self.path:
+            self.answer(*self.without_demand())
         else:
             *_, (status, headers, text) = [self.forward(body) for _ in range(2 if fault == "duplicate" else 1)]
             if is_write and (height := re.search(rb'"height":(\d+)', text)):
@@ -77,6 +79,15 @@ class Proxy(BaseHTTPRequestHandler):
             self.network.has_struck = True
             return b"[]"
         return None
+
+    def without_demand(self) -> tuple[int, dict[str, str], bytes]:
+        """A liar calls the first version of a class the current one, and leaves the sealed fields out of any other."""
+        if "version=" not in self.path and not re.search(r"/[0-9a-f]{64}", self.path):
+            self.path += "&version=1" if "?" in self.path else "?version=1"
+        status, headers, text = self.forward(b"")
+        answer = json.loads(text)
+        answer.get("definition", {}).pop("sealed", None)
+        return status, headers, json.dumps(answer).encode()
 
     def forward(self, body: bytes) -> tuple[int, dict[str, str], bytes]:
         with closing(http.client.HTTPConnection("127.0.0.1", self.target)) as connection:

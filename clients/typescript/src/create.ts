@@ -1,6 +1,7 @@
 // Builds the CREATE of an asset, an issue or a statement.
 import type { Api } from './api.js'
 import { allOf, type Condition } from './conditions.js'
+import { confirmedCurrent } from './demands.js'
 import { hasCode, PaymentError, Transient, unlessAbsent, unlessPruned, unlessTransient } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { copiedObject } from './json.js'
@@ -127,13 +128,17 @@ export function checkedSubject(about: Subject): Subject {
   return asset ? { asset } : { key: bareKey(key) }
 }
 
-async function classOf(client: Reads, { issue, class: given }: Create): Promise<Terms['class']> {
+async function classOf(client: Reads, asset: Create): Promise<Terms['class']> {
+  const { issue, class: given } = asset
   const origin = issue && (await unlessPruned(client.transaction(issue)))
   const name = issue ? (origin ? origin.terms.class : await classOfAsset(client, issue))?.name : given
   if (issue && !name)
     throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
   if (name === undefined) return undefined
-  const { version, definition } = await newestClass(client, name)
+  const listed = await newestClass(client, name)
+  // A further issue is sealed by the version of its asset.
+  const hasData = !issue && [asset.data, asset.metadata].some((it) => Object.keys(it ?? {}).length > 0)
+  const { version, definition } = hasData ? await confirmedCurrent(client, name, listed) : listed
   const { unique } = definition as Partial<ClassDefinition>
   return { name, version, unique: issue || !unique?.length ? undefined : unique }
 }

@@ -11,6 +11,7 @@ from .addresses import public_key
 from .canonical import Json, copied_object, is_id
 from .conditions import all_of
 from .definitions import check_fields, normalised
+from .demands import confirmed_current
 from .effects import Flow, Sleep, call
 from .errors import NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
@@ -136,6 +137,9 @@ def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
     if name is None:
         return None
     current = yield from _newest_class(session, name)
+    # A further issue is sealed by the version of its asset.
+    if asset.issue is None and (asset.data or asset.metadata):
+        current = yield from confirmed_current(session, name, current)
     reference = {"name": name, "version": current["version"]}
     if current.get("unique") and asset.issue is None:
         reference["unique"] = sorted(current["unique"])

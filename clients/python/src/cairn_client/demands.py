@@ -1,5 +1,7 @@
 """The fields that the class of a write wants sealed."""
 
+import time
+
 from . import reads
 from .canonical import Json
 from .effects import Flow
@@ -7,6 +9,8 @@ from .session import Session, with_query
 from .transaction import TERMS
 
 _REMEMBERED_MAX = 10_000
+# How long a confirmed version counts as the current one, unless a validator names a later one.
+_CURRENT_FOR_S = 60
 
 
 def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
@@ -25,6 +29,26 @@ def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
             session.demands.clear()
         session.demands[name] = known
     return known
+
+
+def confirmed_current(session: Session, name: str, listed: Json) -> Flow[Json]:
+    """The current definition of a class. One validator alone could list a version from before a demand."""
+    if len(session.urls) == 1:
+        return listed
+    known, since = session.current_classes.get(name, (None, 0.0))
+    if known and known["version"] >= listed["version"] and time.monotonic() - since < _CURRENT_FOR_S:
+        return known
+
+    def current(at: Session) -> Flow[Json]:
+        # A validator that lags would confirm an earlier version.
+        yield from at.current_height()
+        return (yield from reads.listed_class(at, name))
+
+    found = yield from session.agreed(current, f"the fields that {name} wants sealed")
+    if len(session.current_classes) >= _REMEMBERED_MAX:
+        session.current_classes.clear()
+    session.current_classes[name] = found, time.monotonic()
+    return found
 
 
 def _of_version(session: Session, reference: Json) -> Flow[dict[str, list[str]]]:

@@ -38,6 +38,8 @@ class Session:
         self.request_timeout, self.decision_timeout = request_timeout, decision_timeout
         self.height = 0
         self.demands: dict[str, dict[str, list[str]]] = {}
+        # By name: the current version of a class, and the time of its confirmation.
+        self.current_classes: dict[str, tuple[Json, float]] = {}
         self._chain: str | None = None
         self._lock = Lock()
 

@@ -1,5 +1,6 @@
 //! Declares classes and their next versions.
 
+mod confirmed;
 mod fields;
 
 use cairn_api_types::ClassVersion;
@@ -14,6 +15,7 @@ use cairn_ledger::{
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+pub(crate) use self::confirmed::ConfirmedClasses;
 use crate::{
     Client, Condition, Error, Fault, Parsed, PaymentError, Prepared, PublicKey, Result, Sent,
     Share, SigningKey, TermsError, TransactionId, Wait,
@@ -208,7 +210,7 @@ impl Client {
         Ok((definition.map_err(|it| Error::invalid(self.url(), Fault::Json(it)))?, found.id))
     }
 
-    /// The version of its class that an asset has.
+    /// The version of its class that an asset has, as the word of one validator.
     pub(crate) fn class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
         let declared = self.origin(asset).and_then(|origin| {
             origin.class.map(|it| Ok(self.declared(&it.name, Some(it.version))?.0)).transpose()
@@ -236,13 +238,6 @@ impl Client {
     fn confirm_class(&self, name: &str, declaration: TransactionId) -> Result<()> {
         let path = format!("/api/v2/classes/{name}?min_height={}", self.seen_height());
         self.confirm_answer(name, &path, |found| found.id == declaration)
-    }
-
-    /// One validator alone could invent a version that demands its own key as a reader.
-    pub(crate) fn confirm_version(&self, class: &Class) -> Result<()> {
-        let (Class { name, version, .. }, seen) = (class, self.seen_height());
-        let path = format!("/api/v2/classes/{name}?version={version}&min_height={seen}");
-        self.confirm_answer(name, &path, |found| found.parse().is_ok_and(|it| it == *class))
     }
 
     fn confirm_answer(

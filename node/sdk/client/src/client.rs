@@ -12,7 +12,8 @@ use std::{
 use ureq::Agent;
 
 use crate::{
-    Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits, shards::Membership,
+    Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits,
+    classes::ConfirmedClasses, shards::Membership,
 };
 
 /// A client of one federation. Clones share the connections, the current validator and the highest
@@ -45,6 +46,7 @@ pub(crate) struct State {
     pub(crate) slow: Mutex<Option<usize>>,
     pub(crate) seen_height: AtomicU64,
     pub(crate) takes_salt: AtomicBool,
+    pub(crate) classes: Mutex<ConfirmedClasses>,
     /// The indexes of the URLs that are known to be the root of an API.
     pub(crate) roots: Mutex<Vec<usize>>,
 }

@@ -214,7 +214,12 @@ impl Client {
     /// The current version of the class of a new asset, or of a further issue.
     fn class_of(&self, asset: &Create) -> Result<Option<Class>> {
         let Some(id) = asset.terms.issue else {
-            return asset.class.as_ref().map(|name| self.newest_class(name)).transpose();
+            let Some(name) = &asset.class else { return Ok(None) };
+            let listed = self.newest_class(name)?;
+            return match cairn_seal::has_data(&asset.content()) {
+                true => self.confirmed_current_class(name, listed).map(Some),
+                false => Ok(Some(listed)),
+            };
         };
         self.chain_for_terms()?;
         let origin = self.origin_or_state(&id, &[])?;

@@ -91,17 +91,31 @@ impl Client {
             || self.each_alone().filter(agrees).nth(1).is_some()
     }
 
-    /// The version of the class of an asset, as two nodes or the only one have it.
+    /// The version of the class of an asset: by a certified read, or else as two nodes or the only one have it.
     pub(crate) fn class_from_state(&self, asset: &TransactionId) -> Result<Option<Class>> {
-        let path = format!("/api/v2/classes/{asset}?min_height={}", self.seen_height());
-        let read = |client: Self| match client.find(&path).ok()? {
-            Some(answer) => answer.json::<ClassVersion>().ok()?.parse().ok().map(Some),
-            None => Some(None),
+        let listed = |client: &Self| -> Result<Option<Class>> {
+            let path = format!("/api/v2/classes/{asset}?min_height={}", client.seen_height());
+            let found = client.find(&path)?.map(|it| it.json::<ClassVersion>()).transpose()?;
+            client.parsed_class(found)
+        };
+        if self.is_certified() {
+            match listed(self) {
+                Err(error) if error.needs_blocks() => {}
+                proven => return proven,
+            }
+        }
+        let read = |node: Self| {
+            node.advance_to(self.seen_height());
+            // A node that lags would confirm that the asset has no class.
+            match self.can_confirm() {
+                true => node.current_if_absent(|| listed(&node)).ok(),
+                false => listed(&node).ok(),
+            }
         };
         let mut seen = Vec::new();
         for class in self.each_alone().filter_map(read) {
             if !self.can_confirm() || seen.contains(&class) {
-                return Ok(class);
+                return Ok(class.inspect(|it| self.remember_class(it)));
             }
             seen.push(class);
         }

@@ -25,6 +25,8 @@ pub use self::{readers::PublishedKey, repeatable::Repeatable};
 use crate::{
     Client, Error, Notice, PaymentError, Prepared, PublicKey, Result, SealingError, SigningKey,
     TransactionId,
+    http::Response,
+    reads::STATUS,
     terms::{text_of, value_of},
 };
 
@@ -220,8 +222,8 @@ impl Client {
         metadata: &str,
         seals: &Seals,
     ) -> Result<Protection> {
-        let asks = has_data(&free_form("null", metadata)) && self.salting()? == Salting::On;
-        let class = if asks { self.class_of_asset(asset)? } else { None };
+        let asks = has_data(&free_form("null", metadata)) && self.may_have_classes()?;
+        let class = if asks { self.confirmed_class_of_asset(asset)? } else { None };
         self.protection_of((None, metadata), class.as_ref(), seals)
     }
 
@@ -261,7 +263,8 @@ impl Client {
         demands.retain(|demand| {
             is_covered(&demand.field, to) || contents.iter().any(|it| has_field(it, &demand.field))
         });
-        if !demands.is_empty() {
+        // The absence of a demand needs a confirmation as much as its readers do.
+        if contents.iter().any(|it| has_data(it)) {
             self.confirm_version(class)?;
         }
         for demand in demands {
@@ -277,6 +280,16 @@ impl Client {
         class.sealed.iter().try_for_each(|demand| {
             check_way(&demand.field, contents, to)
                 .and_then(|()| check_spelling(&demand.field, contents, to))
+        })
+    }
+
+    /// One validator alone could hide a class by naming an earlier protocol, or by refusing to name any.
+    fn may_have_classes(&self) -> Result<bool> {
+        let denies = |answer: &Response| matches!(answer.status, 401 | 403);
+        Ok(match self.salting()? {
+            Salting::On => true,
+            Salting::Off => self.can_confirm(),
+            Salting::Unknown => self.is_certified() || !self.is_confirmed(STATUS, denies),
         })
     }
 

@@ -105,7 +105,12 @@ impl Client {
         issuer: &SigningKey,
     ) -> Result<Vec<Sent>> {
         check_size(split.parts.len() + 1)?;
-        let split = split.inheriting(owner.public(), self.class_of_asset(&split.parent)?.as_ref());
+        // A false definition could leave a part without the class, and so its data in clear.
+        let class = match split.parts.iter().any(|it| cairn_seal::has_data(&it.content())) {
+            true => self.confirmed_class_of_asset(&split.parent)?,
+            false => self.class_of_asset(&split.parent)?,
+        };
+        let split = split.inheriting(owner.public(), class.as_ref());
         let contents = split.parts.iter().map(Create::content);
         split
             .seals

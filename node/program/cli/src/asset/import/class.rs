@@ -36,7 +36,13 @@ impl TargetClass {
                 "this chain has no class {name}: `cairn class list` shows its classes"
             )));
         };
-        let rules = version.parse().map_err(Failure::general)?;
+        let listed = version.parse().map_err(Failure::general)?;
+        let rules = client.library().confirmed_current_class(name, listed).map_err(failure)?;
+        let version = if rules.version == version.version {
+            version
+        } else {
+            client.library().class_version(name, rules.version).map_err(failure)?.unwrap_or(version)
+        };
         let object = |it: &Json| {
             if matches!(it, Json::Object(_)) { it.clone() } else { Json::Object(Vec::new()) }
         };

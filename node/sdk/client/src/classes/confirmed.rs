@@ -1,0 +1,217 @@
+//! The classes by which writes with data are sealed. One validator alone could hide a demand to seal, and so get
+//! the value in clear. So a class comes from a certified read, or else from two of several nodes.
+
+use std::{
+    collections::BTreeMap,
+    sync::{MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use cairn_api_types::ClassVersion;
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::class::Class;
+
+use crate::{Client, Error, Fault, Result, TermsError, TransactionId};
+
+/// How long a confirmed version counts as the current one, unless a validator names a later one.
+const CURRENT_FOR: Duration = Duration::from_secs(60);
+
+/// The greatest number of versions that a client keeps.
+const REMEMBERED_MAX: usize = 10_000;
+
+/// The classes that a client has confirmed.
+#[derive(Default)]
+pub(crate) struct ConfirmedClasses {
+    /// By name and version. A version never changes.
+    versions: BTreeMap<(String, u32), Class>,
+    /// By name: the current version, and the time since its confirmation.
+    current: BTreeMap<String, (u32, Stopwatch)>,
+}
+
+impl Client {
+    /// The version of a class under which to create assets with data. `listed` is the current version as one
+    /// validator has named it, which is the result with one URL or with certified reads. Otherwise the result is
+    /// the version that two nodes have named as the current one within the last minute.
+    ///
+    /// # Errors
+    /// [`crate::Transient::Unconfirmed`] if no two nodes agree.
+    pub fn confirmed_current_class(&self, name: &str, listed: Class) -> Result<Class> {
+        if !self.compares_nodes() {
+            return Ok(listed);
+        }
+        if let Some(class) = self.recently_current(name).filter(|it| it.version >= listed.version) {
+            return Ok(class);
+        }
+        // A node that lags would confirm an earlier version, so each first catches up.
+        let class = self.agreed_class(name, |node| {
+            node.current_height()?;
+            node.parsed_class(node.class(name)?)
+        })?;
+        let current = (class.version, Stopwatch::start());
+        self.confirmed_classes().current.insert(name.to_owned(), current);
+        Ok(class)
+    }
+
+    /// The version of its class that an asset has, for a write with data.
+    pub(crate) fn confirmed_class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
+        if !self.compares_nodes() {
+            return self.class_of_asset(asset);
+        }
+        // The id of an asset proves the name and the version in its CREATE.
+        let reference = match self.origin(asset) {
+            Err(error) if error.needs_state() => return self.class_from_state(asset),
+            origin => origin?.class,
+        };
+        reference.map(|it| self.agreed_version(&it.name, it.version)).transpose()
+    }
+
+    /// Fails unless the ledger has exactly this version of a class.
+    pub(crate) fn confirm_version(&self, class: &Class) -> Result<()> {
+        let (Class { name, version, .. }, seen) = (class, self.seen_height());
+        if self.remembered_class(name, *version).is_some_and(|it| it == *class) {
+            return Ok(());
+        }
+        let path = format!("/api/v2/classes/{name}?version={version}&min_height={seen}");
+        self.confirm_answer(name, &path, |found| found.parse().is_ok_and(|it| it == *class))?;
+        self.remember_class(class);
+        Ok(())
+    }
+
+    /// The rules in an answer of this client.
+    pub(crate) fn parsed_class(&self, found: Option<ClassVersion>) -> Result<Option<Class>> {
+        let Some(found) = found else { return Ok(None) };
+        found.parse().map(Some).map_err(|_| Error::invalid(self.url(), Fault::OtherName(found.id)))
+    }
+
+    pub(crate) fn remember_class(&self, class: &Class) {
+        let mut known = self.confirmed_classes();
+        if known.versions.len() >= REMEMBERED_MAX {
+            *known = ConfirmedClasses::default();
+        }
+        known.versions.insert((class.name.clone(), class.version), class.clone());
+    }
+
+    fn agreed_version(&self, name: &str, version: u32) -> Result<Class> {
+        if let Some(class) = self.remembered_class(name, version) {
+            return Ok(class);
+        }
+        self.agreed_class(name, |node| {
+            node.parsed_class(node.current_if_absent(|| node.class_version(name, version))?)
+        })
+    }
+
+    fn agreed_class(
+        &self,
+        name: &str,
+        ask: impl Fn(&Self) -> Result<Option<Class>>,
+    ) -> Result<Class> {
+        let class = self.agreed("the fields that the class wants sealed", ask)?;
+        let class = class.ok_or_else(|| TermsError::UnknownClass(name.to_owned()))?;
+        self.remember_class(&class);
+        Ok(class)
+    }
+
+    fn recently_current(&self, name: &str) -> Option<Class> {
+        let known = self.confirmed_classes();
+        let (version, _) = known.current.get(name).filter(|it| it.1.elapsed() < CURRENT_FOR)?;
+        known.versions.get(&(name.to_owned(), *version)).cloned()
+    }
+
+    fn remembered_class(&self, name: &str, version: u32) -> Option<Class> {
+        self.confirmed_classes().versions.get(&(name.to_owned(), version)).cloned()
+    }
+
+    fn confirmed_classes(&self) -> MutexGuard<'_, ConfirmedClasses> {
+        self.0.state.classes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A certified read needs no second node, and a client with one URL has none.
+    fn compares_nodes(&self) -> bool {
+        !self.is_certified() && self.urls().len() > 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_seal::free_form;
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{ClassDefinition, SealedDefinition, Seals, client_of};
+
+    /// A version of the class `deal`, and the answer of a node that has it.
+    fn deal(version: u32, is_sealed: bool) -> (Class, String) {
+        let owner = crate::SigningKey::from_seed([1; 32]).public();
+        let mut definition = ClassDefinition { version, ..ClassDefinition::new("deal", owner) };
+        if is_sealed {
+            let field = "data.price".to_owned();
+            definition.sealed.push(SealedDefinition { field, readers: vec![owner] });
+        }
+        let text = definition.to_json();
+        let answer = serde_json::json!({
+            "name": "deal", "version": version, "current_version": version, "as_of": 1,
+            "id": TransactionId([1; 32]),
+            "definition": serde_json::from_str::<serde_json::Value>(&text).unwrap(),
+        });
+        (Class::parse(text.as_bytes()).unwrap(), answer.to_string())
+    }
+
+    /// A node that answers for its height, and then for the class.
+    fn node(class: &str) -> Stub {
+        Stub::start(vec![(200, "{}"), (200, class)])
+    }
+
+    #[test]
+    fn a_creation_takes_the_version_that_two_nodes_call_current_and_asks_them_once() {
+        let ((old, lie), (new, truth)) = (deal(1, false), deal(2, true));
+        let stubs = [node(&lie), Stub::silent(), node(&truth), node(&truth)];
+        let client = client_of(&stubs.each_ref());
+        for _ in 0..2 {
+            assert_eq!(client.confirmed_current_class("deal", old.clone()).unwrap(), new);
+        }
+        client.confirm_version(&new).unwrap();
+        assert_eq!(stubs[3].asked()[0], "GET /api/v2/status?current=true");
+    }
+
+    #[test]
+    fn a_liar_that_alone_answers_confirms_nothing() {
+        let (old, lie) = deal(1, false);
+        let stubs = [node(&lie), Stub::silent()];
+        let found = client_of(&stubs.each_ref()).confirmed_current_class("deal", old);
+        assert!(found.unwrap_err().is_transient());
+    }
+
+    #[test]
+    fn an_asset_keeps_the_demand_that_one_node_leaves_out() {
+        let ((_, lie), (sealed, truth)) = (deal(1, false), deal(1, true));
+        let stubs = [&lie, &truth, &truth].map(|it| Stub::start(vec![(200, it.as_str())]));
+        let client = client_of(&stubs.each_ref());
+        for _ in 0..2 {
+            assert_eq!(client.agreed_version("deal", 1).unwrap(), sealed);
+        }
+    }
+
+    #[test]
+    fn the_absence_of_a_demand_needs_two_nodes_only_for_a_write_with_data() {
+        let ((forged, lie), (_, truth)) = (deal(1, false), deal(1, true));
+        for (data, is_allowed) in [(r#"{"price":1}"#, false), ("null", true)] {
+            let stubs = [&lie, &truth].map(|it| Stub::start(vec![(200, it.as_str())]));
+            let (client, contents) = (client_of(&stubs.each_ref()), [free_form(data, "null")]);
+            client.0.state.takes_salt.store(true, std::sync::atomic::Ordering::Relaxed);
+            let found = client.protection(&contents, Some(&forged), &Seals::default());
+            assert_eq!(found.is_ok(), is_allowed, "{data}");
+        }
+    }
+
+    #[test]
+    fn a_node_that_denies_reading_does_not_end_the_search_for_a_class() {
+        let denial = (403, r#"{"status":403}"#);
+        for (second, is_allowed) in [((200, "{}"), false), (denial, true)] {
+            let stubs = [Stub::start(vec![denial; 4]), Stub::start(vec![second])];
+            let client = client_of(&stubs.each_ref());
+            let found =
+                client.protection_for(&TransactionId([1; 32]), r#"{"price":1}"#, &Seals::default());
+            assert_eq!(found.is_ok(), is_allowed, "{second:?}");
+        }
+    }
+}
