@@ -138,6 +138,11 @@ impl Protocol {
         self >= Self::V4
     }
 
+    /// Readers demand a committed erasure for each mark, also for one that reaches across a recovery.
+    pub fn proves_all_marks(self) -> bool {
+        self >= Self::V4
+    }
+
     /// Members close a class and freeze a link by votes that no new version voids.
     pub fn has_motions(self) -> bool {
         self >= Self::V4

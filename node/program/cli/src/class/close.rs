@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &Close, context: &Context) -> Result<Printed, Failu
         ));
     };
     if let (None, Some(shards)) = (&open, client.shards()) {
-        super::await_shards(shards, name);
+        super::await_shards(&shards, name);
     }
     let state =
         open.as_ref().map_or_else(|| "closed".to_owned(), |it| format!("open: {}", count(it)));

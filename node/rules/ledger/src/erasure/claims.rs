@@ -7,7 +7,6 @@ use crate::{
     block::{Block, Header, Place},
     execution::Outcome,
     ids::{Height, PublicKey},
-    protocol::Protocol,
     recovery::is_recovery,
     transaction::{Declaration, Parsed, parse_stored},
 };
@@ -53,13 +52,6 @@ impl Block {
             CommittedErasure::of(&self.header, index, &parse_stored(Arc::clone(bytes)).ok()?)
         };
         (0..).zip(self.body.iter().zip(&self.outcomes)).filter_map(read).collect()
-    }
-}
-
-impl Protocol {
-    /// Whether readers demand a committed erasure for each mark, also for one that reaches across a recovery.
-    pub fn proves_all_marks(self) -> bool {
-        self.includes(Self::V4)
     }
 }
 
