@@ -22,6 +22,7 @@ use cairn_client::{
 };
 use cairn_keys::member::MemberKey;
 use cairn_ledger::erasure::Ground;
+use cairn_tables::json::Json;
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
@@ -97,8 +98,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     keys.sort_by_key(SigningKey::public);
     keys.dedup_by_key(|key| key.public());
     // An id of a transaction and a member key belong to one shard.
-    let spans_shards =
-        arguments.transactions.is_empty() && arguments.file.is_none() && !arguments.vote;
+    let names_ids =
+        !arguments.transactions.is_empty() || arguments.file.is_some() || arguments.unproven;
+    let spans_shards = !names_ids && !arguments.vote;
     if let Some(all) = ledgers.shards().filter(|it| spans_shards && it.all().len() > 1) {
         return shards::run(arguments, all, &keys, context);
     }
@@ -107,7 +109,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let plan = client.library().plan_erasure(&request).map_err(failure)?;
     preview::check(&plan)?;
     if arguments.unproven {
-        unproven::check(&plan)?;
+        unproven::check(&client, &plan)?;
     }
     let left = arguments.left_beside(&client, &request)?;
     let finish = |plan: &ErasurePlan, keys: &[SigningKey]| {
@@ -117,9 +119,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         client.library().member_name(member.public()).map_err(failure)?;
     }
     if arguments.dry_run {
-        let json = serde_json::to_string(&plan).map_err(Failure::general)?;
-        let json = cairn_tables::json::Json::parse(json.as_bytes()).ok();
-        return left::conclude(Printed { table: preview::text(&plan), json }, &left, context);
+        let json = serde_json::to_string(&left::DryRun { plan: &plan, left: &left })
+            .map_err(Failure::general)?;
+        let json = Json::parse(json.as_bytes()).map_err(Failure::general)?;
+        return left::conclude(
+            Printed { table: preview::text(&plan), json: Some(json) },
+            &left,
+            context,
+        );
     }
     note!("{}", preview::text(&plan).trim_end());
     if !plan.declarations.is_empty() && !arguments.yes {

@@ -81,7 +81,7 @@ impl Client {
         trust: &Trust,
         old: Option<&Digest>,
     ) -> Result<DigestProof<CertifiedDigest>> {
-        self.first_proof("/api/v2/digest", from_checkpoint(trust), self.seen_height(), |answer| {
+        self.first_proof("/api/v2/digest", from_checkpoint(trust), Height(0), |answer| {
             if answer.status == 404 {
                 return Err(NotFound::Digest.into());
             }
@@ -100,7 +100,8 @@ impl Client {
         })
     }
 
-    /// The first answer that `verify` accepts.
+    /// The first answer that `verify` accepts. The other validators need only `min_height`, because a liar may have
+    /// raised the height that this client has seen.
     fn first_proof<T>(
         &self,
         path: &str,

@@ -75,6 +75,25 @@ impl Client {
         self.pages("/api/v2/erasures", Query::new().parameter("from", from))
     }
 
+    /// Whether two of several validators list this erasure at its height. No confirmation signs that height.
+    pub fn has_erasure(&self, erasure: &ErasureEntry) -> Result<bool> {
+        self.agreed("the block of the erasure", |node| {
+            let is_there =
+                |it: &Result<ErasureEntry>| !matches!(it, Ok(it) if it.height != erasure.height);
+            let found: Result<Vec<_>> =
+                node.erasures(erasure.height).items().take_while(is_there).collect();
+            Ok(found?.iter().any(|it| it.id == erasure.id))
+        })
+    }
+
+    /// Whether two of several validators have a committed transaction with its data.
+    pub fn has_data(&self, id: &TransactionId) -> Result<bool> {
+        self.agreed("the erased transaction", |node| match node.transaction(id) {
+            Err(Error::NotFound(_)) => Ok(false),
+            found => Ok(found?.mark().is_none()),
+        })
+    }
+
     /// The last erasure of the chain.
     pub fn newest_erasure(&self) -> Result<Option<ErasureEntry>> {
         self.current_height()?;

@@ -272,6 +272,9 @@ pub enum Fault {
     /// A plan or a status is not that of the erasure that was asked for.
     #[error("returned another erasure than was asked for; nothing was signed")]
     OtherErasure,
+    /// The votes are not those for the motion that was asked for.
+    #[error("returned the votes for another motion than was asked for")]
+    OtherMotion,
     /// A group is called committed, and a member is not shown with its signatures.
     #[error("says that the group is committed, and does not show its signed members")]
     UnprovenGroup,

@@ -30,7 +30,7 @@ impl Client {
     /// [`TermsError::NoMotions`] before protocol 4.
     pub fn freezing_votes(&self, chain: ChainId) -> Result<MotionVotes> {
         self.await_motions()?;
-        self.read_object(PATH, Query::new().parameter("freeze_link", chain))
+        self.motion_votes(&Motion::FreezeLink { chain, number: 0 })
     }
 
     /// Votes with a member key to close a class for ever, and closes it if the votes are a quorum. Returns the votes,
@@ -40,7 +40,8 @@ impl Client {
         name: &str,
         member: &dyn Sign,
     ) -> Result<Option<MotionVotes>> {
-        let motion = self.closing_votes(name)?.motion;
+        self.closing_votes(name)?;
+        let motion = Motion::CloseClass { name: name.to_owned() };
         let version = || self.last_version(name);
         let is_done = || Ok(self.current_class(name)?.is_closed());
         self.vote_for(&MotionBallot { motion, version: &version }, member, is_done)
@@ -52,7 +53,9 @@ impl Client {
         name: &str,
         member: &dyn Sign,
     ) -> Result<Option<MotionVotes>> {
-        let motion = self.freezing_votes(self.confirmed_link(name)?.chain)?.motion;
+        let chain = self.confirmed_link(name)?.chain;
+        // A validator could keep a vote with a later number until that is due.
+        let motion = self.agreed("the motion", |it| Ok(it.freezing_votes(chain)?.motion))?;
         let version = || {
             let link = self.confirmed_link(name)?;
             let number = link.number.saturating_add(1);
@@ -86,13 +89,23 @@ impl Client {
         if rules.has_motions() { Ok(()) } else { Err(TermsError::NoMotions(rules).into()) }
     }
 
+    /// For a link, the validator chooses the number.
     fn motion_votes(&self, motion: &Motion) -> Result<MotionVotes> {
         let query = match motion {
             Motion::CloseClass { name } => Query::new().parameter("close_class", name),
             Motion::FreezeLink { chain, .. } => Query::new().parameter("freeze_link", chain),
             _ => Query::new(),
         };
-        self.read_object(PATH, query)
+        let votes: MotionVotes = self.read_object(PATH, query)?;
+        match (&votes.motion, motion) {
+            (Motion::FreezeLink { chain, .. }, Motion::FreezeLink { chain: asked, .. })
+                if chain == asked =>
+            {
+                Ok(votes)
+            }
+            (found, asked) if found == asked => Ok(votes),
+            _ => Err(Error::invalid(self.url(), Fault::OtherMotion)),
+        }
     }
 
     /// The rules compare it with the current version, so its other fields keep their text.
@@ -140,5 +153,33 @@ impl Ballot for MotionBallot<'_> {
     fn signed_result(&self, client: &Client, member: &dyn Sign) -> Result<Vec<u8>> {
         let (chain, version) = (client.chain_for_terms()?, (self.version)()?);
         Ok(self.motion.declaration(chain, &version, member).map_err(PaymentError::Build)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::client_of;
+
+    #[test]
+    fn the_votes_for_another_motion_are_an_invalid_answer() {
+        let answer = |motion: &Motion| {
+            let votes = MotionVotes::new(motion.clone(), Vec::new(), None, crate::Height(1));
+            serde_json::to_string(&votes).unwrap()
+        };
+        let close = |name: &str| Motion::CloseClass { name: name.to_owned() };
+        let freeze = |chain, number| Motion::FreezeLink { chain: ChainId([chain; 32]), number };
+        for (asked, found, is_valid) in [
+            (close("spam"), close("spam"), true),
+            (close("spam"), close("diamond"), false),
+            (freeze(1, 0), freeze(1, 3), true),
+            (freeze(1, 0), freeze(2, 3), false),
+            (freeze(1, 0), close("diamond"), false),
+        ] {
+            let stub = Stub::start(vec![(200, &*answer(&found))]);
+            assert_eq!(client_of(&[&stub]).motion_votes(&asked).is_ok(), is_valid, "{found}");
+        }
     }
 }

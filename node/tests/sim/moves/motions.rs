@@ -63,7 +63,18 @@ impl Dispute {
             assert!(resisted.iter().all(|it| *it == OK), "too few votes stop nothing: {codes:?}");
             assert!(stranger.ends_with("_VOTER") && *vote == OK, "{codes:?}");
         }
+        let fork = self.there.clone().fork();
         let (result, mut block) = (self.result(motion), self.resist(motion));
+        if let Motion::FreezeLink { chain, .. } = motion {
+            let link = self.here.link(*chain);
+            let proof = self.here.sign(false, |it, _| it.prove(&link, &fork));
+            block.extend(proof);
+            block.extend(self.here.election(&Link {
+                number: link.number + 1,
+                cap: Some(1),
+                ..link
+            }));
+        }
         block.push(result);
         assert_eq!(self.here.decide(&block).pop(), Some(OK), "an elected motion is carried out");
     }

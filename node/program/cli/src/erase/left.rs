@@ -1,7 +1,7 @@
 //! The data of an asset that stays on another ledger, and the command that erases it.
 
 use cairn_base::{exit::Failure, terminal::harmless};
-use cairn_client::TransactionId;
+use cairn_client::{TransactionId, api::erasures::ErasurePlan};
 use serde::Serialize;
 
 use crate::{
@@ -18,6 +18,14 @@ pub(super) struct Left {
     /// Whether it belongs to another federation, and is no shard.
     #[serde(skip)]
     pub is_outside: bool,
+}
+
+/// The JSON of a dry run on one ledger.
+#[derive(Serialize)]
+pub(super) struct DryRun<'a> {
+    #[serde(flatten)]
+    pub plan: &'a ErasurePlan,
+    pub left: &'a [Left],
 }
 
 impl Left {

@@ -24,14 +24,17 @@ pub(super) fn ids(client: &Client) -> Result<Vec<TransactionId>, Failure> {
     Ok(ids)
 }
 
-/// Fails if the plan would remove data that still exists.
-pub(super) fn check(plan: &ErasurePlan) -> Result<(), Failure> {
-    let Some(item) = super::preview::erasable(plan).find(|it| !it.fields.is_empty()) else {
-        return Ok(());
-    };
-    let why = format!(
-        "transaction {} is listed as unproven, and a validator has its data; nothing was sent",
-        item.transaction_id
-    );
-    Err(Failure::general(why).advise("name the transactions that are to be erased by their ids"))
+/// Fails if the plan would remove data that still exists. List and plan are the word of one node, so it asks others.
+pub(super) fn check(client: &Client, plan: &ErasurePlan) -> Result<(), Failure> {
+    for item in super::preview::erasable(plan) {
+        let id = item.transaction_id;
+        if !item.fields.is_empty() || client.library().has_data(&id).map_err(failure)? {
+            let why = format!(
+                "transaction {id} is listed as unproven, and a validator has its data; nothing was sent"
+            );
+            return Err(Failure::general(why)
+                .advise("name the transactions that are to be erased by their ids"));
+        }
+    }
+    Ok(())
 }

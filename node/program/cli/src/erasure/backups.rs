@@ -10,7 +10,7 @@ use super::{
     copies::{CopyRow, Evidence, Finding},
     ledger::{Ledger, of_other_chain},
 };
-use crate::{archive::sentence, backup::open_place};
+use crate::{archive::sentence, backup::open_place, context::client::failure};
 
 pub(super) fn row(name: &Path, ledgers: &[Ledger]) -> Result<CopyRow, Failure> {
     let place = open_place(name)?;
@@ -23,8 +23,29 @@ pub(super) fn row(name: &Path, ledgers: &[Ledger]) -> Result<CopyRow, Failure> {
     let Some(ledger) = ledgers.iter().find(|it| it.has_chain(&manifest.chain_id)) else {
         return Ok(of_other_chain("backup", &name, &manifest.chain_id));
     };
-    Ok(row(ledger.judge(|erasure| has_applied(&manifest, erasure.height, &name)))
-        .on(ledger.shard()))
+    let finding = ledger.judge(|erasure| {
+        let done = has_applied(&manifest, erasure.height, &name)?;
+        check_branch(&manifest, ledger, &name).map(|()| done)
+    });
+    Ok(row(finding).on(ledger.shard()))
+}
+
+/// After a restore, a backup of the abandoned branch has the same heights with other erasures.
+fn check_branch(manifest: &Manifest, ledger: &Ledger, place: &str) -> Result<(), String> {
+    let height = manifest.certified;
+    match ledger.client.library().block(Height(height)) {
+        Ok(Some(block)) if block.header.id == manifest.block => Ok(()),
+        Ok(Some(_)) => Err(format!(
+            "its block {height} is of a branch that a restore has abandoned: make a new backup, and then delete this one"
+        )),
+        Ok(None) => Err(format!(
+            "the node lacks its block {height}: the node lags, or the ledger was restored"
+        )),
+        Err(error) if error.is_pruned() => {
+            Err(format!("its last block is pruned here: run cairn backup create --to {place}"))
+        }
+        Err(error) => Err(failure(error).message),
+    }
 }
 
 fn has_applied(manifest: &Manifest, Height(needed): Height, place: &str) -> Finding {

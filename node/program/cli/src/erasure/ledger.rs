@@ -63,7 +63,16 @@ impl Ledger {
     /// Compares a copy of this ledger with its erasure.
     pub(super) fn judge(&self, check: impl FnOnce(&ErasureEntry) -> Finding) -> Finding {
         match &self.status {
-            Ok(Some(status)) => check(&status.erasure),
+            Ok(Some(status)) => {
+                let done = check(&status.erasure)?;
+                match self.client.library().has_erasure(&status.erasure) {
+                    Ok(true) => Ok(done),
+                    Ok(false) => {
+                        Err("other validators have this erasure in another block".to_owned())
+                    }
+                    Err(error) => Err(failure(error).message),
+                }
+            }
             Ok(None) => Ok("this shard has no erasure".to_owned()),
             Err(error) => Err(error.message.clone()),
         }

@@ -70,7 +70,7 @@ impl Checker<'_, '_> {
             let why = "does not lead from the current version of the link to this one";
             return Err(Rule::LinkProof.at("asset.data.proof", why));
         }
-        if next.is_open() { self.check_not_freezing(view, &link) } else { Ok(()) }
+        self.check_not_freezing(view, &link)
     }
 
     fn check_next_link(&mut self, view: &View, next: &Link) -> Result<(), Refusal> {
@@ -82,6 +82,9 @@ impl Checker<'_, '_> {
         }
         if next.state != LinkState::Closed || next.number > link.number {
             check_number(next, link.number + 1)?;
+        }
+        if link.is_open() && next.state != LinkState::Closed {
+            self.check_not_freezing(view, &link)?;
         }
         if (&next.name, next.shard, next.classes) != (&link.name, link.shard, link.classes) {
             let why = format_args!("must keep `name`, `shard` and `classes` of `{}`", link.name);

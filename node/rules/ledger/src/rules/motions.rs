@@ -105,7 +105,8 @@ impl Checker<'_, '_> {
         Err(Rule::ClassAdministrator.at("asset.data.name", why))
     }
 
-    /// Otherwise the other ledger could always take the number of the frozen version first.
+    /// Otherwise the other ledger could always take the number of the frozen version first. A freeze in another way waits
+    /// too, or the motion would still be elected when the link is reopened.
     pub(super) fn check_not_freezing(&mut self, view: &View, link: &Link) -> Result<(), Refusal> {
         let (name, chain) = (&link.name, link.chain);
         let number = self.registry.freezes(view, chain) + 1;
