@@ -34,7 +34,7 @@ pub(crate) struct Listed {
 impl Listed {
     /// Whether a payment can choose it, if its owners sign.
     pub(crate) fn is_free(&self) -> bool {
-        (self.has_condition || is_planted("payer-chooses-pruned-gifts")) && !self.is_in_escrow
+        self.has_condition && !self.is_in_escrow
     }
 }
 
@@ -105,6 +105,7 @@ impl Client {
             for listed in page?.items {
                 let output = unspent(&listed).ok_or_else(invalid)?;
                 let has_condition = !listed.pruned
+                    || is_planted("payer-chooses-pruned-gifts")
                     || serde_json::from_str(listed.condition.get())
                         .is_ok_and(|it: Value| !it["details"].is_null());
                 // A payment compares its outputs with their transactions before it signs.
