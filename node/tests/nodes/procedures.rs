@@ -80,17 +80,31 @@ impl World {
 
     fn lose_quorum(&mut self, faults: &[Fault]) {
         let held = self.hold_until_level();
-        // Without a backup, the lost volumes could be the only ones that have not pruned.
-        if self.has(Feature::Pruning) {
-            self.north.back_up();
-        }
-        let mut powers = self.powers.clone();
+        let (mut powers, mut lost) = (self.powers.clone(), Vec::new());
         let (all, leaves_one) = (powers.values().sum::<u64>(), self.survivors == Survivors::One);
         while powers.len() > 1 && (leaves_one || 3 * powers.values().sum::<u64>() > 2 * all) {
             let name = self.random.pick(&Vec::from_iter(powers.keys().cloned()));
-            tell(format!("{name} loses its volume"));
-            self.north.nodes.iter_mut().find(|it| it.name == name).unwrap().lose_volume();
+            lost.extend(self.north.nodes.iter().position(|it| it.name == name));
             powers.remove(&name);
+        }
+        let is_founder = |name: &str| !NEW_MEMBERS.contains(&name);
+        let has_founder = powers.keys().any(|it| is_founder(it));
+        // Without a backup, the lost volumes could be the only ones that have not pruned.
+        if self.has(Feature::Pruning) || !has_founder {
+            self.north.back_up();
+        }
+        for at in &lost {
+            tell(format!("{} loses its volume", self.north.nodes[*at].name));
+            self.north.nodes[*at].lose_volume();
+        }
+        // A founder with an empty volume connects only to founders.
+        let founder = lost.into_iter().find(|at| is_founder(&self.north.nodes[*at].name));
+        if let Some(at) = founder.filter(|_| !has_founder) {
+            tell(format!(
+                "{} is restored, because no founder has blocks",
+                self.north.nodes[at].name
+            ));
+            self.north.restore(at, "");
         }
         drop(held);
         self.north.nodes.iter_mut().for_each(Node::start);
