@@ -64,4 +64,17 @@ bugs! {
     mesh_dials_once: [] => "all nodes are well|not connected",
     observer_never_catches_up: ["Observer"] => "observer denies",
     carrier_never_settles: ["Link"] => "moves are open",
+    // The tree of blocks.
+    block_tree_has_wrong_leaves: ["Protocol4", "RestoreOne|RestoreAll"] => "extends a digest",
+    // Readers beside a liar.
+    signer_believes_marks: ["FalseMark", "!Pruning"] => "false absence",
+    sink_leaves_its_checkpoint: ["OldKeys", "BeforeCheckpoint"] => "stops a sink|a sink delivers",
+    observer_counts_replaced_machines: ["ReplacedMachines"] => "observer denies",
+    restore_ignores_the_trust_file: ["OldKeys"] => "a restore takes",
+    join_ignores_the_trust_file: ["OldKeys", "AfterCheckpoint"] => "a joining node",
+    client_takes_old_proofs: ["LyingProxy"] => "believes a lying proxy",
+    carrier_keeps_its_source: ["LyingProxy", "Link"] => "moves are open|shares move again",
+    // Hostile writers.
+    erased_bytes_hold_up_erasures: ["ErasedBytes"] => "hold up an erasure",
+    payer_chooses_pruned_gifts: ["Gifts", "Pruning", "All"] => "a gift stops",
 }

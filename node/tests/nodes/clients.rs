@@ -32,6 +32,11 @@ pub(crate) fn key(number: u8) -> SigningKey {
     SigningKey::from_seed([number + 1; 32])
 }
 
+/// A word that no other data has.
+pub(crate) fn word(random: &mut Random) -> String {
+    (0..20).map(|_| char::from(b'a' + random.below(26) as u8)).collect()
+}
+
 /// What the ledger has promised.
 #[derive(Clone, Default)]
 pub(crate) struct Record {
@@ -113,7 +118,10 @@ impl Clients {
 }
 
 /// Repeats a call with an idempotency key until its outcome is known.
-fn until_known<T>(what: &str, mut call: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
+pub(crate) fn until_known<T>(
+    what: &str,
+    mut call: impl FnMut() -> Result<T, Error>,
+) -> Result<T, Error> {
     until(400, what, || match call() {
         Err(error) if error.is_transient() || matches!(error, Error::OutcomeUnknown { .. }) => {
             Err(error.to_string())
@@ -150,9 +158,8 @@ impl Application {
         }
     }
 
-    /// A word that no other data has.
     fn word(&mut self) -> String {
-        (0..20).map(|_| char::from(b'a' + self.random.below(26) as u8)).collect()
+        word(&mut self.random)
     }
 
     fn acknowledge(&self, Sent { id, .. }: Sent) {

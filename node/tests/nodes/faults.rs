@@ -1,6 +1,6 @@
 //! What goes wrong for a while.
 
-use std::{collections::BTreeSet, fs, process::Command, thread};
+use std::{collections::BTreeSet, thread};
 
 use cairn_client::{Create, Wait};
 use cairn_simulator::Fault as Simulated;
@@ -27,6 +27,14 @@ pub(crate) struct Ongoing {
     pub(crate) may_end: BTreeSet<String>,
 }
 
+impl Ongoing {
+    /// Cuts the connection between two machines until the faults end.
+    pub(crate) fn cut(&mut self, one: &str, other: &str) {
+        Simulated::Cut(one.to_owned(), other.to_owned()).inject();
+        self.remedies.push(Simulated::Mend(one.to_owned(), other.to_owned()));
+    }
+}
+
 /// After SIGTERM, a full disk and a failed write. A power cut leaves none.
 pub(crate) const EXIT_CODES: [Option<i32>; 4] = [Some(0), Some(14), Some(17), None];
 
@@ -48,6 +56,10 @@ impl World {
             wait_ms(2000);
         }
         self.probe();
+        self.end_faults();
+    }
+
+    pub(crate) fn end_faults(&mut self) {
         tell("the faults end");
         if let Some(mut twin) = self.ongoing.twin.take() {
             twin.kill();
@@ -65,26 +77,11 @@ impl World {
         let name = self
             .random
             .pick(&spare.filter(|name| self.powers.contains_key(name)).collect::<Vec<_>>());
-        let mut twin = self.north.new_node(&format!("{name}-twin"), false);
-        let original = self.north.nodes.iter_mut().find(|it| it.name == name).unwrap();
-        original.kill();
-        let _ = fs::remove_dir_all(&twin.directory);
-        assert!(
-            Command::new("cp")
-                .arg("-a")
-                .args([&original.directory, &twin.directory])
-                .status()
-                .unwrap()
-                .success()
-        );
-        twin.listen();
-        twin.set("listen.mesh", twin.mesh());
-        twin.set("sinks", toml::Table::new());
+        let at = self.north.nodes.iter().position(|it| it.name == name).unwrap();
+        let mut twin = self.north.copy_validator(at, "twin");
         let others = self.north.validators().filter(|it| it.name != name);
         for (at, other) in (self.random.below(2)..).zip(others) {
-            let ends = (if at % 2 == 0 { &twin.name } else { &name }.clone(), other.name.clone());
-            Simulated::Cut(ends.0.clone(), ends.1.clone()).inject();
-            self.ongoing.remedies.push(Simulated::Mend(ends.0, ends.1));
+            self.ongoing.cut(if at % 2 == 0 { &twin.name } else { &name }, &other.name);
         }
         self.restart_ended();
         twin.start();

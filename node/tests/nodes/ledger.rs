@@ -1,6 +1,6 @@
 //! A federation: its nodes, and the commands that its members run.
 
-use std::{cell::Cell, fs, path::PathBuf, time::Duration};
+use std::{cell::Cell, fs, path::PathBuf, process::Command, time::Duration};
 
 use cairn_base::clock;
 use cairn_client::{Client, api::NodeStatus};
@@ -55,6 +55,24 @@ impl Ledger {
         fs::write(ledger.directory.join("links.toml"), "").unwrap();
         ledger.write_addresses();
         ledger
+    }
+
+    pub(crate) fn genesis(&self) -> Genesis {
+        Genesis::from_json(&fs::read_to_string(self.directory.join("genesis.json")).unwrap())
+            .unwrap()
+    }
+
+    /// Ends a validator, and copies its files to a machine with other ports and without sinks.
+    pub(crate) fn copy_validator(&mut self, at: usize, suffix: &str) -> Node {
+        let copy = self.new_node(&format!("{}-{suffix}", self.nodes[at].name), false);
+        self.nodes[at].kill();
+        let _ = fs::remove_dir_all(&copy.directory);
+        let paths = [&self.nodes[at].directory, &copy.directory];
+        assert!(Command::new("cp").arg("-a").args(paths).status().unwrap().success());
+        copy.listen();
+        copy.set("listen.mesh", copy.mesh());
+        copy.set("sinks", toml::Table::new());
+        copy
     }
 
     pub(crate) fn new_node(&mut self, name: &str, is_observer: bool) -> Node {

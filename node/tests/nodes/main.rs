@@ -8,6 +8,8 @@
 //! | `ledger`, `node` | a federation with its commands; a machine with its process |
 //! | `clients` | the applications, and what was acknowledged to them |
 //! | `faults`, `procedures` | what goes wrong; what members do by the guides |
+//! | `threats` | liars and hostile writers, with the checks of what they gain |
+//! | `servers` | the HTTP servers of the test |
 //! | `remedies` | takes the steps that nodes name, until all are well |
 //! | `probes`, `promises` | the checks during a fault, and at the end |
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
@@ -37,12 +39,16 @@ mod promises;
 mod remedies;
 #[path = "../processes/secrets.rs"]
 mod secrets;
+mod servers;
 mod story;
+mod threats;
 mod world;
 
 fn run(seed: u64, bug: Option<&str>) -> Report {
     let (test, time_limit) = ("one_seed".to_owned(), Duration::from_secs(1800));
-    let variables = Vec::from_iter(bug.map(|it| (planted::VARIABLE.to_owned(), it.to_owned())));
+    let bug = bug.map(|it| (planted::VARIABLE.to_owned(), it.to_owned()));
+    let threat = env::var(world::ONLY_THREAT).ok().map(|it| (world::ONLY_THREAT.to_owned(), it));
+    let variables = bug.into_iter().chain(threat).collect();
     Simulation { test, seed, variables, time_limit }.run()
 }
 

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::planted;
 use cairn_client::api::NodeStatus;
 use cairn_simulator::MACHINE;
 use rustix::process::{Pid, Signal, kill_process};
@@ -101,6 +102,11 @@ impl Node {
 
     /// Starts the process unless it runs.
     pub(crate) fn start(&mut self) {
+        self.start_with_bug(None);
+    }
+
+    /// The same for a liar, whose program has a planted bug of its own.
+    pub(crate) fn start_with_bug(&mut self, bug: Option<&str>) {
         if self.child.is_none() {
             let log = File::options()
                 .create(true)
@@ -109,6 +115,7 @@ impl Node {
                 .unwrap();
             let mut command = cairn(&self.name);
             command.args(["node", "--config", "cairn.toml"]).current_dir(&self.directory);
+            command.envs(bug.map(|it| (planted::VARIABLE, it)));
             self.child =
                 Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
         }

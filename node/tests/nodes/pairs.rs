@@ -1,4 +1,4 @@
-//! In how many seeds each pair of features, faults and procedures has met.
+//! In how many seeds each pair of features, faults, procedures and threats has met.
 
 use std::{collections::BTreeSet, fmt, ops::Range};
 

@@ -71,6 +71,39 @@ pub(crate) enum Procedure {
     UpgradeTo4,
 }
 
+/// A liar or a hostile writer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Threat {
+    /// A validator marks an asset as erased on its disk, and gives that block to others.
+    FalseMark,
+    /// A node serves a branch that the founders' member keys have signed.
+    OldKeys,
+    /// The observer reaches machines that do not know that they were replaced.
+    ReplacedMachines,
+    /// An HTTP proxy repeats, changes and withholds answers.
+    LyingProxy,
+    /// A writer keeps sending an erased transaction.
+    ErasedBytes,
+    /// A stranger writes text in the forms that the rules exempt from erasure.
+    MarkedText,
+    /// A stranger gives a key shares under a nested condition.
+    Gifts,
+}
+
+/// The threats, each with its chance in thousandths. Those that cost more are rarer.
+const THREATS: &[(Threat, u64)] = {
+    use Threat::*;
+    &[
+        (FalseMark, 200),
+        (OldKeys, 200),
+        (ReplacedMachines, 300),
+        (LyingProxy, 250),
+        (ErasedBytes, 250),
+        (MarkedText, 400),
+        (Gifts, 400),
+    ]
+};
+
 const FEATURES: &[Feature] = {
     use Feature::*;
     &[
@@ -112,7 +145,15 @@ const PROCEDURES: &[Procedure] = {
 pub(crate) fn names() -> Vec<String> {
     let features = FEATURES.iter().map(|it| format!("{it:?}"));
     let faults = FAULTS.iter().map(|it| format!("{it:?}"));
-    features.chain(faults).chain(PROCEDURES.iter().map(|it| format!("{it:?}"))).collect()
+    let procedures = PROCEDURES.iter().map(|it| format!("{it:?}"));
+    let threats = THREATS.iter().map(|(it, _)| format!("{it:?}"));
+    features.chain(faults).chain(procedures).chain(threats).collect()
+}
+
+/// The threat with this name.
+pub(crate) fn threat_named(name: &str) -> Threat {
+    let mut threats = THREATS.iter().map(|(it, _)| *it);
+    threats.find(|it| format!("{it:?}") == name).unwrap_or_else(|| panic!("{name} is no threat"))
 }
 
 pub(crate) struct Round {
@@ -120,6 +161,8 @@ pub(crate) struct Round {
     pub(crate) procedure: Procedure,
     /// Whether the faults also strike while the procedure runs, or only before it.
     pub(crate) overlaps: bool,
+    /// They follow the procedure.
+    pub(crate) threats: Vec<Threat>,
 }
 
 /// The validators that prune, with [`Feature::Pruning`].
@@ -144,7 +187,15 @@ pub(crate) enum Survivors {
     NearlyAQuorum,
 }
 
+/// Where the branch of [`Threat::OldKeys`] ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BranchEnd {
+    BeforeCheckpoint,
+    AfterCheckpoint,
+}
+
 pub(crate) struct Plan {
+    pub(crate) branch_end: BranchEnd,
     pub(crate) survivors: Survivors,
     pub(crate) pruners: Pruners,
     pub(crate) home: Home,
@@ -157,23 +208,29 @@ const ROUNDS: usize = 3;
 impl Plan {
     pub(crate) fn draw(random: &mut Random) -> Self {
         let chance = |feature| if feature == Feature::Upgrade { 250 } else { 500 };
-        let features = FEATURES.iter().copied().filter(|it| random.permille(chance(*it))).collect();
+        let features: BTreeSet<_> =
+            FEATURES.iter().copied().filter(|it| random.permille(chance(*it))).collect();
         let round = |_| Round {
             faults: (0..1 + random.below(2)).map(|_| random.pick(FAULTS)).collect(),
             procedure: random.pick(PROCEDURES),
             overlaps: random.permille(500),
+            threats: Vec::new(),
         };
-        let rounds = (0..ROUNDS).map(round).collect();
+        let mut rounds: Vec<_> = (0..ROUNDS).map(round).collect();
         let pruners =
             random.pick(&[Pruners::All, Pruners::All, Pruners::AllButOne, Pruners::AtRandom]);
         let survivors = random.pick(&[Survivors::One, Survivors::NearlyAQuorum]);
-        Self {
-            survivors,
-            pruners,
-            home: random.pick(&[Home::North, Home::South]),
-            features,
-            rounds,
+        let home = random.pick(&[Home::North, Home::South]);
+        let branch_end = random.pick(&[BranchEnd::BeforeCheckpoint, BranchEnd::AfterCheckpoint]);
+        for &(threat, chance) in THREATS {
+            let (is_drawn, round) = (random.permille(chance), random.below(ROUNDS as u64));
+            if is_drawn
+                && (threat != Threat::ReplacedMachines || features.contains(&Feature::Observer))
+            {
+                rounds[round as usize].threats.push(threat);
+            }
         }
+        Self { branch_end, survivors, pruners, home, features, rounds }
     }
 
     /// Those of [`names`] that it has, and those of its variants.
@@ -181,11 +238,13 @@ impl Plan {
         let features = self.features.iter().map(|it| format!("{it:?}"));
         let faults = self.rounds.iter().flat_map(|it| &it.faults).map(|it| format!("{it:?}"));
         let procedures = self.rounds.iter().map(|it| format!("{:?}", it.procedure));
+        let threats = self.rounds.iter().flat_map(|it| &it.threats).map(|it| format!("{it:?}"));
         let variants = [
+            format!("{:?}", self.branch_end),
             format!("{:?}", self.pruners),
             format!("{:?}", self.home),
             format!("{:?}", self.survivors),
         ];
-        features.chain(faults).chain(procedures).chain(variants).collect()
+        features.chain(faults).chain(procedures).chain(threats).chain(variants).collect()
     }
 }

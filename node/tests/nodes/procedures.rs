@@ -58,7 +58,7 @@ impl World {
         (0..self.north.nodes.len()).filter(|at| is_spare(&self.north.nodes[*at])).collect()
     }
 
-    fn replace_volume(&mut self, at: usize, is_restored: bool, faults: &[Fault]) {
+    pub(crate) fn replace_volume(&mut self, at: usize, is_restored: bool, faults: &[Fault]) {
         if is_restored {
             self.north.back_up();
             self.north.restore(at, "");

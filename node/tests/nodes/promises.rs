@@ -53,6 +53,7 @@ impl World {
         self.every_node_extends_the_digests();
         self.erased_text_is_gone(&record);
         self.every_block_exists_and_all_agree(&record);
+        self.gifts_stop_no_payment();
         if self.has(Feature::Sink) {
             until(90, "the sink has delivered all", || {
                 let events = self.events.lock();
@@ -87,7 +88,7 @@ impl World {
         }
     }
 
-    fn trust(&self) -> Trust {
+    pub(crate) fn trust(&self) -> Trust {
         Trust::read(&fs::read(self.trust_file(&self.north)).unwrap()).unwrap()
     }
 

@@ -11,8 +11,8 @@ use crate::{
     world::World,
 };
 
-/// A node ends with this code when a recovery has abandoned its blocks.
-const ABANDONED: i32 = 20;
+/// A node ends with this code when a recovery has abandoned its blocks, or they contradict its trust file.
+pub(crate) const ABANDONED: i32 = 20;
 
 /// Why a node is not well yet.
 fn ailment(status: &NodeStatus, height: u64) -> Option<String> {

@@ -2,17 +2,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
-    future::IntoFuture,
-    panic,
+    env, fs, panic,
     path::{Path, PathBuf},
     process,
     sync::Arc,
     time::Duration,
 };
 
-use cairn_client::{digest::Digest, keys::save};
-use cairn_ledger::{genesis::Genesis, ids::ChainId, link::voucher_id};
+use cairn_client::{TransactionId, digest::Digest, keys::save};
+use cairn_ledger::link::voucher_id;
 use cairn_testing::{Random, files_below};
 use parking_lot::Mutex;
 
@@ -21,14 +19,16 @@ use crate::{
     faults::Ongoing,
     ledger::{Ledger, client_of},
     node::Node,
-    plan::{Feature, Home, Plan, Pruners, Round, Survivors},
+    plan::{BranchEnd, Feature, Home, Plan, Pruners, Round, Survivors, Threat, threat_named},
+    servers::{WEBHOOK_SECRET, serve_webhook},
     story::{tell, tell_of, until, wait_ms},
 };
 
 /// The period of the class `note`.
 pub(crate) const RETENTION_SECONDS: u64 = 30;
 
-const WEBHOOK: &str = "127.0.0.1:8000";
+/// The variable with the name of a threat that takes the place of all rounds.
+pub(crate) const ONLY_THREAT: &str = "CAIRN_NODE_THREAT";
 
 pub(crate) struct World {
     pub(crate) random: Random,
@@ -36,6 +36,9 @@ pub(crate) struct World {
     pub(crate) pruners: Pruners,
     home: Home,
     pub(crate) survivors: Survivors,
+    pub(crate) branch_end: BranchEnd,
+    /// The asset of [`Threat::Gifts`].
+    pub(crate) gifts: Option<TransactionId>,
     /// The digests that an auditor has kept.
     pub(crate) digests: Vec<Digest>,
     /// The ledger that the faults strike.
@@ -62,10 +65,14 @@ pub(crate) fn run(seed: u64) {
         process::exit(1);
     }));
     let mut random = Random::new(seed);
-    let Plan { features, pruners, home, survivors, rounds } = Plan::draw(&mut random);
-    let mut world = World::found(features, (pruners, home, survivors), random);
-    for round in rounds {
-        world.play(round);
+    let mut plan = Plan::draw(&mut random);
+    let only = env::var(ONLY_THREAT).ok().map(|name| threat_named(&name));
+    plan.features.extend((only == Some(Threat::ReplacedMachines)).then_some(Feature::Observer));
+    let rounds = std::mem::take(&mut plan.rounds);
+    let mut world = World::found(plan, random);
+    match only {
+        Some(threat) => world.face(threat),
+        None => rounds.into_iter().for_each(|round| world.play(round)),
     }
     world.check_promises();
     tell(format!("all promises hold at block {}", world.north.status().block));
@@ -76,7 +83,7 @@ fn keep_logs(seed: u64) {
     let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("nodes/{seed}"));
     let _ = fs::remove_dir_all(&kept);
     fs::create_dir_all(&kept).unwrap();
-    for log in files_below(&std::env::temp_dir()).iter().filter(|it| it.ends_with("node.log")) {
+    for log in files_below(&env::temp_dir()).iter().filter(|it| it.ends_with("node.log")) {
         let (name, text) =
             (log.parent().unwrap().file_name().unwrap(), fs::read_to_string(log).unwrap());
         let notable = text.lines().filter(|it| !it.contains(" INFO ")).collect::<Vec<_>>();
@@ -88,18 +95,9 @@ fn keep_logs(seed: u64) {
     println!("the logs are in {}", kept.display());
 }
 
-fn chain_of(ledger: &Ledger) -> ChainId {
-    Genesis::from_json(&fs::read_to_string(ledger.directory.join("genesis.json")).unwrap())
-        .unwrap()
-        .chain()
-}
-
 impl World {
-    fn found(
-        features: BTreeSet<Feature>,
-        (pruners, home, survivors): (Pruners, Home, Survivors),
-        random: Random,
-    ) -> Self {
+    fn found(plan: Plan, random: Random) -> Self {
+        let Plan { features, pruners, home, survivors, branch_end, .. } = plan;
         let has = |feature| features.contains(&feature);
         let powers = if has(Feature::UnequalPowers) { [3, 4, 3, 3] } else { [1; 4] };
         let founders: Vec<_> = ["alice", "bob", "carol", "dave"].into_iter().zip(powers).collect();
@@ -120,6 +118,8 @@ impl World {
             pruners,
             home,
             survivors,
+            branch_end,
+            gifts: None,
             digests: Vec::new(),
             north,
             south: None,
@@ -221,7 +221,8 @@ impl World {
     fn link_shards(&self) {
         tell("north and south are shards");
         for (ledger, other) in self.both_ways() {
-            let (name, chain, is_first) = (other.name, chain_of(other), other.name == "north");
+            let (name, chain, is_first) =
+                (other.name, other.genesis().chain(), other.name == "north");
             let urls: Vec<_> = other.validators().map(Node::url).collect();
             let text = format!(
                 "[links.{name}]\nchain = \"{chain}\"\nurls = {urls:?}\nshard = true\nclasses = {is_first}\n"
@@ -252,26 +253,9 @@ impl World {
 
     /// The observer runs the sink, or else the last validator. Its position outlives the node's volume.
     fn start_sink(&mut self) {
-        let events = Arc::clone(&self.events);
-        let listener = std::net::TcpListener::bind(WEBHOOK).unwrap();
-        listener.set_nonblocking(true).unwrap();
-        std::thread::spawn(move || {
-            let router = axum::Router::new()
-                .fallback(async move |body: String| events.lock().push_str(&body));
-            let serve = async {
-                axum::serve(tokio::net::TcpListener::from_std(listener).unwrap(), router)
-                    .into_future()
-                    .await
-            };
-            tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .unwrap()
-                .block_on(serve)
-        });
+        let endpoint = serve_webhook(Arc::clone(&self.events));
         let node = self.north.nodes.last_mut().unwrap();
-        fs::write(node.directory.join("secret"), format!("whsec_{}", "QUJD".repeat(10))).unwrap();
-        let endpoint = format!("http://{WEBHOOK}/");
+        fs::write(node.directory.join("secret"), WEBHOOK_SECRET).unwrap();
         for (field, value) in
             [("endpoint", &*endpoint), ("secret_file", "secret"), ("state_dir", "sink")]
         {
@@ -306,7 +290,7 @@ impl World {
         if let Some(south) = &self.south {
             let home = if self.home == Home::South { south } else { &self.north };
             let asset = create_for(&client_of(home.urls()), 1, "energy");
-            let mut ids = [asset, voucher_id(chain_of(home), asset)];
+            let mut ids = [asset, voucher_id(home.genesis().chain(), asset)];
             ids.rotate_left(usize::from(home.name == "south"));
             kinds.push(Kind::Mover { ids, south: client_of(south.urls()) });
         }
@@ -321,13 +305,14 @@ impl World {
         }
     }
 
-    fn play(&mut self, Round { faults, procedure, overlaps }: Round) {
+    fn play(&mut self, Round { faults, procedure, overlaps, threats }: Round) {
         if !overlaps {
             self.strike(&faults);
             self.settle();
         }
         self.perform(procedure, if overlaps { &faults } else { &[] });
         self.settle();
+        threats.into_iter().for_each(|threat| self.face(threat));
         self.keep_digest();
         // Pruning validators rely on regular backups.
         if self.has(Feature::Pruning) && self.random.permille(500) {
