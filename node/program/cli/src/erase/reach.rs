@@ -6,13 +6,16 @@ use std::collections::{BTreeSet, VecDeque};
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    Error, Shards, TransactionId,
+    Error, Query, Shards, TransactionId,
     api::erasures::{ErasurePlan, PlanRequest, PlanState},
-    ledger::link::{Link, Tallies, voucher_id},
+    ledger::link::{Direction, Link, LinkState, Tallies, voucher_id},
 };
 
 use super::{left::Left, preview};
-use crate::context::client::{Client, failure};
+use crate::context::{
+    client::{Client, failure, json_of},
+    pages::Item,
+};
 
 /// The ledgers that the assets have reached.
 #[derive(Default)]
@@ -162,19 +165,46 @@ fn passages(client: &cairn_client::Client, asset: &TransactionId) -> Result<Vec<
     if client.find("/api/v2/links")?.is_none() {
         return Ok(Vec::new());
     }
-    let mut passages = Vec::new();
-    for link in client.links()?.links.into_iter().map(|it| it.link) {
+    let (links, mut passages) = (client.links()?.links, Vec::new());
+    let destinations = if links.is_empty() { None } else { destinations(client, asset)? };
+    for link in links.into_iter().map(|it| it.link) {
+        // Without a cap, a refunded move leaves no tally. Only over a closed link can it have arrived nevertheless.
+        let mut has_passed = match &destinations {
+            Some(chains) => chains.contains(&link.chain.to_string()),
+            None => link.state == LinkState::Closed,
+        };
         // A tally may count a move only when it is settled, so the open moves are read first.
-        let mut has_passed = false;
         for open in client.open_moves(Some(link.name.as_str())).items() {
             has_passed |= open?.record.is_some_and(|it| it.asset_on(chain) == *asset);
         }
         let tallies = client.link(&link.name, Some(asset))?.tallies;
-        if has_passed || tallies.is_some_and(|it| it != Tallies::default()) {
+        if has_passed || tallies.is_some_and(|it| counts_shares(&it)) {
             let home = client.voucher(asset)?;
             let there = home.as_ref().map_or_else(|| voucher_id(chain, *asset), |it| it.asset_id);
             passages.push(Passage { link, asset: there, leads_home: home.is_some() });
         }
     }
     Ok(passages)
+}
+
+/// The chains to which the history of an asset has a move. `None` if a part of it is pruned.
+fn destinations(
+    client: &cairn_client::Client,
+    asset: &TransactionId,
+) -> Result<Option<BTreeSet<String>>, Error> {
+    let (path, mut chains) = (format!("/api/v2/assets/{asset}/history"), BTreeSet::new());
+    for step in client.pages::<Item>(&path, Query::new().page_size(1000)).items() {
+        let step = match step {
+            Ok(step) => step,
+            Err(error) if error.is_pruned() => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        chains
+            .extend(json_of(&step)["metadata"]["$cairn"]["move"]["to"].as_str().map(str::to_owned));
+    }
+    Ok(Some(chains))
+}
+
+fn counts_shares(tallies: &Tallies) -> bool {
+    tallies.total(Direction::Out) > 0 || tallies.total(Direction::In) > 0
 }

@@ -4,7 +4,7 @@ use cairn_simulator::run_in_simulator;
 use cairn_testing::stub::Stub;
 use serde_json::{Value, json};
 
-use super::{Ledgers, text, words};
+use super::{Ledgers, text, until, words};
 use crate::observers;
 
 const NAME: &str = "qzmarzipanowska";
@@ -44,9 +44,51 @@ fn an_erasure_of_an_asset_covers_all_shards_or_names_what_is_left() {
     market.run(&format!("{erase} --shard s1"));
 
     let unmoved = market.run(r#"asset create --class eur --data {"a":2} --shard s0"#);
+    let alone = format!(
+        "erase --asset {} --yes --wait --url {}",
+        text(&unmoved, "asset_id"),
+        ledgers.url(0)
+    );
+    assert_eq!(market.run(&alone)["left"], json!([]));
     ledgers.others[0].nodes[0].kill();
     ledgers.market.refuses(&erase, "left on\n  s1: ");
     ledgers.market.run(&format!("erase --asset {} --yes --shard s0", text(&unmoved, "asset_id")));
+}
+
+#[test]
+fn an_erasure_finds_open_settled_returned_and_refunded_moves() {
+    run_in_simulator!();
+    for (test, cap) in [("erase-capped", "--cap 50"), ("erase-uncapped", "--no-cap")] {
+        let ledgers = Ledgers::start(test, 2);
+        let market = &ledgers.market;
+        market.run("class create eur --erasable-by issuer");
+        let [moved, refunded, unmoved] = [1, 2, 3].map(|number| {
+            let line = format!(r#"asset create --class eur --data {{"a":{number}}} --amount 9"#);
+            text(&market.run(&line), "asset_id").to_owned()
+        });
+        let erase = |asset: &str| format!("erase --asset {asset} --yes");
+        let is_found = |asset: &str| market.refuses(&erase(asset), "s1: shares have moved there");
+        let are_over = || market.list("move list").is_empty().then_some(());
+
+        // Nothing arrives before the other ledger has its link.
+        ledgers.link(0, 1, cap);
+        let away = "5 --to-ledger s1 --to b --timeout 10ms";
+        market.refuses(&format!("asset move {moved} {away}"), "is under way");
+        is_found(&moved);
+        market.refuses(&format!("asset move {refunded} {away} --until 5s"), "is under way");
+        let deadline = cairn_base::clock::Stopwatch::start();
+        until("the deadline has passed", || (deadline.elapsed().as_secs() > 5).then_some(()));
+        ledgers.link(1, 0, "--no-cap");
+        until("the moves are settled or refunded", are_over);
+        is_found(&moved);
+        is_found(&refunded);
+        market.run(&format!(
+            "asset move {moved} --to-ledger s0 --to a:5 --key b --url {}",
+            ledgers.url(1)
+        ));
+        is_found(&moved);
+        assert_eq!(market.run(&erase(&unmoved))["left"], json!([]));
+    }
 }
 
 /// The states of the copies of one kind.
