@@ -81,6 +81,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("VolumeForeignChain",   "the volume belongs to another ledger: delete the claim, or give the ledger another name"),
     ("DiskFull",             "let the volumes grow: set spec.storage.data.size to more"),
     ("HistoryAtRisk",        "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
+    ("UnprovenMarks",        "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
     ("StoreCorrupt",         "a federation of one validator has no peer to fetch blocks from: restore a backup"),
     ("StorageFailed",        "the volume has errors: look at the node and its storage"),
     ("CertificateMissing",   "the message names the Secret that has to exist"),

@@ -109,7 +109,7 @@ pub(super) fn awaited(
         match (status_of(client.library(), id), id) {
             (Ok(Some(status)), _) if status.complete || !goes_on => return Ok(status),
             (Ok(Some(status)), _) => id = Some(status.erasure.id),
-            (Ok(None), id) => return Err(unknown(id)),
+            (Ok(None), id) => return Err(unknown(&[client], id)),
             (Err(error), _) if goes_on && error.is_transient() => {}
             (Err(error), None) if error.code() == Some(&ErrorCode::NotCurrent) => {
                 return Err(failure(error)
@@ -135,8 +135,16 @@ pub(super) fn require_all(status: &ErasureStatus) -> Result<(), Failure> {
     status.complete.then_some(()).ok_or_else(why)
 }
 
-fn unknown(id: Option<TransactionId>) -> Failure {
+/// Why none of the ledgers has an erasure for an id.
+fn unknown(ledgers: &[&Client], id: Option<TransactionId>) -> Failure {
+    let is_marked = |id: TransactionId| {
+        let mut reports = ledgers.iter().filter_map(|it| it.library().report(&id).ok().flatten());
+        reports.any(|it| it.erased.is_some())
+    };
     Failure::general(match id {
+        Some(id) if is_marked(id) => format!(
+            "transaction {id} lacks its data, and the node does not have its erasure: if a restore has taken that back, run `cairn erase --unproven`"
+        ),
         Some(id) => format!("{id} is neither an erasure nor an erased transaction"),
         None => "this chain has no erasure".to_owned(),
     })

@@ -26,7 +26,8 @@ use crate::{
     cairn status --output json | jq .height        one JSON value a line, one for each URL\n\n\
     All URLs of the profile are asked when no flag names any.\n\n\
     The exit code is 1 if a node is not ready, and otherwise 3 if one needs a person.\n\
-    A node needs a person for history at risk, a full disk, a frozen link, a stopped sink and a failing signer.\n\
+    A node needs a person for history at risk, a full disk, a frozen link, a stopped sink, a failing signer\n\
+    and, in protocol 4, erased data whose erasure the chain lacks.\n\
     In JSON, needs_attention lists these.\n\n\
     lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\
     spare: how many voting validators may fail before the quorum is lost.\n\
@@ -76,7 +77,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             let why = status["not_ready_because"].as_str().unwrap_or("it gives no reason");
             not_ready.push(format!("{url} is not ready: {why}"));
         }
-        let attention = needs_attention(&status);
+        let mut attention = needs_attention(&status);
+        attention.extend(unproven_marks(&client, &status));
         in_need.extend(attention.iter().map(|it| format!("{url} needs a person: {it}")));
         status.set("needs_attention", json!(attention));
         shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
@@ -101,6 +103,16 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
     let of_api = serde_json::from_str(&text).map(|it: Status| it.needs_attention());
     let of_admin_port = |_| serde_json::from_str(&text).map(|it: NodeStatus| it.needs_attention());
     of_api.or_else(of_admin_port).unwrap_or_default()
+}
+
+/// The status of the API does not have them, so this asks for their list.
+fn unproven_marks(client: &Client, status: &Json) -> Option<Attention> {
+    let status: Status = serde_json::from_str(&status.to_string()).ok()?;
+    if !status.rules().proves_all_marks() {
+        return None;
+    }
+    let page = client.get("/api/v2/erasures/unproven?limit=1").ok()?.json().ok()?;
+    (!page["items"].elements().is_empty()).then(Attention::unproven_marks)
 }
 
 fn cells(status: &Json) -> Vec<String> {

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use cairn_ledger::link::LinkState;
+use cairn_ledger::{link::LinkState, protocol::Protocol};
 use serde::Serialize;
 
 use crate::{NodeStatus, PruningStatus, SinkState, SinkStatus, Status, links::LinkStatus};
@@ -13,6 +13,10 @@ use crate::{NodeStatus, PruningStatus, SinkState, SinkStatus, Status, links::Lin
 /// The value of `reads_only_because` while a disk is full. An observer has that field for other reasons too.
 pub const DISK_FULL: &str =
     "the disk with its data is almost full; it takes them again with 80 MiB free";
+
+/// A part of `erasure.problem` in the status of the admin port while the node has unproven marks.
+pub const UNPROVEN_REMEDY: &str =
+    "if a restore has taken back their erasure, run `cairn erase --unproven`";
 
 /// Why a node needs a person. The most severe cause is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -28,6 +32,8 @@ pub enum Cause {
     SinkStopped,
     /// The signer of the member key fails.
     SignerFailing,
+    /// In protocol 4, transactions lack their data, and no committed erasure covers them.
+    UnprovenMarks,
 }
 
 impl Cause {
@@ -38,6 +44,7 @@ impl Cause {
         Self::LinkFrozen,
         Self::SinkStopped,
         Self::SignerFailing,
+        Self::UnprovenMarks,
     ];
 
     /// Its name in JSON, which is also the reason of the operator's condition.
@@ -48,6 +55,7 @@ impl Cause {
             Self::LinkFrozen => "LinkFrozen",
             Self::SinkStopped => "SinkStopped",
             Self::SignerFailing => "SignerFailing",
+            Self::UnprovenMarks => "UnprovenMarks",
         }
     }
 
@@ -59,6 +67,7 @@ impl Cause {
             Self::LinkFrozen => "CairnLinkFrozen",
             Self::SinkStopped => "CairnSinkStopped",
             Self::SignerFailing => "CairnSignerFailing",
+            Self::UnprovenMarks => "CairnFalseErasure",
         }
     }
 }
@@ -86,6 +95,12 @@ impl Attention {
         Self::new(Cause::DiskFull, format!("it takes no transactions: {DISK_FULL}"))
     }
 
+    /// Unproven marks in protocol 4.
+    pub fn unproven_marks() -> Self {
+        let state = "transactions lack their data, and no committed erasure covers them, which stops certified reads and sinks";
+        Self::new(Cause::UnprovenMarks, format!("{state}: {UNPROVEN_REMEDY}"))
+    }
+
     /// The link of this name, if it is frozen.
     pub fn of_link(name: &str, state: LinkState) -> Option<Self> {
         (state == LinkState::Frozen).then(|| {
@@ -107,12 +122,21 @@ impl NodeStatus {
     /// What needs a person at this node, the most severe first.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention()
+        let mut all =
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        let problem = self.erasure.as_ref().and_then(|it| it.problem.as_deref());
+        if problem.is_some_and(|it| it.contains(UNPROVEN_REMEDY))
+            && Protocol::of(self.protocol.max(1)).proves_all_marks()
+        {
+            all.push(Attention::unproven_marks());
+        }
+        all
     }
 }
 
 impl Status {
-    /// What needs a person at this node, the most severe first.
+    /// What needs a person at this node, the most severe first. This form of the status does not show
+    /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
         Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention()
@@ -152,6 +176,7 @@ mod tests {
     use cairn_ledger::ids::ChainId;
 
     use super::*;
+    use crate::erasures::ErasureProgress;
 
     fn status(link: LinkState, sink: SinkState, reads_only_because: &str) -> NodeStatus {
         let link = LinkStatus {
@@ -179,6 +204,11 @@ mod tests {
         let mut status = status(LinkState::Frozen, SinkState::Stopped, DISK_FULL);
         status.pruning.as_mut().unwrap().at_risk_because = Some("the backup is gone".to_owned());
         status.signer_problem = Some("no answer".to_owned());
+        let problem = Some(format!("no committed erasure covers 2: {UNPROVEN_REMEDY}"));
+        status.erasure = Some(ErasureProgress { problem, ..ErasureProgress::default() });
+        status.protocol = 3;
+        assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
+        status.protocol = 4;
         let causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
         assert!(causes == Cause::ALL && causes.is_sorted(), "{causes:?}");
         causes.iter().for_each(|it| assert_eq!(serde_json::json!(it), it.name()));

@@ -167,7 +167,7 @@ pub struct ErasureProgress {
     pub scanned: Height,
     /// The number of erasures that it cannot confirm yet.
     pub pending: usize,
-    /// Why the work does not go on, or else how many marks no committed erasure proves.
+    /// Why the work does not go on, and how many marks no committed erasure proves.
     pub problem: Option<String>,
 }
 

@@ -177,7 +177,10 @@ impl Eraser {
         Some(ErasureProgress {
             scanned: scan.notes.scanned,
             pending,
-            problem: problem.or(unproven),
+            problem: problem
+                .into_iter()
+                .chain(unproven)
+                .reduce(|first, next| format!("{first}; {next}")),
         })
     }
 

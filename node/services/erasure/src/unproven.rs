@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use cairn_api_types::erasures::ErasureTarget;
+use cairn_api_types::{attention::UNPROVEN_REMEDY, erasures::ErasureTarget};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, erasure::Erasable, ids::Height};
 
@@ -14,8 +14,6 @@ use crate::{Eraser, LOG_TARGET, marks::DOUBTED_MAX};
 
 /// The interval at which the marks are reported, and peers are asked for their data again.
 const REMINDER: Duration = Duration::from_secs(30 * 60);
-
-const REMEDY: &str = "if a restore has taken back their erasure, run `cairn erase --unproven`";
 
 impl Eraser {
     /// The transactions with an unproven mark, in the order of their ids. A refused copy is left out while the
@@ -40,7 +38,7 @@ impl Eraser {
     /// The sentence for the node's status, if there is an unproven mark.
     pub(crate) fn unproven_problem(&self) -> Option<String> {
         let count: usize = self.scan.lock().unproven.values().map(Vec::len).sum();
-        (count > 0).then(|| format!("no committed erasure covers {count} of the transactions that lack their data: {REMEDY}"))
+        (count > 0).then(|| format!("no committed erasure covers {count} of the transactions that lack their data: {UNPROVEN_REMEDY}"))
     }
 
     /// Lists the unproven marks of a block that the node keeps: all if no peer had a better copy, and otherwise
@@ -102,6 +100,6 @@ impl Eraser {
 /// Why no read of a block with an unproven mark is certified.
 pub(crate) fn unproven_block(height: Height) -> String {
     format!(
-        "its block {height} has transactions that lack their data, and no committed erasure covers them: {REMEDY}"
+        "its block {height} has transactions that lack their data, and no committed erasure covers them: {UNPROVEN_REMEDY}"
     )
 }

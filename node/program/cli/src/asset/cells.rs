@@ -64,7 +64,7 @@ pub(crate) fn erasure(of: &Json) -> Option<String> {
     if ground.is_none() && !erased["signers"].is_null() {
         let when = time(&erased["time_ms"]);
         return Some(format!(
-            "(NOT PROVEN): the node lacks erasure {id}, which is claimed for {when}"
+            "(NOT PROVEN): the node lacks erasure {id}, which is claimed for {when}; if a restore has taken it back, run `cairn erase --unproven`"
         ));
     }
     let by = ground.map(|ground| {
@@ -133,6 +133,7 @@ mod tests {
             let erased = json!({"erasure": "e", "time_ms": 1000, "ground": ground, "signers": []});
             let shown = erasure(&json!({ "erased": erased }).into()).unwrap();
             assert_eq!(!shown.contains("NOT PROVEN"), is_proven, "{shown}");
+            assert_eq!(!shown.contains("cairn erase --unproven"), is_proven, "{shown}");
         }
     }
 }

@@ -43,7 +43,8 @@ pub(super) fn text(plan: &ErasurePlan) -> String {
     let distinct =
         |of: fn(&PlanItem) -> &[String]| BTreeSet::from_iter(erasable(plan).flat_map(of));
     let (count, unique) = (erasable(plan).count(), distinct(|it| &it.unique));
-    let unsalted = erasable(plan).filter(|it| !it.salted).count();
+    // A transaction with an unproven mark has no fields. Its salt, if it had any, went with them.
+    let unsalted = erasable(plan).filter(|it| !it.salted && !it.fields.is_empty()).count();
     let [erased, empty] =
         [PlanState::Erased, PlanState::NoData].map(|it| in_state(plan, it).count());
     let refused = &plan.refused_transfers;

@@ -30,7 +30,7 @@ impl Ledger {
     /// Asks each shard for the erasure of `id`, or else for its newest one.
     pub(super) fn ask_shards(all: &mut [Self], id: Option<TransactionId>) -> Result<(), Failure> {
         let mut may_exist = false;
-        for ledger in all {
+        for ledger in &mut *all {
             let client = ledger.client.library();
             let named = id.map_or(Ok(None), |id| status_of(client, Some(id)));
             let lacks_named = matches!(named, Ok(None));
@@ -38,7 +38,8 @@ impl Ledger {
             may_exist |= if id.is_some() { !lacks_named } else { !matches!(status, Ok(None)) };
             ledger.record(status.map_err(failure));
         }
-        may_exist.then_some(()).ok_or_else(|| unknown(id))
+        let clients = Vec::from_iter(all.iter().map(|it| &it.client));
+        may_exist.then_some(()).ok_or_else(|| unknown(&clients, id))
     }
 
     pub(super) fn record(&mut self, status: Result<Option<ErasureStatus>, Failure>) {
