@@ -24,8 +24,8 @@ pub(super) fn row(name: &Path, ledgers: &[Ledger]) -> Result<CopyRow, Failure> {
         return Ok(of_other_chain("backup", &name, &manifest.chain_id));
     };
     let finding = ledger.judge(|erasure| {
-        let done = has_applied(&manifest, erasure.height, &name)?;
-        check_branch(&manifest, ledger, &name).map(|()| done)
+        check_branch(&manifest, ledger, &name)?;
+        has_applied(&manifest, erasure.height, &name)
     });
     Ok(row(finding).on(ledger.shard()))
 }

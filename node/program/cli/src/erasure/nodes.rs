@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use cairn_base::terminal::harmless;
 use cairn_client::{
     Error,
     api::{Status, erasures::ErasureEntry},
@@ -26,8 +27,14 @@ struct Node {
     need: Need,
 }
 
-/// The rows that follow from the nodes of the ledgers' own URLs, and from the `named` ones.
-pub(super) fn rows(ledgers: &[Ledger], named: &[String], settings: &Settings) -> Vec<CopyRow> {
+/// The rows that follow from the nodes of the ledgers' own URLs, and from the `named` ones. A named node that is
+/// a validator adds a sentence to `notes`.
+pub(super) fn rows(
+    ledgers: &[Ledger],
+    named: &[String],
+    settings: &Settings,
+    notes: &mut Vec<String>,
+) -> Vec<CopyRow> {
     let (mut rows, mut nodes) = (Vec::new(), Vec::<Node>::new());
     for url in named {
         // The node may be of another organisation, so it does not get the API key of the profile.
@@ -36,7 +43,13 @@ pub(super) fn rows(ledgers: &[Ledger], named: &[String], settings: &Settings) ->
             None => (url.as_str(), None),
         };
         match Node::ask(url, &Settings { api_key, ..settings.clone() }, Need::Always) {
-            Ok(node) if ledgers.iter().any(|it| node.is_of(it)) => nodes.push(node),
+            Ok(node) if ledgers.iter().any(|it| node.is_of(it)) => {
+                if node.status.observer.is_none() {
+                    let name = harmless(&node.status.validator);
+                    notes.push(format!("{url} is the validator {name}, not an observer: naming it adds only its sinks to the check"));
+                }
+                nodes.push(node);
+            }
             Ok(node) => rows.push(of_other_chain("node", url, &node.status.chain_id)),
             Err(error) => {
                 let finding = Err(failure(error).message);
@@ -70,8 +83,21 @@ impl Node {
         ledger.has_chain(&self.status.chain_id)
     }
 
+    /// An observer has the name under which it was admitted. Its own name follows, because replicas share the first.
+    fn name(&self) -> String {
+        let own = &self.status.validator;
+        let admitted = self.status.observer.as_ref().and_then(|observer| {
+            let all = self.client.observers().ok()?.observers;
+            all.into_iter().find(|it| it.public_key == observer.key)
+        });
+        match admitted {
+            Some(it) if it.name != *own => format!("{} (node {own})", it.name),
+            _ => own.clone(),
+        }
+    }
+
     fn rows(&self, ledger: &Ledger) -> Vec<CopyRow> {
-        let name = &self.status.validator;
+        let name = &self.name();
         let mut rows = Vec::new();
         if self.status.observer.is_some() {
             let finding = ledger.judge(|erasure| self.has_erased(erasure));
@@ -131,7 +157,8 @@ fn unasked(ledger: &Ledger, nodes: &[&Node]) -> Vec<CopyRow> {
         let names = status.validators.iter().map(|it| it.name.as_str());
         let names = Vec::from_iter(names.filter(|name| !is_asked(name))).join(", ");
         if !names.is_empty() {
-            rows.push(row("sink", &format!("any in {names}"), "add --node URL for each"));
+            let detail = "these validators may run sinks: add --node URL for each";
+            rows.push(row("sink", &format!("the sinks of {names}"), detail));
         }
     }
     rows

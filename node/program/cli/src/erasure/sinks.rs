@@ -93,9 +93,9 @@ fn has_passed(sink: &SinkStatus, Height(needed): Height) -> Finding {
         // After a restore its height may be of the abandoned branch.
         _ if sink.state == SinkState::Stopped => Err(format!("it has stopped{error}")),
         Some(own) if own >= needed && sink.name == "postgres" => Ok(format!("at block {own}")),
-        Some(own) if own >= needed => {
-            Ok(format!("at block {own}; receivers of events must erase their own copies"))
-        }
+        Some(own) if own >= needed => Ok(format!(
+            "at block {own}; any data that it has sent stays with the receivers, and its filter decides whether they learn of the erasure"
+        )),
         Some(own) => Err(format!("it is at block {own}, and erases at block {needed}{error}")),
         None => Err(format!("it has not reached its target yet{error}")),
     }

@@ -65,9 +65,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<(), Failur
             }
             shards => Ledger::ask_shards(shards, *id)?,
         }
-        let rows = arguments.rows(&ledgers, context)?;
+        let mut notes = Vec::new();
+        let rows = arguments.rows(&ledgers, &mut notes, context)?;
         if !(copies::is_pending(&rows, *all) && waiting.goes_on(&since)) {
             print::out(&printed(&ledgers, &rows).text(context.output))?;
+            for note in &notes {
+                note!("{note}");
+            }
             return copies::require(&rows, *all);
         }
         sleep(ROUND_EVERY);
@@ -75,22 +79,27 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<(), Failur
 }
 
 impl Arguments {
-    fn rows(&self, ledgers: &[Ledger], context: &Context) -> Result<Vec<CopyRow>, Failure> {
+    fn rows(
+        &self,
+        ledgers: &[Ledger],
+        notes: &mut Vec<String>,
+        context: &Context,
+    ) -> Result<Vec<CopyRow>, Failure> {
         let settings = context.profile.plain_settings(self.source.connection())?;
         let mut rows = Vec::from_iter(ledgers.iter().flat_map(Ledger::rows));
-        rows.extend(nodes::rows(ledgers, &self.node, &settings));
+        rows.extend(nodes::rows(ledgers, &self.node, &settings, notes));
         for address in &self.sink {
             rows.extend(address.rows(ledgers, context)?);
         }
         if self.sink.is_empty() {
-            let name = "any outside nodes";
+            let name = "sinks outside nodes";
             rows.push(CopyRow::unchecked("sink", name, "add --sink ADDRESS", Need::Never));
         }
         for place in &self.backup {
             rows.push(backups::row(place, ledgers)?);
         }
         if self.backup.is_empty() {
-            rows.push(CopyRow::unchecked("backup", "any", "add --backup PLACE", Need::Never));
+            rows.push(CopyRow::unchecked("backup", "all", "add --backup PLACE", Need::Never));
         }
         Ok(rows)
     }

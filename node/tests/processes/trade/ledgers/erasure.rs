@@ -115,6 +115,8 @@ fn the_status_of_an_erasure_shows_shards_observers_sinks_and_backups() {
     market.refuses("erasure status --all", "not checked: auditor on s1");
     market.refuses("erasure status --backup backup", "run cairn backup create");
     market.refuses("erasure status --backup backup --shard s0", "it is of chain");
+    let validator = format!("erasure status --all --observer {}", ledgers.url(1));
+    market.refuses(&validator, "not an observer");
     let named = format!("erasure status --observer http://127.0.0.1:{}", observer.api);
     market.refuses(&named, "not confirmed by http://");
 
