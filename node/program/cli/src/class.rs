@@ -153,6 +153,11 @@ pub(super) fn is_carried(declaration: &cairn_client::Parsed) -> bool {
     matches!(declaration.declaration(), Some(cairn_ledger::transaction::Declaration::Delivery(_)))
 }
 
+/// Whether it gets neither assets nor further versions.
+fn is_closed(class: &ClassDefinition) -> bool {
+    class.issuers.is_empty() && class.administrators.is_empty()
+}
+
 /// A version in words, for its readers and its co-signers.
 pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> {
     let mut fields = vec![("class", class.name.clone()), ("version", class.version.to_string())];
@@ -160,9 +165,7 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
     fields.extend(class.issuers.iter().map(|key| ("issuer", names::shown(key))));
     fields.extend(class.administrators.iter().map(|key| ("administrator", names::shown(key))));
     let changes = match class.administrators.len() {
-        0 if class.issuers.is_empty() => {
-            "never: it is closed, and gets no further assets".to_owned()
-        }
+        0 if is_closed(class) => "never: it is closed, and gets no further assets".to_owned(),
         0 => "never".to_owned(),
         all => format!("when {} of {all} administrators sign", class.threshold.unwrap_or(all)),
     };
@@ -205,7 +208,13 @@ fn create(
             client.library().registered_class(&version.name, Some(1)).map_err(|_| error)?;
         version.applied_to(ClassDefinition { sealed: known.sealed, ..first })
     })?;
-    version.declare(&client, &class, &keys)
+    let printed = version.declare(&client, &class, &keys)?;
+    if !version.is_printed()
+        && client.library().current_class(&class.name).is_ok_and(|it| it.is_closed())
+    {
+        note!("the class `{}` is closed now, and gets no further assets", class.name);
+    }
+    Ok(printed)
 }
 
 fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
@@ -217,7 +226,7 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     let keys = signers(&version.signer, context)?;
     let (current, declaration) =
         client.library().class_to_change(&version.name).map_err(failure)?;
-    if current.issuers.is_empty() && current.administrators.is_empty() {
+    if is_closed(&current) {
         return Err(Failure::general(format!("the class `{}` is closed for ever", current.name)));
     }
     for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
@@ -366,10 +375,14 @@ fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
         &mut Rows::new(context.output, &head),
         |class| {
             let definition = &class["definition"];
+            let issuers = match definition["issuers"].elements().len() {
+                0 if definition["administrators"].elements().is_empty() => "0 (closed)".to_owned(),
+                count => count.to_string(),
+            };
             vec![
                 cell(&class["name"]),
                 cell(&class["version"]),
-                definition["issuers"].elements().len().to_string(),
+                issuers,
                 definition["unique"].elements().iter().map(cell).collect::<Vec<_>>().join(", "),
                 cell(&Json::Bool(definition["reissuable"] == true)),
                 clip(&cell(&definition["description"])),

@@ -70,8 +70,8 @@ pub(crate) struct Arguments {
     /// [default: as many as DIR has]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=16))]
     shards: Option<u16>,
-    /// 1 or 2 for the rules of earlier programs; validators never change in 1 [default: 3, or the one
-    /// that DIR was created with]
+    /// 4 for the newest rules; 1 or 2 for those of earlier programs; validators never change in 1
+    /// [default: 3, or the one that DIR was created with]
     #[arg(long, value_parser = genesis::protocol_number())]
     protocol: Option<u16>,
     /// Directory for all data [default: cairn/dev in the user's data directory]

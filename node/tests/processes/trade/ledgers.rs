@@ -273,7 +273,10 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
     for _ in 0..2 {
         assert_eq!(ledgers.as_member(1, "class close fake --yes")["closed"], true);
     }
-    market.refuses(&create(2), "issuer");
+    market.refuses(&create(2), "a closed class has none");
+    let again = format!("class create fake --unique b --unique a --key b --url {first}");
+    let again = market.shell.run(&words(&again));
+    assert!(String::from_utf8_lossy(&again.stderr).contains("is closed now"), "{again:?}");
     market.refuses(
         &format!("class update fake --add-issuer c --key b --url {first}"),
         "closed for ever",

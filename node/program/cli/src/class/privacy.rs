@@ -64,7 +64,10 @@ pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> 
             _ => ("sealed", format!("{field}, for {}", names::all_shown(readers))),
         },
     ));
-    let ErasureDefinition { by, retention_seconds } = class.erasure.clone().unwrap_or_default();
+    let ErasureDefinition { mut by, retention_seconds } = class.erasure.clone().unwrap_or_default();
+    if super::is_closed(class) {
+        by.retain(|it| !matches!(it, Ground::Issuer | Ground::Administrator));
+    }
     let anybody = retention_seconds.map(|seconds| match seconds % DAY_SECONDS {
         0 => format!("anybody, after {}d", seconds / DAY_SECONDS),
         _ => format!("anybody, after {seconds}s"),
@@ -79,5 +82,18 @@ fn seconds(text: &str) -> Result<u64, TimeError> {
         Ok(0)
     } else {
         Ok(deadline::duration(text)?.div_ceil(1000))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_closed_class_is_not_erasable_by_issuers_or_administrators() {
+        let by = [Ground::Issuer, Ground::Owner, Ground::Administrator].into_iter().collect();
+        let erasure = Some(ErasureDefinition { by, retention_seconds: None });
+        let closed = ClassDefinition { erasure, ..ClassDefinition::default() };
+        assert_eq!(described(&closed), [("erasable by", "owner".to_owned())]);
     }
 }

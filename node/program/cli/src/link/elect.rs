@@ -13,7 +13,7 @@ use cairn_ledger::{
     trust::Trust,
 };
 use cairn_moves::Author;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use serde_json::json;
 
 use crate::{
@@ -74,12 +74,13 @@ pub(crate) struct Freeze {
 
 /// The arguments of `cairn link reopen`.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("trusted").required(true)))]
 pub(crate) struct Reopen {
     /// A trust file of the other ledger with its recoveries; after a fork, with its new validators
-    #[arg(long, value_name = "FILE", required_unless_present = "unchanged")]
+    #[arg(long, value_name = "FILE", group = "trusted")]
     trust: Option<PathBuf>,
     /// Trust the same validators as before `cairn link freeze`
-    #[arg(long, conflicts_with = "trust")]
+    #[arg(long, group = "trusted")]
     unchanged: bool,
     #[command(flatten)]
     voter: Voter,
@@ -390,6 +391,14 @@ fn printed(link: &Link, votes: Option<&LinkVotes>) -> Printed {
             )
         },
     );
-    let fields = [vec![("election", election)], described(link)].concat();
+    let mut fields = vec![("election", election)];
+    fields
+        .extend(votes.map(|_| {
+            ("proposal", "the rows below apply only when it has enough votes".to_owned())
+        }));
+    fields.extend(described(link).into_iter().map(|(name, value)| match name {
+        "state" if votes.is_some() => ("proposed state", value),
+        _ => (name, value),
+    }));
     Printed::fields(&fields, json!({ "link": link, "in_force": votes.is_none(), "votes": votes }))
 }

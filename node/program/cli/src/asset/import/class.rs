@@ -68,6 +68,11 @@ impl TargetClass {
             return Ok(());
         }
         let (key, name) = (names::shown(key), &self.rules.name);
+        if self.rules.is_closed() {
+            return Err(Failure::general(format!(
+                "the class {name} is closed, and gets no further assets (CLASS_ISSUER); nothing was written"
+            )));
+        }
         Err(Failure::general(format!(
             "{key} is no issuer of the class {name} (CLASS_ISSUER): `cairn class show {name}` lists them; nothing was written"
         )))

@@ -137,7 +137,9 @@ fn remedy(code: &ErrorCode) -> &'static str {
         }
         ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
         ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
-        ErrorCode::ClassIssuer => "; cairn class show lists the issuers",
+        ErrorCode::ClassIssuer => {
+            "; cairn class show lists the issuers; a closed class has none, and gets no further assets"
+        }
         ErrorCode::ClassRequired => "; add --class with one of cairn class list",
         _ => "",
     }
