@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: d58e696ed7423d4462120d8f883fe2ab
+    cairndb.io/schema-hash: 84d7abe882de6ce202b75a9979b32ed5
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -924,9 +924,10 @@ spec:
                       protocol:
                         description: >-
                           Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
-                          earlier versions, and in 1 the validators never change. For an existing chain, a
-                          later protocol than its own makes the validators approve the upgrade; without a
-                          value it stays as it is. A chain never returns to an earlier one.
+                          earlier versions, and in 1 the validators never change. The rules of 4 can still
+                          change. For an existing chain, a later protocol than its own makes the validators
+                          approve the upgrade; without a value it stays as it is. A chain never returns to
+                          an earlier one.
                         maximum: 4
                         minimum: 1
                         type: integer
@@ -2178,7 +2179,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     digestInterval:
-                                      description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                      description: >-
+                                        The interval of events with a digest, such as 1h. It needs protocol 4. None by
+                                        default.
                                       maxLength: 1024
                                       type: string
                                     events:
@@ -2530,7 +2533,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     digestInterval:
-                                      description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                      description: >-
+                                        The interval of events with a digest, such as 1h. It needs protocol 4. None by
+                                        default.
                                       maxLength: 1024
                                       type: string
                                     events:

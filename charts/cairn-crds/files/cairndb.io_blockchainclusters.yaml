@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: d62064a78ea181525cd5147e5f9cacfc
+    cairndb.io/schema-hash: cee9cf0dd2b3bf3bb14ff7c6760f188a
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -654,9 +654,10 @@ spec:
                   protocol:
                     description: >-
                       Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
-                      earlier versions, and in 1 the validators never change. For an existing chain, a
-                      later protocol than its own makes the validators approve the upgrade; without a
-                      value it stays as it is. A chain never returns to an earlier one.
+                      earlier versions, and in 1 the validators never change. The rules of 4 can still
+                      change. For an existing chain, a later protocol than its own makes the validators
+                      approve the upgrade; without a value it stays as it is. A chain never returns to
+                      an earlier one.
                     maximum: 4
                     minimum: 1
                     type: integer
@@ -1908,7 +1909,9 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 digestInterval:
-                                  description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                  description: >-
+                                    The interval of events with a digest, such as 1h. It needs protocol 4. None by
+                                    default.
                                   maxLength: 1024
                                   type: string
                                 events:
@@ -2260,7 +2263,9 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 digestInterval:
-                                  description: The interval of events with a digest, such as 1h. It needs protocol 4. None by default.
+                                  description: >-
+                                    The interval of events with a digest, such as 1h. It needs protocol 4. None by
+                                    default.
                                   maxLength: 1024
                                   type: string
                                 events:

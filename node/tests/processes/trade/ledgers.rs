@@ -267,7 +267,8 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
         )
     };
     let asset = market.run(&create(1));
-    market.refuses(&format!("class close fake --url {first}"), "Add --yes");
+    let unconfirmed = market.shell.fails(2, &words(&format!("class close fake --url {first}")));
+    assert!(unconfirmed.contains("Add --yes"), "{unconfirmed}");
     market.refuses(&format!("class close fake --yes --key b --url {first}"), "member key");
     assert_eq!(ledgers.as_member(1, "class close fake --dry-run")["votes"]["power"], 0);
     for _ in 0..2 {

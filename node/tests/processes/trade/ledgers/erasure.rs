@@ -99,7 +99,6 @@ fn states<'a>(status: &'a Value, kind: &str) -> Vec<&'a str> {
 
 #[test]
 fn the_status_of_an_erasure_shows_shards_observers_sinks_and_backups() {
-    run_in_simulator!();
     let (ledgers, asset) = with_moved_asset("erase-status");
     let (market, second) = (&ledgers.market, ledgers.federation(1));
     let mut observer = observers::set_up(second, "auditor", 0);
