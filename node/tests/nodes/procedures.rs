@@ -180,7 +180,7 @@ impl World {
         let made = self.north.try_run(&format!(
             "federation recover --admin {admin} --out {file} --discard-undecided"
         ));
-        if made.as_ref().is_err_and(|why| why.contains("prune")) {
+        if self.has(Feature::Pruning) && made.as_ref().is_err_and(|why| why.contains("prune")) {
             let is_empty =
                 |node: &Node| !node.is_observer && node.status().is_ok_and(|it| it.height == 0);
             if let Some(at) = self.north.nodes.iter().position(is_empty) {

@@ -295,6 +295,45 @@ fn an_empty_volume_joins_after_the_member_keys_of_all_others_were_replaced() {
 }
 
 #[test]
+fn empty_founders_recover_only_with_the_blocks_of_a_member_that_joined_later() {
+    run_in_simulator!();
+    let mut federation = Federation::found_changing("later-member", 5, 4);
+    federation.start_all();
+    all_vote(&federation.nodes[..4]);
+    elect(&federation, &addition(&federation.nodes[4]), [0, 1, 2]);
+    all_vote(&federation.nodes);
+    let acknowledged = [federation.nodes[0].commits()];
+    federation.agrees_on(&acknowledged);
+    federation.nodes.iter_mut().for_each(Node::kill);
+    federation.nodes[..4].iter().for_each(empty);
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let words = "names the peer validator-4";
+
+    // The configuration of one founder lacks the later member, so that founder makes a document.
+    federation.nodes[1].edit_config(|text| text.replace("validator-4 =", "# validator-4 ="));
+    federation.nodes[..3].iter_mut().for_each(Node::start_and_serve);
+    all_see_no_quorum(&federation.nodes[..3].iter().collect::<Vec<_>>(), 0);
+    let [first, second] = [0, 1].map(|at| format!("127.0.0.1:{}", federation.nodes[at].admin));
+    let make = ["federation", "recover", "--out", "empty.json", "--admin"];
+    let without = ["--without", "validator-3"];
+    for options in [&without[..0], &without[..]] {
+        let said = shell.fails(1, &[&make[..], &[first.as_str()], options].concat());
+        assert!(said.contains(words) && !said.contains("--without"), "{said}");
+    }
+    shell.says(&[&make[..], &[second.as_str()], &without[..]].concat());
+    let sign = ["federation", "recover", "sign", "empty.json", "--key", "validator-0/member.key"];
+    let said = shell.fails(1, &sign);
+    assert!(said.contains(words), "{said}");
+
+    federation.start_all();
+    for node in &federation.nodes {
+        until("it has copied the chain", || node.has(&acknowledged[0]).then_some(()));
+    }
+    recover(&federation, &[4, 0, 1, 2, 3]);
+    federation.agrees_on(&acknowledged);
+}
+
+#[test]
 fn a_removed_member_writes_nothing_and_says_so() {
     run_in_simulator!();
     let federation = running("removed");

@@ -61,7 +61,7 @@ use crate::{
     certified::Certifier,
     config::Config,
     governance::ConsentSigner,
-    recovery::{ChainRecovery, RecoveryEpoch, adopt_spare_key},
+    recovery::{ChainRecovery, RecoveryEpoch, UnknownPeers, adopt_spare_key},
     start::Tikv,
     status::StatusPublisher,
     store_failure,
@@ -224,7 +224,8 @@ impl EpochOpener {
         self.observers.attach(shell.status(), node.certifier.service());
         epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
         self.mesh.start(&epoch.mesh)?;
-        self.attach(&epoch, &shell, signs_from);
+        let unknown_peers = UnknownPeers::new(&node.config, &epoch.history);
+        self.attach(&epoch, &shell, signs_from, Arc::clone(&unknown_peers));
 
         let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
         let wants_snapshot = Arc::default();
@@ -236,7 +237,8 @@ impl EpochOpener {
         let block_tree =
             crate::block_tree::run(Arc::clone(&self.node), Arc::clone(&epoch.mesh) as _);
         tasks.push(tokio::spawn(block_tree).abort_handle());
-        let duties = Duties { node, status: &self.status, epoch: &epoch, shell: &shell };
+        let duties =
+            Duties { node, status: &self.status, epoch: &epoch, shell: &shell, unknown_peers };
         tasks.extend(duties.start(&self.recovery, &self.fork));
         let (OpenedEpoch { mesh, order, .. }, fork) = (epoch, Arc::clone(&self.fork));
         Ok(EpochRuntime { shell, order, log_ended, wants_snapshot, fork, mesh, tasks })
@@ -280,7 +282,13 @@ impl EpochOpener {
     }
 
     /// Points mempool, reads and recovery at a new epoch.
-    fn attach(&self, epoch: &OpenedEpoch, shell: &Shell, signs_from: Option<Height>) {
+    fn attach(
+        &self,
+        epoch: &OpenedEpoch,
+        shell: &Shell,
+        signs_from: Option<Height>,
+        unknown_peers: Arc<UnknownPeers>,
+    ) {
         let (mesh, set) = (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set));
         let has_direct_path = epoch.history.rules().has_direct_path();
         self.node.mempool.set_order((!has_direct_path).then(|| Arc::clone(&epoch.order)));
@@ -296,6 +304,7 @@ impl EpochOpener {
             consensus_key: epoch.consensus_key,
             signs_from,
             highest_stored_height: epoch.highest_stored_height,
+            unknown_peers,
         };
         self.recovery.begin(recovery, &self.node.mempool);
     }

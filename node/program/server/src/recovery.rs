@@ -4,7 +4,8 @@
 //! This file has what the validator does itself: it reports, approves and signs. `coordination` asks all
 //! validators for these, to make a document and to complete it; `peers` has their requests, `record`
 //! the durable promise, and `automatic` the recovery without commands. `branch_check` and `fork` stop a
-//! validator whose blocks a recovery has abandoned.
+//! validator whose blocks a recovery has abandoned. `unknown_peers` keeps a validator that lacks blocks from
+//! abandoning those of a member that joined later.
 
 mod automatic;
 mod branch_check;
@@ -13,6 +14,7 @@ pub(crate) mod fork;
 mod peers;
 mod record;
 mod spare_key;
+mod unknown_peers;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -40,6 +42,7 @@ pub(super) use self::{
     automatic::recover_when_due,
     branch_check::{BranchCheck, first_difference},
     spare_key::adopt_spare_key,
+    unknown_peers::UnknownPeers,
 };
 use self::{
     peers::Report,
@@ -62,6 +65,7 @@ pub(super) struct RecoveryEpoch {
     pub(super) signs_from: Option<Height>,
     /// The highest block that was ever stored here, by the journal.
     pub(super) highest_stored_height: Height,
+    pub(super) unknown_peers: Arc<UnknownPeers>,
 }
 
 impl RecoveryEpoch {
@@ -214,6 +218,11 @@ impl ChainRecovery {
         }
     }
 
+    /// Fails if a peer that the chain here does not know may have later blocks. A quorum rules that out.
+    fn check_unknown_peers(&self, epoch: &RecoveryEpoch) -> Result<(), String> {
+        if self.sees_quorum(&[]) { Ok(()) } else { epoch.unknown_peers.check(self.query.height()) }
+    }
+
     /// Checks that a document continues the chain as it is here. Returns its terms.
     fn examine<'a>(&self, document: &'a Document) -> Result<&'a Terms, String> {
         let block = document.block().map_err(|error| error.to_string())?;
@@ -238,6 +247,7 @@ impl ChainRecovery {
         let terms = self.examine(&document)?;
         if !document.is_approved() {
             self.check_no_quorum(&terms.without)?;
+            self.check_unknown_peers(&epoch)?;
         }
         if document.proven_round().is_none() {
             self.check_own_key(&epoch, &document)?;

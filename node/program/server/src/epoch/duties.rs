@@ -10,7 +10,7 @@ use tokio::task::AbortHandle;
 use super::{Node, OpenedEpoch, unconnected::UnconnectedCatchUp};
 use crate::{
     governance::{self, Elections, ObserverEnrolments, Registration, Upgrader},
-    recovery::{BranchCheck, ChainRecovery, recover_when_due},
+    recovery::{BranchCheck, ChainRecovery, UnknownPeers, recover_when_due},
     status::StatusPublisher,
 };
 
@@ -20,6 +20,7 @@ pub(super) struct Duties<'a> {
     pub(super) status: &'a StatusPublisher,
     pub(super) epoch: &'a OpenedEpoch,
     pub(super) shell: &'a Shell,
+    pub(super) unknown_peers: Arc<UnknownPeers>,
 }
 
 impl Duties<'_> {
@@ -70,6 +71,7 @@ impl Duties<'_> {
             status: self.status.subscribe(),
             configured: self.node.config.peers.values().cloned().collect(),
             desired_members: self.node.config.desired_members.clone(),
+            unknown_peers: Arc::clone(&self.unknown_peers),
             has_registered_key: match self.epoch.role {
                 Role::Voter(..) | Role::WithoutJournal(_) => true,
                 Role::WithoutKey(_) | Role::Removed | Role::Guest => false,

@@ -23,7 +23,7 @@ use cairn_query::Query;
 use futures_util::future::join_all;
 use tokio::{sync::watch, time::sleep};
 
-use crate::{LOG_TARGET, governance::listed_addresses};
+use crate::{LOG_TARGET, governance::listed_addresses, recovery::UnknownPeers};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
@@ -47,6 +47,8 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) configured: Vec<String>,
     /// The file of desired members. The addresses beside it may change while the process runs.
     pub(super) desired_members: Option<PathBuf>,
+    /// A recovery needs their heights.
+    pub(super) unknown_peers: Arc<UnknownPeers>,
     /// Whether this process has the consensus key that its blocks name.
     pub(super) has_registered_key: bool,
     /// Why it is not ready. It outlives the epoch.
@@ -63,6 +65,10 @@ impl UnconnectedCatchUp {
                 // Before the inquiries, which may take long.
                 if let Some(why) = self.other_obstacle() {
                     self.not_ready_because.send_replace(Some(why));
+                }
+                let has_quorum = self.status.borrow().quorum;
+                if !has_quorum {
+                    self.unknown_peers.ask(&self.mesh).await;
                 }
             }
             let sources = self.sources().await;

@@ -78,14 +78,15 @@ impl RecoveryEpoch {
 impl ChainRecovery {
     /// Asks every validator that is not left out. All must have the last block of this one.
     pub(super) async fn survey(&self, without: &[String]) -> Result<Reports, String> {
-        let epoch = self.epoch()?;
-        let own = &epoch.own()?.name;
         if !self.query.history().rules().changes_validators() {
             return Err(cairn_ledger::recovery::RecoveryError::Protocol.to_string());
         }
-        let (asked, since) = (epoch.asked(without)?, Stopwatch::start());
+        let since = Stopwatch::start();
         let request = Request::Report { without: without.to_vec() };
         loop {
+            // The blocks that this validator copies meanwhile may change the validators.
+            let epoch = self.epoch()?;
+            let (own, asked) = (&epoch.own()?.name, epoch.asked(without)?);
             self.check_no_quorum(without).map_err(|why| format!("{own}: {why}"))?;
             let answers =
                 join_all(asked.iter().map(|peer| self.ask(&epoch, *peer, &request))).await;
@@ -109,10 +110,13 @@ impl ChainRecovery {
                     Err(why) => missing.push(why),
                 }
             }
-            if missing.is_empty() {
+            let ruled_out = self.check_unknown_peers(&epoch);
+            if missing.is_empty() && ruled_out.is_ok() {
                 return Ok(reports);
             }
             if since.elapsed() > CAUGHT_UP_WITHIN {
+                // The missing validators may have been removed in blocks that this one lacks.
+                ruled_out.map_err(|why| format!("{own}: {why}"))?;
                 missing.extend(
                     pruning_advice(&stored).filter(|_| !is_planted("recovery-hides-pruning")),
                 );

@@ -1,0 +1,91 @@
+//! The peers that the configuration names and the chain here does not.
+//!
+//! Such a peer may have joined in a block that this validator lacks. A recovery asks only the validators of the
+//! last block here, so it would abandon the blocks of that peer. It waits until the peer reports no later block.
+//!
+//! The report is not authenticated. A false one delays the recovery until the peer is removed from the
+//! configuration, or hides blocks as a validator can.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+
+use cairn_chain::shell::Request;
+use cairn_consensus::reports::Report;
+use cairn_history::History;
+use cairn_ledger::ids::Height;
+use cairn_mesh::Mesh;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+
+use crate::{config::Config, governance::listed_addresses};
+
+const REPORT_WITHIN: Duration = Duration::from_secs(2);
+
+/// The unknown peers of one epoch.
+pub(crate) struct UnknownPeers {
+    /// The names of this process, and of all present and former validators.
+    known: Vec<String>,
+    configured: BTreeMap<String, String>,
+    /// The file of desired members. The addresses beside it may change while the process runs.
+    desired_members: Option<PathBuf>,
+    /// The last height that each address has reported.
+    heights: Mutex<BTreeMap<String, Height>>,
+}
+
+impl UnknownPeers {
+    pub(crate) fn new(config: &Config, history: &History) -> Arc<Self> {
+        let earlier = history.concluded().map(|(height, _)| history.at(height));
+        let validators = earlier.chain([&history.epoch().set]).flat_map(|set| set.validators());
+        Arc::new(Self {
+            known: validators.map(|it| it.name.clone()).chain([config.name.clone()]).collect(),
+            configured: config.peers.clone(),
+            desired_members: config.desired_members.clone(),
+            heights: Mutex::default(),
+        })
+    }
+
+    /// Asks each for its height. An inquiry ends the previous one, so only the task that fetches blocks by
+    /// inquiries calls this.
+    pub(crate) async fn ask(&self, mesh: &Mesh) {
+        let mut asked = Vec::new();
+        for address in self.addresses().into_values() {
+            asked.push(self.ask_at(mesh, address));
+        }
+        join_all(asked).await;
+    }
+
+    /// Fails with cause and remedy if one of them may have a block after `tip`.
+    pub(super) fn check(&self, tip: Height) -> Result<(), String> {
+        for (name, address) in self.addresses() {
+            let height = self.heights.lock().get(&address).copied();
+            let cause = match height {
+                Some(height) if height <= tip => continue,
+                Some(height) => format!(
+                    "It reports {height} blocks, and a recovery now would abandon the later ones. Try again when this validator has copied them. If {name} has pruned them, stop this validator and run `cairn backup restore` here. Without a backup, and if you trust {name}, stop both and copy its data directory here, without `member.key`, `consensus.key` and `journal`"
+                ),
+                None => format!(
+                    "It does not answer at {address}, and may have later blocks, which a recovery now would abandon. Start it and try again. If it never was a validator, or its blocks are lost for good, remove it from [peers] or addresses.toml, and restart this validator"
+                ),
+            };
+            return Err(format!(
+                "the configuration names the peer {name}, which is no validator in the {tip} blocks here. {cause}"
+            ));
+        }
+        Ok(())
+    }
+
+    async fn ask_at(&self, mesh: &Mesh, address: String) {
+        let answer = mesh.inquire(&address, Request::Report.encode(), REPORT_WITHIN).await;
+        if let Some(report) = answer.and_then(|it| Report::decode(&it.bytes).ok()) {
+            self.heights.lock().insert(address, report.height);
+        }
+    }
+
+    /// Their addresses by name.
+    fn addresses(&self) -> BTreeMap<String, String> {
+        let listed = self.desired_members.as_deref().and_then(|it| listed_addresses(it).ok());
+        let mut all = self.configured.clone();
+        all.extend(listed.unwrap_or_default());
+        all.retain(|name, _| !self.known.contains(name));
+        all
+    }
+}
