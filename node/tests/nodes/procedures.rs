@@ -90,16 +90,16 @@ impl World {
         let is_founder = |name: &str| !NEW_MEMBERS.contains(&name);
         let has_founder = powers.keys().any(|it| is_founder(it));
         // Without a backup, the lost volumes could be the only ones that have not pruned.
-        if self.has(Feature::Pruning) || !has_founder {
+        if self.has(Feature::Pruning) {
             self.north.back_up();
         }
         for at in &lost {
             tell(format!("{} loses its volume", self.north.nodes[*at].name));
             self.north.nodes[*at].lose_volume();
         }
-        // A founder with an empty volume connects only to founders.
+        // An empty founder takes blocks from a member that joined later, but no snapshot.
         let founder = lost.into_iter().find(|at| is_founder(&self.north.nodes[*at].name));
-        if let Some(at) = founder.filter(|_| !has_founder) {
+        if let Some(at) = founder.filter(|_| !has_founder && self.has(Feature::Pruning)) {
             tell(format!(
                 "{} is restored, because no founder has blocks",
                 self.north.nodes[at].name
