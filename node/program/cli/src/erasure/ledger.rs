@@ -2,7 +2,7 @@
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    TransactionId,
+    Height, TransactionId,
     api::erasures::{ErasureEntry, ErasureStatus},
 };
 
@@ -59,6 +59,14 @@ impl Ledger {
 
     pub(super) fn has_chain(&self, chain: &str) -> bool {
         self.chain.as_deref() == Some(chain)
+    }
+
+    /// The height of the ledger. It asks again if a copy has a later block than the last answer.
+    pub(super) fn tip_for(&self, copy: Height) -> Result<Height, String> {
+        match &self.status {
+            Ok(Some(status)) if copy <= status.as_of => Ok(status.as_of),
+            _ => self.client.library().current_height().map_err(|error| failure(error).message),
+        }
     }
 
     /// Compares a copy of this ledger with its erasure.

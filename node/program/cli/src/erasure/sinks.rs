@@ -81,24 +81,46 @@ impl SinkAddress {
 /// A row for each sink of one process. The resolver has no position.
 pub(super) fn rows(sinks: &[SinkStatus], place: &str, ledger: &Ledger) -> Vec<CopyRow> {
     let row = |sink: &SinkStatus| {
-        let finding = ledger.judge(|erasure| has_passed(sink, erasure.height));
+        let finding =
+            ledger.judge(|erasure| has_passed(sink, erasure.height, |own| ledger.tip_for(own)));
         CopyRow::checked("sink", &format!("{} in {place}", sink.name), finding, Evidence::Word)
     };
     sinks.iter().filter(|it| it.name != "resolve").map(row).collect()
 }
 
-fn has_passed(sink: &SinkStatus, Height(needed): Height) -> Finding {
+/// The status of a sink names no block id. Only its state and its height can show that it is on an abandoned branch.
+fn has_passed(
+    sink: &SinkStatus,
+    Height(needed): Height,
+    tip_for: impl FnOnce(Height) -> Result<Height, String>,
+) -> Finding {
     let error = sink.error.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-    match sink.height {
-        // After a restore its height may be of the abandoned branch.
-        _ if sink.state == SinkState::Stopped => Err(format!("it has stopped{error}")),
-        Some(own) if own >= needed && sink.name == "postgres" => Ok(format!("at block {own}")),
-        Some(own) if own >= needed => Ok(format!(
-            "at block {own}; any data that it has sent stays with the receivers, and its filter decides whether they learn of the erasure"
-        )),
-        Some(own) => Err(format!("it is at block {own}, and erases at block {needed}{error}")),
-        None => Err(format!("it has not reached its target yet{error}")),
+    let own = match sink.height {
+        _ if sink.state == SinkState::Stopped => return Err(format!("it has stopped{error}")),
+        None => return Err(format!("it has not reached its target yet{error}")),
+        Some(own) => own,
+    };
+    if own < needed {
+        return Err(format!("it is at block {own}, and erases at block {needed}{error}"));
     }
+    if sink.state != SinkState::Running {
+        let state = sink.state;
+        return Err(format!(
+            "it is {state} at block {own}, which may be of a branch that a restore has abandoned{error}"
+        ));
+    }
+    let Height(tip) = tip_for(Height(own))?;
+    if own > tip {
+        return Err(format!(
+            "it is at block {own}, and the ledger only at block {tip}: it follows another chain, or a branch that a restore has abandoned"
+        ));
+    }
+    if sink.name == "postgres" {
+        return Ok(format!("at block {own}"));
+    }
+    Ok(format!(
+        "at block {own}; any data that it has sent stays with the receivers, and its filter decides whether they learn of the erasure"
+    ))
 }
 
 #[cfg(test)]
@@ -106,18 +128,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sink_is_done_from_the_block_of_the_erasure_on_unless_it_has_stopped() {
+    fn a_sink_is_done_only_if_it_runs_between_the_erasure_and_the_tip() {
         #[rustfmt::skip]
         let table = [
             (SinkState::Running,  Some(7), true),
-            (SinkState::Failing,  Some(8), true),
+            (SinkState::Running,  Some(8), true),
+            (SinkState::Running,  Some(9), false),
+            (SinkState::Failing,  Some(8), false),
             (SinkState::Running,  Some(6), false),
-            (SinkState::Stopped,  Some(9), false),
+            (SinkState::Stopped,  Some(8), false),
             (SinkState::Starting, None,    false),
         ];
         for (state, height, is_done) in table {
             let sink = SinkStatus { state, height, ..SinkStatus::default() };
-            assert_eq!(has_passed(&sink, Height(7)).is_ok(), is_done, "{sink:?}");
+            assert_eq!(
+                has_passed(&sink, Height(7), |_| Ok(Height(8))).is_ok(),
+                is_done,
+                "{sink:?}"
+            );
         }
     }
 }
