@@ -78,7 +78,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             not_ready.push(format!("{url} is not ready: {why}"));
         }
         let mut attention = needs_attention(&status);
-        attention.extend(unproven_marks(&client, &status));
+        attention.extend(unproven_marks(url, settings, &status));
         in_need.extend(attention.iter().map(|it| format!("{url} needs a person: {it}")));
         status.set("needs_attention", json!(attention));
         shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
@@ -105,12 +105,14 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
     of_api.or_else(of_admin_port).unwrap_or_default()
 }
 
-/// The status of the API does not have them, so this asks for their list.
-fn unproven_marks(client: &Client, status: &Json) -> Option<Attention> {
+/// The status of the API does not have them, so this asks for their list. It asks once, because a node
+/// answers 503 until the list is complete.
+fn unproven_marks(url: &str, settings: &Settings, status: &Json) -> Option<Attention> {
     let status: Status = serde_json::from_str(&status.to_string()).ok()?;
     if !status.rules().proves_all_marks() {
         return None;
     }
+    let client = Client(Client::builder(&[url], settings).retries(0).build().ok()?);
     let page = client.get("/api/v2/erasures/unproven?limit=1").ok()?.json().ok()?;
     (!page["items"].elements().is_empty()).then(Attention::unproven_marks)
 }

@@ -10,12 +10,33 @@ use cairn_api_types::{attention::UNPROVEN_REMEDY, erasures::ErasureTarget};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, erasure::Erasable, ids::Height};
 
-use crate::{Eraser, LOG_TARGET, marks::DOUBTED_MAX};
+use crate::{Eraser, LOG_TARGET, marks::DOUBTED_MAX, scan::Scan};
 
 /// The interval at which the marks are reported, and peers are asked for their data again.
 const REMINDER: Duration = Duration::from_secs(30 * 60);
 
+impl Scan {
+    /// The first block whose marks may yet be listed. Only a block before the last recovery can have such marks.
+    /// Other marks, and those that are found to be false, hold nothing up.
+    fn undecided(&self, recovery: Height) -> Option<Height> {
+        let mut claimed = self.claims.range(..recovery).map(|(height, _)| *height);
+        claimed.find(|it| !self.notes.abandoned.contains(*it))
+    }
+}
+
 impl Eraser {
+    /// Checks that [`Self::unproven_targets`] is complete, once the scan has reached the tip.
+    ///
+    /// # Errors
+    /// Why it may not be.
+    pub fn check_marks_decided(&self) -> Result<(), String> {
+        let recovery = self.query.history().recoveries().iter().copied().max().unwrap_or_default();
+        let undecided = self.scan.lock().undecided(recovery);
+        undecided.map_or(Ok(()), |height| {
+            Err(format!("it has not yet decided whether the marks in block {height} are proven"))
+        })
+    }
+
     /// The transactions with an unproven mark, in the order of their ids. A refused copy is left out while the
     /// transaction that it repeats is listed, because it goes with that one.
     pub fn unproven_targets(&self) -> Vec<ErasureTarget> {
@@ -102,4 +123,22 @@ pub(crate) fn unproven_block(height: Height) -> String {
     format!(
         "its block {height} has transactions that lack their data, and no committed erasure covers them: {UNPROVEN_REMEDY}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_undecided_mark_before_a_recovery_holds_up_the_list() {
+        let (mut scan, recovery) = (Scan::default(), Height(5));
+        scan.claim(Height(6), Height(u64::MAX));
+        scan.distrusted.insert(Height(2));
+        assert_eq!(scan.undecided(recovery), None);
+        scan.claim(Height(3), Height(9));
+        assert_eq!(scan.undecided(recovery), Some(Height(3)));
+        // Its marks are listed, and a reminder asks the peers again.
+        scan.notes.abandoned.insert(Height(3));
+        assert_eq!(scan.undecided(recovery), None);
+    }
 }

@@ -1,6 +1,6 @@
 //! Routes for erasures: their list, the confirmations of one, and the plan of a new one.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -30,6 +30,9 @@ use super::{
 use crate::{Api, ApiState, PathSegment, at, error::ApiError, reads::asset_ids::check_filters};
 
 const PLAN_BYTES_MAX: usize = 1 << 20;
+
+/// The list of unproven marks waits only for the scan of the newest blocks, because `cairn status` asks for it.
+const UNPROVEN_WITHIN: Duration = Duration::from_millis(250);
 
 pub(crate) type Erasing = (Arc<Eraser>, Arc<dyn Confirmers>);
 
@@ -95,7 +98,8 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 /// Transactions with an unproven mark
 ///
 /// The transactions that lack their data on this node, although no committed erasure covers them. A restore to an
-/// earlier block leaves them, and a new erasure proves them. The list is in the order of the ids.
+/// earlier block leaves them, and a new erasure proves them. The list is in the order of the ids. The answer is 503
+/// while the node has blocks to search or marks to decide.
 #[utoipa::path(
     get,
     path = "/api/v2/erasures/unproven",
@@ -118,7 +122,9 @@ async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
     let after = cursor.map(|it| it.mark.try_into().map(TransactionId)).transpose();
     let (after, most) = (after.map_err(|_| ApiError::Cursor)?, parameters.limit()?);
-    let (eraser, _) = api.erasing(as_of).await?;
+    let (eraser, _) = api.erasing.get().ok_or(ApiError::NotFound)?;
+    eraser.reaches(as_of, UNPROVEN_WITHIN).await.map_err(ApiError::StoreUnavailable)?;
+    eraser.check_marks_decided().map_err(ApiError::StoreUnavailable)?;
     let mut items = eraser.unproven_targets();
     items.retain(|it| after.is_none_or(|after| it.transaction_id > after));
     let has_more = items.len() > most;

@@ -1,20 +1,40 @@
 //! `cairn erase --unproven`: finds the transactions that lack their data without a committed erasure.
 
-use cairn_base::exit::Failure;
+use std::{thread::sleep, time::Duration};
+
+use cairn_base::{clock::Stopwatch, exit::Failure};
 use cairn_client::{
-    Query, TransactionId,
+    ErrorCode, Query, TransactionId,
     api::erasures::{ErasurePlan, ErasureTarget, PLAN_TRANSACTIONS_MAX},
 };
 
 use crate::context::client::{Client, failure};
 
+/// How long the command asks a node that has yet to decide on its marks.
+const DECIDED_WITHIN: Duration = Duration::from_secs(30);
+const ASK_EVERY: Duration = Duration::from_millis(500);
+
 /// As many as one plan takes. Members whose validators have the same marks get the same ids.
 pub(super) fn ids(client: &Client) -> Result<Vec<TransactionId>, Failure> {
-    let query = Query::new().page_size(1000);
-    let pages = client.library().pages::<ErasureTarget>("/api/v2/erasures/unproven", query);
-    let listed = pages.items().take(PLAN_TRANSACTIONS_MAX + 1);
-    let ids: Result<Vec<_>, _> = listed.map(|it| it.map(|it| it.transaction_id)).collect();
-    let mut ids = ids.map_err(failure)?;
+    let since = Stopwatch::start();
+    let mut ids = loop {
+        let query = Query::new().page_size(1000);
+        let pages = client.library().pages::<ErasureTarget>("/api/v2/erasures/unproven", query);
+        let listed = pages.items().take(PLAN_TRANSACTIONS_MAX + 1);
+        let ids: Result<Vec<_>, _> = listed.map(|it| it.map(|it| it.transaction_id)).collect();
+        match ids {
+            Err(error)
+                if error.code() == Some(&ErrorCode::StoreUnavailable)
+                    && since.elapsed() < DECIDED_WITHIN =>
+            {
+                sleep(ASK_EVERY)
+            }
+            ids => break ids.map_err(failure)?,
+        }
+    };
+    if ids.is_empty() {
+        note!("no mark is unproven on this node");
+    }
     if ids.len() > PLAN_TRANSACTIONS_MAX {
         ids.truncate(PLAN_TRANSACTIONS_MAX);
         note!(
