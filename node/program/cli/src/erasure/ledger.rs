@@ -45,10 +45,11 @@ impl Ledger {
     pub(super) fn record(&mut self, status: Result<Option<ErasureStatus>, Failure>) {
         if let Ok(found) = &status {
             self.erasure = found.as_ref().map(|it| it.erasure.id);
-            self.chain = match found {
-                Some(found) => Some(found.chain_id.to_string()),
-                None => self.client.library().chain_for_terms().ok().map(|it| it.to_string()),
-            };
+        }
+        if let Ok(Some(found)) = &status {
+            self.chain = Some(found.chain_id.to_string());
+        } else if self.chain.is_none() {
+            self.chain = self.client.library().chain_for_terms().ok().map(|it| it.to_string());
         }
         self.status = status;
     }
@@ -58,7 +59,16 @@ impl Ledger {
     }
 
     pub(super) fn has_chain(&self, chain: &str) -> bool {
-        self.chain.as_deref() == Some(chain)
+        if let Some(own) = &self.chain {
+            return own == chain;
+        }
+        // The list may name the chain of a shard that does not answer.
+        let (Some(shards), Ok(chain)) =
+            (self.client.library().shards(), serde_json::from_value(chain.into()))
+        else {
+            return false;
+        };
+        shards.of_chain(chain).is_ok_and(|it| it.shard_name() == self.shard())
     }
 
     /// The height of the ledger. It asks again if a copy has a later block than the last answer.

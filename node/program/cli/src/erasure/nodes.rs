@@ -57,7 +57,12 @@ pub(super) fn rows(
             }
         }
     }
-    for ledger in ledgers.iter().filter(|it| matches!(it.status, Ok(Some(_)))) {
+    for ledger in ledgers {
+        if !matches!(ledger.status, Ok(Some(_))) {
+            let own = nodes.iter().filter(|it| it.is_of(ledger));
+            rows.extend(own.flat_map(|it| it.rows(ledger)).map(|it| it.on(ledger.shard())));
+            continue;
+        }
         for url in ledger.client.library().urls() {
             if nodes.iter().all(|it| it.client.url() != url.as_str()) {
                 // A node that does not answer is listed as not checked.
