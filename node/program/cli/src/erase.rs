@@ -1,9 +1,9 @@
 //! `cairn erase`: shows what an erasure removes, asks, and commits it or votes for it.
 
 mod commit;
-mod left;
+pub(crate) mod left;
 mod preview;
-mod reach;
+pub(crate) mod reach;
 mod shards;
 mod unproven;
 

@@ -1,5 +1,6 @@
 //! `cairn erasure`: lists erasures, and shows who has carried one out.
 
+mod assets;
 mod backups;
 mod copies;
 mod ledger;

@@ -11,10 +11,10 @@ use crate::{
 
 /// A ledger that has, or may have, data of the assets.
 #[derive(Debug, Serialize)]
-pub(super) struct Left {
-    ledger: String,
-    reason: String,
-    command: String,
+pub(crate) struct Left {
+    pub ledger: String,
+    pub reason: String,
+    pub command: String,
     /// Whether it belongs to another federation, and is no shard.
     #[serde(skip)]
     pub is_outside: bool,

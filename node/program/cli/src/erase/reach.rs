@@ -39,6 +39,30 @@ struct Passage {
     leads_home: bool,
 }
 
+/// The other ledgers that have data of an asset, or may have, whoever can erase it.
+pub(crate) fn data_beside(own: &Client, asset: TransactionId) -> Result<Vec<Left>, Failure> {
+    let Reach { ledgers, mut left } = Reach::of(&[(own.clone(), asset)])?;
+    let own = own.library().shard_name();
+    for other in ledgers.iter().filter(|it| it.client.library().shard_name() != own) {
+        let request = PlanRequest { assets: other.assets.clone(), ..PlanRequest::default() };
+        let reason = match other.client.library().plan_erasure(&request) {
+            Ok(plan) => {
+                let states = plan.items.iter().map(|it| it.state);
+                match states
+                    .filter(|it| matches!(it, PlanState::Erasable | PlanState::NeedsElection))
+                    .count()
+                {
+                    0 => continue,
+                    count => format!("it has {} with data", preview::transactions(count)),
+                }
+            }
+            Err(error) => failure(error).message,
+        };
+        left.push(other.left(&reason, false));
+    }
+    Ok(left)
+}
+
 impl Reach {
     /// Begins with assets or vouchers, each on its ledger. It asks only these ledgers and the shards of their list.
     pub(super) fn of(starts: &[(Client, TransactionId)]) -> Result<Self, Failure> {

@@ -19,12 +19,14 @@ pub(super) struct Ledger {
     pub status: Result<Option<ErasureStatus>, Failure>,
     /// The erasure of the last answer. Later erasures do not prolong a wait.
     pub erasure: Option<TransactionId>,
+    /// Whether that is only the newest erasure of a shard, and not one that the user has named.
+    is_newest: bool,
     chain: Option<String>,
 }
 
 impl Ledger {
     pub(super) fn new(client: Client) -> Self {
-        Self { client, status: Ok(None), erasure: None, chain: None }
+        Self { client, status: Ok(None), erasure: None, is_newest: false, chain: None }
     }
 
     /// Asks each shard for the erasure of `id`, or else for its newest one.
@@ -36,6 +38,7 @@ impl Ledger {
             let lacks_named = matches!(named, Ok(None));
             let status = if lacks_named { status_of(client, ledger.erasure) } else { named };
             may_exist |= if id.is_some() { !lacks_named } else { !matches!(status, Ok(None)) };
+            ledger.is_newest = lacks_named;
             ledger.record(status.map_err(failure));
         }
         let clients = Vec::from_iter(all.iter().map(|it| &it.client));
@@ -85,7 +88,7 @@ impl Ledger {
             Ok(Some(status)) => {
                 let done = check(&status.erasure)?;
                 match self.client.library().has_erasure(&status.erasure) {
-                    Ok(true) => Ok(done),
+                    Ok(true) => Ok(self.with_basis(done)),
                     Ok(false) => {
                         Err("other validators have this erasure in another block".to_owned())
                     }
@@ -95,6 +98,10 @@ impl Ledger {
             Ok(None) => Ok("this shard has no erasure".to_owned()),
             Err(error) => Err(error.message.clone()),
         }
+    }
+
+    fn with_basis(&self, done: String) -> String {
+        if self.is_newest { format!("for this shard's newest erasure: {done}") } else { done }
     }
 
     /// A row for each validator, or one for a shard that has no erasure or does not answer.
@@ -109,7 +116,7 @@ impl Ledger {
         };
         let rows = status.validators.iter().map(|it| {
             let finding = match &it.confirmation {
-                Some(signed) => Ok(format!("up to block {}", signed.height)),
+                Some(signed) => Ok(self.with_basis(format!("up to block {}", signed.height))),
                 None => Err(it.reason.clone().unwrap_or_default()),
             };
             CopyRow::checked("validator", &it.name, finding, Evidence::Signature).on(self.shard())

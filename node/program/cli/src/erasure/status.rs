@@ -8,7 +8,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{
-    Waiting, authority, awaited, backups,
+    Waiting, assets, authority, awaited, backups,
     copies::{self, CopyRow, Need},
     ledger::Ledger,
     nodes,
@@ -87,6 +87,7 @@ impl Arguments {
     ) -> Result<Vec<CopyRow>, Failure> {
         let settings = context.profile.plain_settings(self.source.connection())?;
         let mut rows = Vec::from_iter(ledgers.iter().flat_map(Ledger::rows));
+        rows.extend(self.id.into_iter().flat_map(|id| assets::rows(ledgers, id)));
         rows.extend(nodes::rows(ledgers, &self.node, &settings, notes));
         for address in &self.sink {
             rows.extend(address.rows(ledgers, context)?);

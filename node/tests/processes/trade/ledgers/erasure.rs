@@ -98,6 +98,27 @@ fn states<'a>(status: &'a Value, kind: &str) -> Vec<&'a str> {
 }
 
 #[test]
+fn the_status_of_an_erased_asset_names_the_shard_that_still_has_its_data() {
+    run_in_simulator!();
+    let (ledgers, asset) = with_moved_asset("erase-status-asset");
+    let market = &ledgers.market;
+    let other = market.run(r#"asset create --class eur --data {"a":2} --shard s1"#);
+    market.run(&format!("erase --asset {} --yes --wait", text(&other, "asset_id")));
+    let erase = format!("erase --asset {asset} --yes --wait");
+    market.run(&format!("{erase} --url {} --only-here", ledgers.url(0)));
+
+    let status = format!("erasure status {asset}");
+    market.refuses(&format!("{status} --all"), "1 transaction with data: run cairn erase --asset");
+    let alone = market.run(&format!("{status} --url {}", ledgers.url(0)));
+    assert_eq!(states(&alone, "asset"), ["not_checked"]);
+
+    market.run(&erase);
+    let done = market.run(&status);
+    assert!(states(&done, "asset").is_empty(), "{done}");
+    assert!(done["copies"].to_string().contains("for this shard's newest erasure"), "{done}");
+}
+
+#[test]
 fn the_status_of_an_erasure_shows_shards_observers_sinks_and_backups() {
     let (ledgers, asset) = with_moved_asset("erase-status");
     let (market, second) = (&ledgers.market, ledgers.federation(1));
