@@ -105,7 +105,7 @@ impl Client {
         name: &str,
         ask: impl Fn(&Self) -> Result<Option<Class>>,
     ) -> Result<Class> {
-        let class = self.agreed("the fields that the class wants sealed", ask)?;
+        let class = self.agreed("whether the class demands a seal", ask)?;
         let class = class.ok_or_else(|| TermsError::UnknownClass(name.to_owned()))?;
         self.remember_class(&class);
         Ok(class)

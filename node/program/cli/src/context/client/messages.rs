@@ -55,6 +55,11 @@ fn sentence(error: &Error) -> String {
         Error::Move(error) => harmless(&moving(error)),
         Error::Shard(error) => harmless(&sharding(error)),
         Error::Terms(error) => harmless(&terms(error)),
+        Error::Transient(Transient::Unconfirmed(subject @ "whether the class demands a seal")) => {
+            format!(
+                "a second node must confirm {subject}, and none does: add the URL of another node, or give only one URL if you trust that node"
+            )
+        }
         Error::Transient(Transient::NoStream(_)) | Error::InvalidAnswer(_) => {
             harmless(&error.to_string())
         }
