@@ -282,8 +282,10 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
         &format!("class update fake --add-issuer c --key b --url {first}"),
         "closed for ever",
     );
-    market
-        .run(&format!("asset transfer {} --to c --key b --url {first}", text(&asset, "asset_id")));
+    market.run(&format!(
+        "asset transfer --asset {} --to c --key b --url {first}",
+        text(&asset, "asset_id")
+    ));
     let later = Client::new([ledgers.url(0)]).unwrap();
     until("the later shard has the last version", || {
         later.class("fake").unwrap().filter(|it| it.version == 2)

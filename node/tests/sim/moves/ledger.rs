@@ -84,14 +84,19 @@ impl Ledger {
             validators.collect(),
         )
         .unwrap();
+        let federation = FederationTip::founded(&genesis);
+        let mut state = StateHash::default();
+        if federation.rules().commits_to_past() {
+            state = state.with_past(Default::default(), Default::default());
+        }
         Self {
             keys: keys.into_iter().map(|it| (it.public(), it)).collect(),
             drawn: first,
-            state: StateHash::default(),
             committed: HashSet::new(),
             rows: BTreeMap::new(),
-            tip: Tip::genesis(genesis.chain()),
-            federation: FederationTip::founded(&genesis),
+            tip: Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) },
+            state,
+            federation,
             clock_ms: 1_700_000_000_000,
             blocks: Vec::new(),
             evidence: Vec::new(),
@@ -144,7 +149,8 @@ impl Ledger {
             false => self.federation.after(height, committed),
         };
         let header = seal_with(link, (&self.tip, self.tip.order), (&candidates, &done), 0, time_ms);
-        let changes = done.changes;
+        let mut changes = done.changes;
+        changes.state.end_block(header.id());
         self.committed.extend(changes.committed.iter().map(|(id, _)| id));
         self.rows
             .extend(changes.created.into_iter().map(|(at, it)| (at, OutputState::Unspent(it))));
