@@ -163,8 +163,9 @@ class Federation(Stoppable):
         validator.start()
         recover, admin = ["federation", "recover"], ["--admin", self.admin_urls[0]]
         document = self.directory / f"recovery-{next(_names)}.json"
-        eventually(lambda: cairn(*recover, *admin, "--out", document, check=False).returncode == 0)
-        cairn(*recover, "sign", document, *admin, "--key", self.directory / "members/validator-0.key")
+        options = [*admin, "--discard-undecided"]  # The backup may have no block.
+        eventually(lambda: cairn(*recover, *options, "--out", document, check=False).returncode == 0)
+        cairn(*recover, "sign", document, *options, "--key", self.directory / "members/validator-0.key")
         cairn(*recover, "apply", document, *admin)
         self.wait_ready()
 

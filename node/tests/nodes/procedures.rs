@@ -193,8 +193,9 @@ impl World {
         }
         made?;
         for Node { name, .. } in self.north.validators() {
-            self.north
-                .try_run(&format!("federation recover sign {file} --key {name}/member.key"))?;
+            self.north.try_run(&format!(
+                "federation recover sign {file} --key {name}/member.key --discard-undecided"
+            ))?;
         }
         self.north.try_run(&format!("federation recover apply {file} --admin {admin}"))?;
         Err("the recovery is applied".to_owned())

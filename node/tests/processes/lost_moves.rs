@@ -68,10 +68,12 @@ impl Ledger {
         fs::remove_dir_all(node.data()).unwrap();
         run(&self.shell, "backup restore backup --genesis own-genesis.json --data data");
         node.start_and_serve();
-        run(&self.shell, &format!("federation recover {admin} --out recovery.json"));
+        // The backup may have no block.
+        let options = format!("{admin} --discard-undecided");
+        run(&self.shell, &format!("federation recover {options} --out recovery.json"));
         run(
             &self.shell,
-            &format!("federation recover sign recovery.json --key member.key {admin}"),
+            &format!("federation recover sign recovery.json --key member.key {options}"),
         );
         run(&self.shell, &format!("federation recover apply recovery.json {admin}"));
         node.votes_again();

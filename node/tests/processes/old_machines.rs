@@ -309,7 +309,7 @@ fn empty_founders_recover_only_with_the_blocks_of_a_member_that_joined_later() {
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let words = "names the peer validator-4";
 
-    // The configuration of one founder lacks the later member, so that founder makes a document.
+    // The configuration of one founder lacks the later member, so only the missing blocks stop that founder.
     federation.nodes[1].edit_config(|text| text.replace("validator-4 =", "# validator-4 ="));
     federation.nodes[..3].iter_mut().for_each(Node::start_and_serve);
     all_see_no_quorum(&federation.nodes[..3].iter().collect::<Vec<_>>(), 0);
@@ -320,9 +320,14 @@ fn empty_founders_recover_only_with_the_blocks_of_a_member_that_joined_later() {
         let said = shell.fails(1, &[&make[..], &[first.as_str()], options].concat());
         assert!(said.contains(words) && !said.contains("--without"), "{said}");
     }
-    shell.says(&[&make[..], &[second.as_str()], &without[..]].concat());
+    let make = [&make[..], &[second.as_str()], &without[..]].concat();
+    let said = shell.fails(1, &make);
+    assert!(said.contains("keeps no block") && !shell.home.join("empty.json").exists(), "{said}");
+    shell.says(&[&make[..], &["--discard-undecided"]].concat());
     let sign = ["federation", "recover", "sign", "empty.json", "--key", "validator-0/member.key"];
     let said = shell.fails(1, &sign);
+    assert!(said.contains("keeps no block") && said.contains("--discard-undecided"), "{said}");
+    let said = shell.fails(1, &[&sign[..], &["--discard-undecided"]].concat());
     assert!(said.contains(words), "{said}");
 
     federation.start_all();

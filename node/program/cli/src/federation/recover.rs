@@ -60,7 +60,8 @@ struct New {
     /// ones too, and it does not promise to stop voting. Repeat it or separate names by commas
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     without: Vec<String>,
-    /// Give up a block that a validator has precommitted, and that a lost one may have acknowledged
+    /// Give up a block that a validator has precommitted, and that a lost one may have acknowledged. If
+    /// the validators have no block, give up the whole chain
     #[arg(long)]
     discard_undecided: bool,
     /// The document to write
@@ -124,6 +125,9 @@ struct Sign {
     /// been applied nowhere, and all its copies must be deleted
     #[arg(long)]
     replace: bool,
+    /// Sign although the document keeps no block, and so gives up the whole chain
+    #[arg(long)]
+    discard_undecided: bool,
 }
 
 pub(super) fn run(command: &Recover, context: &Context) -> Result<Printed, Failure> {
@@ -159,8 +163,20 @@ fn new(arguments: &New, context: &Context) -> Result<Printed, Failure> {
     let request = serde_json::to_vec(&request).map_err(Failure::general)?;
     let document = first_answering(admin, ca.as_deref(), context)?.post("/recovery", &request)?;
     let document = parse(&document, Path::new("the document"))?;
+    check_keeps_blocks(&document, *discard_undecided)?;
     write_new(out, &text_of(&document))?;
     shown(&document, &out.display().to_string())
+}
+
+/// Validators without blocks know only the founders, so they may not have asked those that have the chain.
+fn check_keeps_blocks(document: &Document, may_discard: bool) -> Result<(), Failure> {
+    if document.height.0 > 0 || may_discard {
+        return Ok(());
+    }
+    let why = "this recovery keeps no block, so it would abandon the whole chain, which a member that joined later may still have";
+    Err(Failure::general(why).advise(
+        "restore a backup, or list that member as a peer and wait until its blocks are copied; then make a new document. If the chain never had a block, or all are lost for good, add --discard-undecided",
+    ))
 }
 
 fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failure> {
@@ -170,6 +186,7 @@ fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failure> {
         let why = "an earlier version made this document, and its signers promise nothing";
         return Err(Failure::general(why).advise("make a new one with `cairn federation recover`"));
     }
+    check_keeps_blocks(&document, arguments.discard_undecided)?;
     for file in context.profile.keys(&arguments.signer)? {
         let approved = approve(&document, file, arguments, context)?;
         document.merge(approved).map_err(Failure::general)?;
