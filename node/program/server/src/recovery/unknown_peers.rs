@@ -20,6 +20,8 @@ use crate::{config::Config, governance::listed_addresses};
 
 const REPORT_WITHIN: Duration = Duration::from_secs(2);
 
+const UNLIST: &str = "Unlist it only if it never was a validator, or its blocks are lost for good: remove it from addresses.toml, or from [peers] and restart. On Kubernetes, remove it from spec.validators or spec.federation.members, which needs no restart";
+
 /// The unknown peers of one epoch.
 pub(crate) struct UnknownPeers {
     /// The names of this process, and of all present and former validators.
@@ -63,11 +65,11 @@ impl UnknownPeers {
                     "It reports {height} blocks, and a recovery now would abandon the later ones. Try again when this validator has copied them. If {name} has pruned them, stop this validator and run `cairn backup restore` here. Without a backup, and if you trust {name}, stop both and copy its data directory here, without `member.key`, `consensus.key` and `journal`"
                 ),
                 None => format!(
-                    "It does not answer at {address}, and may have later blocks, which a recovery now would abandon. Start it and try again. If it never was a validator, or its blocks are lost for good, remove it from [peers] or addresses.toml, and restart this validator"
+                    "It reports no height at {address}, and may have later blocks, which a recovery now would abandon. Try again when it runs and can be reached. If it runs with an empty volume, it may refuse this validator's key: restore it, or unlist it"
                 ),
             };
             return Err(format!(
-                "the configuration names the peer {name}, which is no validator in the {tip} blocks here. {cause}"
+                "the configuration names the peer {name}, which is no validator in the {tip} blocks here. {cause}. {UNLIST}"
             ));
         }
         Ok(())
