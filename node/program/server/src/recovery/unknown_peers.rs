@@ -29,7 +29,7 @@ pub(crate) struct UnknownPeers {
     configured: BTreeMap<String, String>,
     /// The file of desired members. The addresses beside it may change while the process runs.
     desired_members: Option<PathBuf>,
-    /// The last height that each address has reported.
+    /// The height that each address has reported, if it has answered the last inquiry.
     heights: Mutex<BTreeMap<String, Height>>,
 }
 
@@ -77,9 +77,18 @@ impl UnknownPeers {
 
     async fn ask_at(&self, mesh: &Mesh, address: String) {
         let answer = mesh.inquire(&address, Request::Report.encode(), REPORT_WITHIN).await;
-        if let Some(report) = answer.and_then(|it| Report::decode(&it.bytes).ok()) {
-            self.heights.lock().insert(address, report.height);
-        }
+        let report = answer.and_then(|it| Report::decode(&it.bytes).ok());
+        self.record(address, report.map(|it| it.height));
+    }
+
+    /// A silent peer may have got blocks since its last report. It holds up a recovery until its next answer.
+    /// A validator checks that before it promises anything, so the same document can be signed then.
+    fn record(&self, address: String, height: Option<Height>) {
+        let mut heights = self.heights.lock();
+        match height {
+            Some(height) => heights.insert(address, height),
+            None => heights.remove(&address),
+        };
     }
 
     /// Their addresses by name.
@@ -89,5 +98,30 @@ impl UnknownPeers {
         all.extend(listed.unwrap_or_default());
         all.retain(|name, _| !self.known.contains(name));
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_height_counts_only_while_the_peer_answers() {
+        let peers = UnknownPeers {
+            known: Vec::new(),
+            configured: BTreeMap::from([("erin".to_owned(), "erin:9987".to_owned())]),
+            desired_members: None,
+            heights: Mutex::default(),
+        };
+        let after = |height: Option<u64>| {
+            peers.record("erin:9987".to_owned(), height.map(Height));
+            peers.check(Height(5))
+        };
+        assert_eq!(after(Some(5)), Ok(()));
+        let why = after(None).unwrap_err();
+        assert!(why.contains("reports no height") && why.contains("Try again"), "{why}");
+        assert_eq!(after(Some(5)), Ok(()), "the next answer ends the delay");
+        let why = after(Some(6)).unwrap_err();
+        assert!(why.contains("reports 6 blocks") && why.contains("spec.validators"), "{why}");
     }
 }
