@@ -28,6 +28,7 @@ use crate::{
     The exit code is 1 if a node is not ready, and otherwise 3 if one needs a person.\n\
     A node needs a person for history at risk, a full disk, a frozen link, a stopped sink, a failing signer\n\
     and, in protocol 4, erased data whose erasure the chain lacks.\n\
+    After a recovery, a note says if a node cannot list such data yet.\n\
     In JSON, needs_attention lists these.\n\n\
     lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\
     spare: how many voting validators may fail before the quorum is lost.\n\
@@ -63,10 +64,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let mut status = ask(&client);
         let is_answered =
             status.as_ref().is_ok_and(|status| matches!(status["ready"], Json::Bool(_)));
-        if !is_answered
-            && url == DEFAULT_URL
-            && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
-        {
+        if !is_answered && is_own_pod(url) {
             status = ask_admin_port(context).or(status);
         }
         let mut status = status.unwrap_or_else(|failure| {
@@ -78,7 +76,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             not_ready.push(format!("{url} is not ready: {why}"));
         }
         let mut attention = needs_attention(&status);
-        attention.extend(unproven_marks(url, settings, &status));
+        attention.extend(unproven_marks(url, settings, &status, context));
         in_need.extend(attention.iter().map(|it| format!("{url} needs a person: {it}")));
         status.set("needs_attention", json!(attention));
         shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
@@ -106,15 +104,39 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
 }
 
 /// The status of the API does not have them, so this asks for their list. It asks once, because a node
-/// answers 503 until the list is complete.
-fn unproven_marks(url: &str, settings: &Settings, status: &Json) -> Option<Attention> {
+/// answers 503 until the list is complete. Meanwhile only the admin port shows the marks that are known.
+fn unproven_marks(
+    url: &str,
+    settings: &Settings,
+    status: &Json,
+    context: &Context,
+) -> Option<Attention> {
     let status: Status = serde_json::from_str(&status.to_string()).ok()?;
     if !status.rules().proves_all_marks() {
         return None;
     }
     let client = Client(Client::builder(&[url], settings).retries(0).build().ok()?);
-    let page = client.get("/api/v2/erasures/unproven?limit=1").ok()?.json().ok()?;
-    (!page["items"].elements().is_empty()).then(Attention::unproven_marks)
+    let why = match client.get("/api/v2/erasures/unproven?limit=1").and_then(|it| it.json()) {
+        Ok(page) => return (!page["items"].elements().is_empty()).then(Attention::unproven_marks),
+        Err(failure) => failure.message,
+    };
+    let marks = Attention::unproven_marks();
+    if is_own_pod(url)
+        && ask_admin_port(context).is_ok_and(|it| needs_attention(&it).contains(&marks))
+    {
+        return Some(marks);
+    }
+    if !status.recoveries.is_empty() {
+        note!(
+            "note: it is not known whether {url} has erased data whose erasure the chain lacks: {why}"
+        );
+    }
+    None
+}
+
+/// Whether the command runs in a pod and asks the node in it.
+fn is_own_pod(url: &str) -> bool {
+    url == DEFAULT_URL && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
 }
 
 fn cells(status: &Json) -> Vec<String> {
