@@ -15,6 +15,10 @@ use super::{
 };
 use crate::{admin_port::AdminPort, context::Context, top::Admin};
 
+/// What the height of a sink outside nodes leaves open after a recovery.
+const SAME_BRANCH: &str =
+    "; the ledger has had a recovery, so this holds only if the sink follows the present branch";
+
 /// The value of `--sink`. The status of a sink names no chain, so the user names its shard.
 #[derive(Clone, Debug)]
 pub(super) struct SinkAddress {
@@ -51,7 +55,16 @@ impl SinkAddress {
             serde_json::from_slice::<Served>(&it.0).map_err(invalid)
         });
         let mut found = match served {
-            Ok(served) => rows(&served.sinks, &place, ledger),
+            Ok(served) => {
+                let status = ledger.client.library().status();
+                let is_recovered = status.is_ok_and(|it| !it.recoveries.is_empty());
+                rows_with(
+                    &served.sinks,
+                    &place,
+                    ledger,
+                    if is_recovered { SAME_BRANCH } else { "" },
+                )
+            }
             Err(error) => {
                 vec![CopyRow::checked("sink", &place, Err(error.message), Evidence::Word)]
             }
@@ -80,9 +93,15 @@ impl SinkAddress {
 
 /// A row for each sink of one process. The resolver has no position.
 pub(super) fn rows(sinks: &[SinkStatus], place: &str, ledger: &Ledger) -> Vec<CopyRow> {
+    rows_with(sinks, place, ledger, "")
+}
+
+/// The same, with a `condition` at the end of each row that is done.
+fn rows_with(sinks: &[SinkStatus], place: &str, ledger: &Ledger, condition: &str) -> Vec<CopyRow> {
     let row = |sink: &SinkStatus| {
-        let finding =
-            ledger.judge(|erasure| has_passed(sink, erasure.height, |own| ledger.tip_for(own)));
+        let finding = ledger.judge(|erasure| {
+            has_passed(sink, erasure.height, |own| ledger.tip_for(own)).map(|done| done + condition)
+        });
         CopyRow::checked("sink", &format!("{} in {place}", sink.name), finding, Evidence::Word)
     };
     sinks.iter().filter(|it| it.name != "resolve").map(row).collect()
