@@ -26,7 +26,11 @@ def with_false_marks(blocks: bytes) -> bytes:
 def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
     tmp_path: Path, postgres: Postgres, database: Database
 ) -> None:
-    with Federation(tmp_path / "chain") as chain, chain.client() as client, Receiver(tmp_path) as hook:
+    with (
+        Federation(tmp_path / "chain", 1, "--protocol=4") as chain,
+        chain.client() as client,
+        Receiver(tmp_path) as hook,
+    ):
         url, key_file, backup = chain.url, tmp_path / "shop.key", tmp_path / "backup"
         reader = ["--reader-key", tmp_path / "shop.reader"]
 
