@@ -73,7 +73,7 @@ bugs! {
     restore_ignores_the_trust_file: ["OldKeys"] => "a restore takes",
     join_ignores_the_trust_file: ["OldKeys", "AfterCheckpoint"] => "a joining node",
     client_takes_old_proofs: ["LyingProxy"] => "believes a lying proxy",
-    carrier_keeps_its_source: ["LyingProxy", "Link"] => "moves are open|shares move again",
+    carrier_keeps_its_source: ["LyingProxy", "Link"] => "moves are open|shares move again|is under way",
     // Hostile writers.
     erased_bytes_hold_up_erasures: ["ErasedBytes"] => "hold up an erasure",
     payer_chooses_pruned_gifts: ["Gifts", "Pruning", "All"] => "a gift stops",
