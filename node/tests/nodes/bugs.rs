@@ -1,11 +1,13 @@
 //! Bugs that are planted in the program: mends that are taken out again, and a bug for each further part. The
 //! simulation must find each.
 //!
-//! A test runs the seeds in their order. To save time it passes over those whose plan lacks what the bug needs.
+//! A test runs the seeds in their order. To save time it passes over those whose plan lacks what the bug needs,
+//! and leaves out the threats that it does not need.
 
+use cairn_base::planted;
 use cairn_testing::Random;
 
-use crate::{plan::Plan, run};
+use crate::{plan::Plan, run_with, world::KEPT_THREATS};
 
 /// A bug must be found within so many seeds that are run.
 const RUNS_MAX: usize = 40;
@@ -21,7 +23,8 @@ fn finds(bug: &str, needs: &[&str], failure: &str) {
         needs.iter().all(|either| either.split('|').any(has))
     };
     for (runs, seed) in (1..).zip((0..).filter(has_chance).take(RUNS_MAX)) {
-        let report = run(seed, Some(bug));
+        let variables = [(planted::VARIABLE, bug.to_owned()), (KEPT_THREATS, needs.join(" "))];
+        let report = run_with(seed, variables.map(|(name, it)| (name.to_owned(), it)).into());
         if !report.has_passed() {
             let line = report.output.split_once("FAILED: ").map_or("", |it| it.1);
             let is_expected = failure.split('|').any(|it| line.contains(it));

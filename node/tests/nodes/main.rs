@@ -45,10 +45,13 @@ mod threats;
 mod world;
 
 fn run(seed: u64, bug: Option<&str>) -> Report {
+    run_with(seed, Vec::from_iter(bug.map(|it| (planted::VARIABLE.to_owned(), it.to_owned()))))
+}
+
+fn run_with(seed: u64, variables: Vec<(String, String)>) -> Report {
     let (test, time_limit) = ("one_seed".to_owned(), Duration::from_secs(1800));
-    let bug = bug.map(|it| (planted::VARIABLE.to_owned(), it.to_owned()));
     let threat = env::var(world::ONLY_THREAT).ok().map(|it| (world::ONLY_THREAT.to_owned(), it));
-    let variables = bug.into_iter().chain(threat).collect();
+    let variables = variables.into_iter().chain(threat).collect();
     Simulation { test, seed, variables, time_limit }.run()
 }
 

@@ -30,6 +30,9 @@ pub(crate) const RETENTION_SECONDS: u64 = 30;
 /// The variable with the name of a threat that takes the place of all rounds.
 pub(crate) const ONLY_THREAT: &str = "CAIRN_NODE_THREAT";
 
+/// The variable with the names of the only threats that stay in the rounds.
+pub(crate) const KEPT_THREATS: &str = "CAIRN_NODE_KEPT_THREATS";
+
 pub(crate) struct World {
     pub(crate) random: Random,
     features: BTreeSet<Feature>,
@@ -68,7 +71,12 @@ pub(crate) fn run(seed: u64) {
     let mut plan = Plan::draw(&mut random);
     let only = env::var(ONLY_THREAT).ok().map(|name| threat_named(&name));
     plan.features.extend((only == Some(Threat::ReplacedMachines)).then_some(Feature::Observer));
-    let rounds = std::mem::take(&mut plan.rounds);
+    let mut rounds = std::mem::take(&mut plan.rounds);
+    if let Ok(kept) = env::var(KEPT_THREATS) {
+        for round in &mut rounds {
+            round.threats.retain(|threat| kept.contains(&format!("{threat:?}")));
+        }
+    }
     let mut world = World::found(plan, random);
     match only {
         Some(threat) => world.face(threat),

@@ -69,7 +69,7 @@ fn each_planted_bug_of_motions_is_found() {
     use cairn_ledger::federation::plants::{Plant, plant};
     for (bug, promise) in [
         (Plant::MotionWithoutQuorum, "needs a quorum"),
-        (Plant::MotionTwice, "votes count once"),
+        (Plant::MotionTwice, "written once"),
         (Plant::MotionStopsNothing, "is carried out"),
     ] {
         let found = crate::first_failure(2, 0..8, &|seed| {
