@@ -1,0 +1,63 @@
+//! Unspent outputs as a chunk has them. The snapshots of earlier versions also have the steps that spend one.
+//!
+//! ```text
+//! step = 0 ‖ transaction ‖ index (u32) ‖ asset ‖ amount (u64) ‖ owner      created, with one owner
+//!      | 1 ‖ transaction ‖ index ‖ asset ‖ amount ‖ condition ‖ owners     created, with any condition
+//!      | 2 ‖ transaction ‖ index                                           spent
+//! ```
+
+use cairn_ledger::{
+    condition::Fingerprint,
+    encoding::{DecodeError, Reader, Writer},
+    ids::{OutputReference, PublicKey, TransactionId},
+    limits::CONDITION_KEYS_MAX,
+    rules::OutputRow,
+};
+
+const PLAIN: u8 = 0;
+const ANY: u8 = 1;
+const SPENT: u8 = 2;
+
+/// Writes the step that creates an output.
+pub(crate) fn put_created(steps: &mut Writer, at: OutputReference, output: &OutputRow) {
+    let OutputRow { asset, amount, condition, owners } = output;
+    let is_plain = matches!(owners[..], [owner] if Fingerprint::of_key(&owner) == *condition);
+    steps.u8(if is_plain { PLAIN } else { ANY }).raw(&at.transaction.0).u32(at.index);
+    steps.raw(&asset.0).u64(*amount);
+    if !is_plain {
+        steps.u8(condition.threshold.into()).raw(&condition.sha256).u64(condition.cost);
+        steps.u32(u32::try_from(owners.len()).expect("limits keep owners few"));
+    }
+    owners.iter().for_each(|owner| _ = steps.raw(&owner.0));
+}
+
+/// Reads a step. The row is `None` if it spends the output.
+pub(crate) fn take(reader: &mut Reader<'_>) -> Result<(OutputReference, Option<OutputRow>), DecodeError> {
+    let kind = reader.u8()?;
+    let at = OutputReference { transaction: TransactionId(reader.array()?), index: reader.u32()? };
+    if kind == SPENT {
+        return Ok((at, None));
+    }
+    let (asset, amount) = (TransactionId(reader.array()?), reader.u64()?);
+    if kind == PLAIN {
+        let owner = PublicKey(reader.array()?);
+        let condition = Fingerprint::of_key(&owner);
+        return Ok((at, Some(OutputRow { asset, amount, condition, owners: [owner].into() })));
+    }
+    let condition =
+        Fingerprint { threshold: reader.u8()? != 0, sha256: reader.array()?, cost: reader.u64()? };
+    // Imported transactions may list more owners than their condition has keys, but not many more.
+    let count = reader.count(CONDITION_KEYS_MAX * 64)?;
+    let owners: Result<Box<[_]>, _> = (0..count).map(|_| reader.array().map(PublicKey)).collect();
+    Ok((at, Some(OutputRow { asset, amount, condition, owners: owners? })))
+}
+
+/// The outputs that some steps create. Any other step is an error.
+pub(crate) fn take_created(steps: &[u8]) -> Result<Vec<(OutputReference, OutputRow)>, DecodeError> {
+    let (mut reader, mut outputs) = (Reader::new("unspent outputs", steps), Vec::new());
+    while !reader.is_done() {
+        let (at, row) = take(&mut reader)?;
+        outputs.push((at, row.ok_or_else(|| reader.malformed())?));
+    }
+    Ok(outputs)
+}

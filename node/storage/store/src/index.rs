@@ -1,0 +1,296 @@
+//! The index of both stores: transactions, outputs and their spenders, the registry, and the lists of owners and assets.
+//!
+//! The [`row`]s of each block are appended to one file. An [`entry`] is a short key and the position of a row, and the
+//! row confirms each hit. New rows and entries are in a [`memtable`]. A flush appends the rows, writes the entries as
+//! a sorted [`run`], and then replaces the [`manifest`]. After a crash the blocks since the last flush are read again.
+//!
+//! | module | does |
+//! |---|---|
+//! | [`writing`] | adds blocks, flushes, and merges runs |
+//! | [`lookups`], [`lists`], [`chunks`] | read single rows, lists, and the snapshot for a validator that joins |
+//! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
+//! | [`indexer`] | keeps the tip and the index of a store together, and has the thread that works behind the commits |
+
+mod cache;
+mod chunks;
+pub(crate) mod conversion;
+mod draft;
+mod entry;
+mod filter;
+mod indexer;
+mod lists;
+mod lookups;
+mod manifest;
+mod memtable;
+mod row;
+mod run;
+#[cfg(test)]
+mod tests;
+mod writing;
+
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
+
+use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_ledger::ids::Height;
+use parking_lot::{Mutex, RwLock};
+
+use self::{cache::UnspentCache, manifest::Manifest, memtable::Memtable, run::Run};
+pub(crate) use self::{
+    draft::Draft,
+    indexer::{Head, Indexer, Limits, StoredBlocks, read_from_index},
+    manifest::Progress,
+    memtable::Encoded,
+};
+use crate::{
+    Findings, Problem, StoreError,
+    files::{corrupt, io_error, is_damage, remove_if_there, remove_tree, sync_directory},
+};
+
+/// The name of the file with the rows.
+const ROWS: &str = "rows";
+
+/// Where an index is, and whose it is.
+#[derive(Clone, Debug)]
+pub(crate) struct Home {
+    pub(crate) path: PathBuf,
+    /// The id of the chain, or of the store in TiKV. An index with another label is not used.
+    pub(crate) label: [u8; 32],
+    /// What to do when the index is lost and blocks are pruned.
+    pub(crate) remedy: &'static str,
+}
+
+impl Home {
+    /// The directory in which the index is built from a snapshot.
+    pub(crate) fn draft(&self) -> Self {
+        self.beside("-partial")
+    }
+
+    /// The directory in which it is rebuilt from the blocks while the damaged one is in use.
+    fn renewal(&self) -> Self {
+        self.beside("-new")
+    }
+
+    fn beside(&self, suffix: &str) -> Self {
+        let mut path = self.path.clone().into_os_string();
+        path.push(suffix);
+        Self { path: path.into(), ..self.clone() }
+    }
+
+    /// The file that marks the index as damaged.
+    pub(crate) fn damage_note(&self) -> PathBuf {
+        self.path.with_extension("damaged")
+    }
+
+    /// The error for an index that cannot be rebuilt.
+    pub(crate) fn irreplaceable(&self, why: &dyn std::fmt::Display) -> StoreError {
+        let what = format!("{why}, and the blocks to rebuild it are pruned; {}", self.remedy);
+        corrupt(&self.path, 0, what)
+    }
+
+    /// Removes the index.
+    pub(crate) fn remove(&self) -> Result<(), StoreError> {
+        remove_tree(&self.path)?;
+        remove_if_there(&self.damage_note())
+    }
+
+    /// Replaces the index by a complete one from another directory.
+    fn take(&self, other: &Self) -> Result<(), StoreError> {
+        self.remove()?;
+        fs::rename(&other.path, &self.path).map_err(io_error("renaming", &other.path))?;
+        sync_directory(&self.path.with_file_name(""))
+    }
+
+    /// After a crash, takes a draft that is complete and not above `tip`, and removes any other.
+    pub(crate) fn resolve_drafts(&self, tip: Height) -> Result<(), StoreError> {
+        // Where it cannot be removed, it takes space only.
+        let _ = self.renewal().remove();
+        let draft = self.draft();
+        match Manifest::read(&draft) {
+            Ok(found) if (Height(1)..=tip).contains(&found.progress.height) => self.take(&draft),
+            Ok(_) | Err(StoreError::Corrupt { .. }) => draft.remove(),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// An open index. It stays readable when its directory is replaced.
+#[derive(Debug)]
+pub(crate) struct Index {
+    home: Home,
+    /// A random number in checksums and hash tables. Without it, a client cannot choose ids that collide there.
+    salt: u64,
+    rows: File,
+    tables: RwLock<Tables>,
+    /// What is on the disk; `None` once the directory is replaced. It is locked before `tables`, while files are made.
+    saved: Mutex<Option<Manifest>>,
+    is_damaged: AtomicBool,
+}
+
+/// What reads see. It changes only by whole blocks.
+#[derive(Debug)]
+struct Tables {
+    runs: Vec<Arc<Run>>,
+    /// The memtable that is being flushed, and the progress at its end.
+    frozen: Option<Arc<(Memtable, Progress)>>,
+    active: Memtable,
+    unspent: UnspentCache,
+    progress: Progress,
+}
+
+impl Tables {
+    fn memtables(&self) -> impl Iterator<Item = &Memtable> {
+        self.frozen.iter().map(|it| &it.0).chain([&self.active])
+    }
+}
+
+impl Index {
+    /// Opens the index, or makes an empty one if there is none or it is unusable.
+    ///
+    /// # Errors
+    /// If blocks are pruned, an index that does not reach `pruned_to` is left as it is, and the error is
+    /// [`StoreError::Corrupt`].
+    pub(crate) fn open(
+        home: &Home,
+        pruned_to: Height,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        let why = match Self::read(home) {
+            _ if home.damage_note().exists() => "it could not be read".to_owned(),
+            Ok(index) if index.height() >= pruned_to => return Ok(index),
+            Ok(_) => "it is too old".to_owned(),
+            Err(_) if !home.path.exists() && pruned_to == Height(0) => return Self::create(home),
+            Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
+            Err(error) => return Err(error),
+        };
+        Self::replace_unusable(home, &why, pruned_to, findings)
+    }
+
+    /// Replaces an index by an empty one, unless blocks are pruned.
+    pub(crate) fn replace_unusable(
+        home: &Home,
+        why: &str,
+        pruned_to: Height,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        if pruned_to > Height(0) {
+            return Err(home.irreplaceable(&why));
+        }
+        tracing::warn!(target: "cairn_node::store::index", path = %home.path.display(), why, "rebuilds the query index from the blocks");
+        findings.add(Problem::UnusableIndex, &home.path, why);
+        Self::create(home)
+    }
+
+    /// Makes an empty index in place of whatever is there.
+    pub(crate) fn create(home: &Home) -> Result<Self, StoreError> {
+        home.remove()?;
+        fs::create_dir_all(&home.path)
+            .and_then(|()| File::create(home.path.join(ROWS)))
+            .map_err(io_error("making", &home.path))?;
+        Manifest::empty().write(home)?;
+        sync_directory(&home.path.with_file_name(""))?;
+        Self::read(home)
+    }
+
+    fn read(home: &Home) -> Result<Self, StoreError> {
+        let (manifest, path) = (Manifest::read(home)?, home.path.join(ROWS));
+        let rows = File::options().read(true).write(true).open(&path);
+        let rows = rows.map_err(unreadable(&path, 0))?;
+        let length = rows.metadata().map_err(unreadable(&path, 0))?.len();
+        if length < manifest.row_bytes {
+            return Err(corrupt(&path, length, "it is too short"));
+        }
+        let salt = manifest.salt;
+        let runs = manifest.runs.iter().map(|it| Run::open(&home.path, *it, salt).map(Arc::new));
+        let tables = Tables {
+            runs: runs.collect::<Result<_, _>>()?,
+            frozen: None,
+            active: Memtable::new(manifest.row_bytes, salt),
+            unspent: UnspentCache::new(salt),
+            progress: manifest.progress.clone(),
+        };
+        run::remove_others(&home.path, &manifest.runs);
+        let (tables, saved) = (RwLock::new(tables), Mutex::new(Some(manifest)));
+        Ok(Self { home: home.clone(), salt, rows, tables, saved, is_damaged: false.into() })
+    }
+
+    /// The last block whose rows it has.
+    pub(crate) fn height(&self) -> Height {
+        self.tables.read().progress.height
+    }
+
+    /// Reads a part of its progress.
+    pub(crate) fn progress<T>(&self, read: impl FnOnce(&Progress) -> T) -> T {
+        read(&self.tables.read().progress)
+    }
+
+    /// Records that it is damaged, also for the next start. Returns whether that is new.
+    fn note_damage(&self) -> bool {
+        let is_new = !self.is_damaged.swap(true, Relaxed);
+        if is_new && self.saved.lock().is_some() {
+            // Without the note, the damage is found again.
+            let _ = fs::write(self.home.damage_note(), b"");
+        }
+        is_new
+    }
+
+    /// The size of its files.
+    pub(crate) fn bytes(&self) -> u64 {
+        let tables = self.tables.read();
+        tables.active.start + tables.runs.iter().map(|run| run.name.bytes).sum::<u64>()
+    }
+
+    /// Reads all its files from the disk, and compares them with their checksums.
+    pub(crate) fn check_files(&self, pace: &Pace<'_>) -> Result<(), StoreError> {
+        let manifest = {
+            let saved = self.saved.lock();
+            let Some(manifest) = &*saved else { return Ok(()) };
+            if Manifest::read(&self.home)?.runs != manifest.runs {
+                return Err(corrupt(&self.home.path, 0, "its manifest is an older one"));
+            }
+            manifest.clone()
+        };
+        let path = self.home.path.join(ROWS);
+        let rows = open_uncached(&path).map_err(unreadable(&path, 0));
+        let checked = rows.and_then(|it| row::check(it, &path, manifest.row_bytes, pace));
+        if checked.is_err() && self.saved.lock().is_some() {
+            return checked;
+        }
+        for name in manifest.runs {
+            let checked = Run::check(&self.home.path, name, self.salt, pace);
+            // A run that was merged into another is removed.
+            if checked.is_err() && self.saved.lock().iter().any(|it| it.runs.contains(&name)) {
+                return checked;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The error of a read. A missing, short or unreadable file counts as damaged.
+fn unreadable(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
+    move |error| match is_damage(&error) {
+        true => corrupt(path, at, error.to_string()),
+        false => io_error("reading", path)(error),
+    }
+}
+
+/// Writes and syncs bytes in pieces, so that the sync of a vote never waits for more than one.
+fn write_synced(file: &File, bytes: &[u8], mut at: u64) -> io::Result<()> {
+    for piece in bytes.chunks(PIECE_BYTES) {
+        file.write_all_at(piece, at)?;
+        file.sync_data()?;
+        at += piece.len() as u64;
+    }
+    Ok(())
+}
+
+const PIECE_BYTES: usize = 2 * 1024 * 1024;

@@ -1,0 +1,127 @@
+//! An entry leads from a short key to a row. Different subjects may have the same key, so the row decides.
+
+use std::{iter::Peekable, ops::RangeInclusive};
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::StoreError;
+
+/// What the key of an entry stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Family {
+    /// The id of a committed transaction.
+    Transactions,
+    /// A spent output, or the key of an entry of the registry.
+    Spenders,
+    /// The id of a refused transaction.
+    Refusals,
+    /// The asset of a transfer.
+    Assets,
+    /// An owner of an output.
+    Owners,
+    /// The height of a block.
+    Blocks,
+}
+
+impl Family {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Transactions,
+        Self::Spenders,
+        Self::Refusals,
+        Self::Assets,
+        Self::Owners,
+        Self::Blocks,
+    ];
+
+    /// Whether the rules read it. They mostly ask for keys that do not exist, so it has hash tables and filters.
+    pub(super) fn is_hot(self) -> bool {
+        matches!(self, Self::Transactions | Self::Spenders)
+    }
+}
+
+/// Entries sort by key, and then in the order of the chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Entry {
+    pub(super) key: u64,
+    /// See [`position`].
+    pub(super) position: u64,
+    /// The offset of the row in its file.
+    pub(super) row: u64,
+}
+
+/// A range of keys with their positions.
+pub(super) type Bounds = RangeInclusive<(u64, u64)>;
+
+const INDEX_BITS: u32 = 24;
+const INDEX_MAX: u32 = (1 << INDEX_BITS) - 1;
+
+/// A place as one number.
+pub(super) fn position(Place { height, index }: Place) -> u64 {
+    height.0.min(u64::MAX >> INDEX_BITS) << INDEX_BITS | u64::from(index.min(INDEX_MAX))
+}
+
+/// The positions in a range of blocks.
+pub(super) fn positions(heights: RangeInclusive<Height>) -> RangeInclusive<u64> {
+    let first = position(Place { height: *heights.start(), index: 0 });
+    first..=position(Place { height: *heights.end(), index: INDEX_MAX })
+}
+
+impl Entry {
+    pub(super) fn place(&self) -> Place {
+        let height = Height(self.position >> INDEX_BITS);
+        Place { height, index: self.position as u32 & INDEX_MAX }
+    }
+
+    pub(super) fn is_in(&self, bounds: &Bounds) -> bool {
+        bounds.contains(&(self.key, self.position))
+    }
+}
+
+/// The first six bytes of an id. Ids are hashes already, and a snapshot is read in their order.
+pub(super) fn id_key(id: &TransactionId) -> u64 {
+    u64::from_be_bytes(*id.0.first_chunk().expect("an id has 32 bytes")) >> 16
+}
+
+/// The key of its transaction, and the last two bytes of its index. No transaction has more outputs.
+pub(super) fn output_key(at: &OutputReference) -> u64 {
+    id_key(&at.transaction) << 16 | u64::from(at.index as u16)
+}
+
+/// A hash, because a client can choose any bytes as an owner.
+pub(super) fn owner_key(owner: &PublicKey) -> u64 {
+    xxh3_64(&owner.0) >> 16
+}
+
+/// The hash of a key in tables and filters.
+pub(super) fn mix(key: u64, salt: u64) -> u64 {
+    let fold = |number: u64| {
+        let product = u128::from(number) * 0x9E37_79B9_7F4A_7C15;
+        product as u64 ^ (product >> 64) as u64
+    };
+    fold(fold(key ^ salt))
+}
+
+/// Entries in order, or the error of reading them.
+pub(super) type Entries<'a> = Box<dyn Iterator<Item = Result<Entry, StoreError>> + 'a>;
+
+/// Merges entries that are all sorted, or all sorted backwards.
+pub(super) fn merged<'a>(sources: Vec<Entries<'a>>, backwards: bool) -> Entries<'a> {
+    let mut sources: Vec<Peekable<_>> = sources.into_iter().map(Iterator::peekable).collect();
+    Box::new(std::iter::from_fn(move || {
+        let mut first: Option<(usize, Entry)> = None;
+        for (number, source) in sources.iter_mut().enumerate() {
+            match source.peek() {
+                Some(Err(_)) => return source.next(),
+                Some(Ok(entry)) if first.is_none_or(|(_, it)| (*entry < it) != backwards) => {
+                    first = Some((number, *entry));
+                }
+                Some(Ok(_)) | None => {}
+            }
+        }
+        sources[first?.0].next()
+    }))
+}

@@ -1,0 +1,372 @@
+//! The tip of a store and its index, which change together. [`reading`] answers from them, and [`thread`] works behind
+//! the commits.
+//!
+//! A thread that holds several locks takes them in this order: [`Work`], [`Head`], those of the [`Index`].
+
+mod reading;
+mod thread;
+
+use std::sync::{Arc, OnceLock};
+
+use cairn_base::{clock::Stopwatch, pace::Pace};
+use cairn_ledger::{
+    block::{Block, Header, Tip},
+    ids::{BlockId, Hash, Height},
+    limits::BLOCK_BYTES_MAX,
+    state::{Changes, StateHash},
+};
+use cairn_metrics::Histogram;
+use parking_lot::RwLock;
+use tokio::sync::watch;
+
+pub(crate) use self::reading::read_from_index;
+use super::{Draft, Encoded, Home, Index};
+use crate::{
+    BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
+    chunk::refused,
+    files::{damaged_path, io_error},
+    threads::Monitor,
+};
+
+/// The blocks of a store, from which its index is rebuilt.
+pub(crate) trait StoredBlocks: Send + Sync {
+    /// Reads a block. One that is damaged is recorded as such, and gives [`StoreError::Damaged`].
+    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError>;
+
+    /// Whether a block has to come from a peer.
+    fn lacks(&self, height: Height) -> bool;
+
+    /// The last pruned block; 0 if there is none.
+    fn pruned_to(&self) -> Height;
+
+    /// Is called when the index is durable up to a block.
+    fn index_is_saved(&self, _height: Height, _block: BlockId) {}
+}
+
+/// Limits that tests reduce.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// The memtable is flushed at this weight. A transfer weighs about six.
+    pub(crate) flush_weight: usize,
+    /// Commits wait while the memtables weigh more.
+    pub(crate) weight_max: usize,
+    /// The maximum size of a chunk of a snapshot.
+    pub(crate) chunk_bytes: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { flush_weight: 256 * 1024, weight_max: 640 * 1024, chunk_bytes: BLOCK_BYTES_MAX }
+    }
+}
+
+/// The last block, and the state after it.
+#[derive(Debug)]
+pub(crate) struct Head {
+    pub(crate) tip: Tip,
+    /// `None` if the store has not read it.
+    pub(crate) header: Option<Header>,
+    pub(crate) state: StateHash,
+    /// It is below the tip only if it had to be rebuilt at the start, and waits for a damaged block.
+    pub(crate) index: Arc<Index>,
+}
+
+/// Requests to the thread, and its state.
+#[derive(Debug, Default)]
+struct Work {
+    /// Flush, then end.
+    stopping: bool,
+    /// End immediately.
+    abandoned: bool,
+    /// Commits do not wait for the index.
+    interrupted: bool,
+    /// Why the index cannot be written any more.
+    error: Option<String>,
+    /// The next block for the index that replaces a damaged one, while there is one.
+    renewal: Option<Height>,
+    /// When each [`thread::Task`] has failed last, if its last attempt has.
+    failed: [Option<Stopwatch>; 4],
+    /// How often the index was found damaged, and how often it was replaced.
+    counts: DamageCounts,
+}
+
+pub(crate) struct Indexer {
+    pub(crate) home: Home,
+    pub(crate) limits: Limits,
+    head: RwLock<Head>,
+    blocks: Arc<dyn StoredBlocks>,
+    work: Monitor<Work>,
+    tips: watch::Sender<Height>,
+    /// The durations of flushes.
+    pub(crate) seconds: OnceLock<Histogram>,
+    findings: Findings,
+}
+
+impl std::fmt::Debug for Indexer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Indexer").field("path", &self.home.path).finish_non_exhaustive()
+    }
+}
+
+impl Indexer {
+    pub(crate) fn new(
+        head: Head,
+        blocks: Arc<dyn StoredBlocks>,
+        limits: Limits,
+        findings: &Findings,
+    ) -> Self {
+        let (home, tips) = (head.index.home.clone(), watch::Sender::new(head.tip.height));
+        let (work, seconds, findings) = (Monitor::default(), OnceLock::new(), findings.clone());
+        Self { home, limits, head: RwLock::new(head), blocks, work, tips, seconds, findings }
+    }
+
+    /// The index, whatever its height.
+    pub(crate) fn index(&self) -> Arc<Index> {
+        Arc::clone(&self.head.read().index)
+    }
+
+    pub(crate) fn height(&self) -> Height {
+        self.head.read().tip.height
+    }
+
+    /// The header of the last block, if it has this height.
+    pub(crate) fn header_at(&self, height: Height) -> Option<Header> {
+        self.head.read().header.as_ref().filter(|it| it.height == height).cloned()
+    }
+
+    /// Waits until the index is not too far behind the commits.
+    pub(crate) fn wait_for_room(&self) -> Result<(), StoreError> {
+        let mut work = self.work.lock();
+        loop {
+            if let Some(why) = &work.error {
+                return Err(io_error("writing", &self.home.path)(std::io::Error::other(why.clone())));
+            }
+            if self.whole_index()?.weight() <= self.limits.weight_max || work.stopping {
+                return Ok(());
+            }
+            if work.interrupted {
+                let why = "the query index is behind, and the process is about to end".to_owned();
+                return Err(StoreError::Unreachable(why));
+            }
+            self.work.wait(&mut work);
+        }
+    }
+
+    /// Detects errors of the caller before these blocks are written. Returns the tip after them.
+    ///
+    /// # Panics
+    /// Unless they follow the last block.
+    pub(crate) fn assert_next(&self, blocks: &[(&Arc<Block>, &Changes)]) -> Tip {
+        let head = self.head.read();
+        let (mut tip, mut outputs) = (head.tip.clone(), head.state.rows());
+        for (block, changes) in blocks {
+            crate::assert_next(&tip, block);
+            assert_eq!(
+                (outputs + changes.created.len() as u64).checked_sub(changes.spent.len() as u64),
+                Some(changes.state.rows()),
+                "changes and their state hash count the same outputs"
+            );
+            (tip, outputs) = (Tip::after(&block.header, changes.state.root()), changes.state.rows());
+        }
+        tip
+    }
+
+    /// Shows the next block to readers. It is durable.
+    pub(crate) fn commit(&self, header: &Header, rows: Encoded, state: &StateHash) {
+        let tip = Tip::after(header, state.root());
+        let index = {
+            let head = &mut *self.head.write();
+            head.index.push(header, rows, Some(state));
+            (head.tip, head.header, head.state) = (tip, Some(header.clone()), state.clone());
+            Arc::clone(&head.index)
+        };
+        if index.weight() >= self.limits.flush_weight {
+            self.wake();
+        }
+        self.tips.send_replace(header.height);
+    }
+
+    /// Adds a block below the tip, if the index has not read it. The caller has checked it.
+    pub(crate) fn add_earlier(&self, block: &Block) -> Result<(), StoreError> {
+        let (index, height) = (self.index(), block.header.height);
+        if index.progress(|it| it.is_unread(height)) {
+            let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
+            self.add_rows(&index, &Rows::replayed(block).map_err(foreign)?);
+        }
+        // The thread may wait for this block.
+        self.wake();
+        Ok(())
+    }
+
+    fn add_rows(&self, index: &Index, rows: &Rows) {
+        let was_incomplete = self.snapshot_height().is_some();
+        index.add_earlier(rows.height, Encoded::of(rows));
+        if was_incomplete && self.snapshot_height().is_none() {
+            tracing::info!(target: "cairn_node::store::index", "the history before the snapshot is complete");
+        }
+        // Without the flush, the next start reads these blocks again.
+        if index.weight() > self.limits.weight_max {
+            let _ = index.flush();
+        }
+    }
+
+    /// Adds a stored block that the index has not read, while the store is opened.
+    pub(crate) fn read_earlier(&self, height: Height) -> Result<(), StoreError> {
+        let (index, (_, rows)) = (self.index(), self.blocks.read_rows(height)?);
+        self.add_rows(&index, &rows);
+        Ok(())
+    }
+
+    /// See [`crate::StoreWriter::set_past`]. It is saved at once, because a store that prunes could not compute it
+    /// during a replay.
+    pub(crate) fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
+        let head = &mut *self.head.write();
+        if head.state.blocks().is_some() {
+            return Ok(());
+        }
+        if head.index.height() == head.tip.height {
+            head.index.update(|it| it.state = Some(state.clone()));
+            head.index.flush().map_err(|error| StoreError::Unreachable(error.to_string()))?;
+        }
+        (head.tip.state_root, head.state) = (state.root(), state);
+        Ok(())
+    }
+
+    /// Makes the index durable, so that the blocks up to a height can be pruned. From then on it cannot be rebuilt.
+    pub(crate) fn prepare_pruning(&self, to: Height) -> Result<(), StoreError> {
+        let index = self.whole_index()?;
+        if self.work.lock().renewal.is_some() || self.home.damage_note().exists() {
+            return Err(StoreError::Unreachable("the query index is damaged".to_owned()));
+        }
+        index.update(|it| it.pruned_to = it.pruned_to.max(to));
+        self.flush(&index)
+    }
+
+    /// Makes all that an index has durable.
+    pub(crate) fn flush(&self, index: &Index) -> Result<(), StoreError> {
+        let watch = Stopwatch::start();
+        let saved = index.flush()?;
+        self.seconds.get().inspect(|it| it.observe(watch.seconds()));
+        self.wake();
+        self.blocks.index_is_saved(saved.height, saved.block);
+        Ok(())
+    }
+
+    /// Builds the index for [`crate::Snapshots::install`], and returns it with the hash of its state.
+    pub(crate) fn draft(
+        &self,
+        (last, state_root, tree): (&Block, Hash, &BlockTree),
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
+    ) -> Result<(Draft, StateHash), StoreError> {
+        if last.header.height <= self.height() {
+            return Err(refused(format!("block {} is here already", last.header.height)));
+        }
+        Draft::of_snapshot((&self.home, self.limits), (last, state_root, tree), parts)
+    }
+
+    /// Continues with the finished draft. Receivers of tips are notified by [`Indexer::announce`].
+    pub(crate) fn take_draft(&self, last: &Header, state: StateHash) -> Result<(), StoreError> {
+        let mut work = self.work.lock();
+        let head = &mut *self.head.write();
+        self.replace(head, &self.home.draft())?;
+        (head.tip, head.header) = (Tip::after(last, state.root()), Some(last.clone()));
+        (head.state, work.renewal) = (state, None);
+        Ok(())
+    }
+
+    pub(crate) fn announce(&self) {
+        self.tips.send_replace(self.height());
+    }
+
+    /// Puts a complete index from another directory in the place of the one in use.
+    fn replace(&self, head: &mut Head, new: &Home) -> Result<(), StoreError> {
+        *head.index.saved.lock() = None;
+        self.home.take(new)?;
+        head.index = Arc::new(Index::read(&self.home)?);
+        Ok(())
+    }
+
+    /// Records that an index is damaged. The one in use is rebuilt, unless blocks are pruned.
+    pub(crate) fn found_damaged(&self, index: &Arc<Index>, error: &StoreError) {
+        if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
+            return;
+        }
+        let (path, is_pruned) = (damaged_path(error, &self.home.path), self.is_pruned());
+        if is_pruned {
+            let error = self.home.irreplaceable(error);
+            tracing::error!(target: "cairn_node::store::index", %error, "the query index of a pruned store is damaged");
+            self.findings.add(Problem::IrreplaceableFile, path, error);
+        } else {
+            tracing::warn!(target: "cairn_node::store::index", path = %path.display(), why = %error, "a file is damaged or missing: it is made again");
+            self.findings.add(Problem::DamagedIndexFile, path, error);
+        }
+        self.work.update(|work| {
+            work.counts.damaged += 1;
+            work.renewal = work.renewal.or((!is_pruned).then_some(Height(1)));
+        });
+    }
+
+    fn is_pruned(&self) -> bool {
+        self.blocks.pruned_to() > Height(0)
+    }
+
+    /// Reads the files of the index, and begins to replace it if they are damaged.
+    pub(crate) fn scrub(&self, pace: &Pace<'_>) {
+        let index = self.index();
+        if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(pace) {
+            self.found_damaged(&index, &error);
+        }
+    }
+
+    /// Waits until the index is whole, or lacks a block that has to come from a peer.
+    ///
+    /// # Errors
+    /// When it is damaged and cannot be rebuilt.
+    pub(crate) fn wait_for_repairs(&self) -> Result<(), StoreError> {
+        let mut work = self.work.lock();
+        while self.is_repairing(&work) {
+            self.work.wait(&mut work);
+        }
+        if self.is_pruned() && self.home.damage_note().exists() {
+            return Err(self.home.irreplaceable(&"a part of it cannot be read"));
+        }
+        if work.error.is_none() && work.renewal.is_none() && self.whole_index().is_ok() {
+            [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed]
+                .into_iter()
+                .for_each(|problem| self.findings.mark_repaired(problem));
+        }
+        Ok(())
+    }
+
+    /// Adds the damage of the index to that of the blocks.
+    pub(crate) fn with_counts(&self, blocks: DamageCounts) -> DamageCounts {
+        let own = self.work.lock().counts;
+        let (damaged, repaired) = (blocks.damaged + own.damaged, blocks.repaired + own.repaired);
+        DamageCounts { damaged, repaired, ..blocks }
+    }
+
+    fn wake(&self) {
+        self.work.notify();
+    }
+
+    /// Whether long work may continue.
+    pub(crate) fn is_running(&self) -> bool {
+        let work = self.work.lock();
+        !work.stopping && !work.abandoned && !work.interrupted
+    }
+
+    /// Lets commits fail instead of waiting for the index.
+    pub(crate) fn interrupt(&self) {
+        self.work.update(|work| work.interrupted = true);
+    }
+
+    /// Lets the thread flush and end.
+    pub(crate) fn stop(&self) {
+        self.work.update(|work| work.stopping = true);
+    }
+
+    /// Lets the thread end at once.
+    pub(crate) fn abandon(&self) {
+        self.work.update(|work| work.abandoned = true);
+    }
+}

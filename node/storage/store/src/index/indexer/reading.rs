@@ -1,0 +1,242 @@
+//! Answers the reads of a store from its index, or says why the index cannot answer them.
+
+use std::{ops::RangeInclusive, sync::Arc};
+
+use cairn_ledger::{
+    block::{Place, Tip},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+    link,
+    state::StateHash,
+};
+use tokio::sync::watch;
+
+use super::Indexer;
+use crate::{AssetRange, IdRange, Spent, StoreError, index::Index, pruned::Horizon};
+
+/// The methods of [`crate::StoreReader`] that both stores answer from their field `index`.
+macro_rules! read_from_index {
+    () => {
+        fn tip(&self) -> (cairn_ledger::block::Tip, cairn_ledger::state::StateHash) {
+            self.index.tip()
+        }
+
+        fn tips(&self) -> tokio::sync::watch::Receiver<Height> {
+            self.index.tips()
+        }
+
+        fn view(
+            &self,
+            reads: &cairn_ledger::rules::Reads,
+        ) -> Result<cairn_ledger::rules::View, StoreError> {
+            self.index.read(|index| index.view(reads))
+        }
+
+        fn locate(
+            &self,
+            id: &cairn_ledger::ids::TransactionId,
+        ) -> Result<Option<crate::Located>, StoreError> {
+            self.index.read(|index| index.locate(id))
+        }
+
+        fn rows(&self, height: Height) -> Result<crate::Rows, StoreError> {
+            match self.index.read(|index| index.rows(height))? {
+                Some(rows) => Ok(rows),
+                None => crate::Rows::of_stored(self, height),
+            }
+        }
+
+        fn output_rows(
+            &self,
+            outputs: &[cairn_ledger::ids::OutputReference],
+        ) -> Result<Vec<Option<cairn_ledger::rules::OutputRow>>, StoreError> {
+            self.index.read(|index| index.output_rows(outputs))
+        }
+
+        fn transactions_along(
+            &self,
+            asset: &cairn_ledger::ids::TransactionId,
+            range: &crate::AssetRange,
+        ) -> Result<Vec<Place>, StoreError> {
+            self.index.transactions_along(asset, range)
+        }
+
+        fn last_transaction_of(
+            &self,
+            asset: &cairn_ledger::ids::TransactionId,
+        ) -> Result<Option<Place>, StoreError> {
+            self.index.last_transaction_of(asset)
+        }
+
+        fn outputs_of(
+            &self,
+            owner: &cairn_ledger::ids::PublicKey,
+            spent: crate::Spent,
+            most: usize,
+        ) -> Result<Vec<cairn_ledger::ids::OutputReference>, StoreError> {
+            self.index.outputs_of(owner, spent, most)
+        }
+
+        fn outputs_between(
+            &self,
+            owner: &cairn_ledger::ids::PublicKey,
+            heights: std::ops::RangeInclusive<Height>,
+            newest_first: bool,
+            least: usize,
+        ) -> Result<Vec<(Height, cairn_ledger::ids::OutputReference)>, StoreError> {
+            self.index.outputs_between(owner, &heights, newest_first, least)
+        }
+
+        fn incomplete_because(&self) -> Option<String> {
+            self.index.incomplete_because()
+        }
+
+        fn snapshot_height(&self) -> Option<Height> {
+            self.index.snapshot_height()
+        }
+    };
+}
+pub(crate) use read_from_index;
+
+impl Indexer {
+    pub(crate) fn tip(&self) -> (Tip, StateHash) {
+        let head = self.head.read();
+        (head.tip.clone(), head.state.clone())
+    }
+
+    pub(crate) fn tips(&self) -> watch::Receiver<Height> {
+        self.tips.subscribe()
+    }
+
+    /// The index, if it has all blocks up to the tip.
+    pub(crate) fn whole_index(&self) -> Result<Arc<Index>, StoreError> {
+        let head = self.head.read();
+        match (head.index.height(), head.tip.height) {
+            (has, all) if has < all => Err(StoreError::Unreachable(format!(
+                "the query index is being rebuilt, and needs block {} of {all}",
+                has.next()
+            ))),
+            _ => Ok(Arc::clone(&head.index)),
+        }
+    }
+
+    /// Reads from the index. If that meets damage, the index is rebuilt.
+    pub(crate) fn read<T>(
+        &self,
+        read: impl FnOnce(&Index) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let index = self.whole_index()?;
+        let found = read(&index);
+        let Err(error @ StoreError::Corrupt { .. }) = found else { return found };
+        self.found_damaged(&index, &error);
+        Err(match self.is_pruned() {
+            true => self.home.irreplaceable(&error),
+            false => StoreError::Unreachable("the query index is being rebuilt".to_owned()),
+        })
+    }
+
+    /// Reads a list, which needs the rows of all blocks. The horizon is 0 if the index has those of the pruned ones.
+    fn list<T>(
+        &self,
+        read: impl FnOnce(&Index, Horizon) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        self.read(|index| {
+            let pruned_to = self.blocks.pruned_to();
+            if let Some(why) = incomplete_because(index, pruned_to) {
+                return Err(StoreError::Unreachable(why));
+            }
+            let unlisted = index.progress(|it| it.unlisted_after(Height(0)));
+            read(index, Horizon(unlisted.map_or(Height(0), |_| pruned_to)))
+        })
+    }
+
+    pub(crate) fn transactions_along(
+        &self,
+        asset: &TransactionId,
+        range: &AssetRange,
+    ) -> Result<Vec<Place>, StoreError> {
+        self.list(|index, horizon| {
+            horizon.along(beginning(index, asset)?, range, index.transactions_along(asset, range)?)
+        })
+    }
+
+    pub(crate) fn last_transaction_of(
+        &self,
+        asset: &TransactionId,
+    ) -> Result<Option<Place>, StoreError> {
+        let last = AssetRange { to: Height(u64::MAX), newest_first: true, after: None, most: 1 };
+        self.list(|index, horizon| match index.transactions_along(asset, &last)?.pop() {
+            None => horizon.last(beginning(index, asset)?),
+            found => horizon.last(found),
+        })
+    }
+
+    pub(crate) fn outputs_of(
+        &self,
+        owner: &PublicKey,
+        spent: Spent,
+        most: usize,
+    ) -> Result<Vec<OutputReference>, StoreError> {
+        self.list(|index, horizon| horizon.spent(spent).and_then(|()| index.outputs_of(owner, spent, most)))
+    }
+
+    pub(crate) fn outputs_between(
+        &self,
+        owner: &PublicKey,
+        heights: &RangeInclusive<Height>,
+        newest_first: bool,
+        least: usize,
+    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
+        self.list(|index, horizon| {
+            let found = index.outputs_between(owner, heights, newest_first, least)?;
+            horizon.between(heights, newest_first, least, found)
+        })
+    }
+
+    /// See [`crate::Snapshots::output_count`].
+    pub(crate) fn output_count(&self) -> u64 {
+        let head = self.head.read();
+        head.state.rows() + head.index.spent_count()
+    }
+
+    /// See [`crate::Snapshots::chunk`].
+    pub(crate) fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
+        self.read(|index| index.chunk(height, range, self.limits.chunk_bytes))
+    }
+
+    /// See [`crate::StoreReader::incomplete_because`].
+    pub(crate) fn incomplete_because(&self) -> Option<String> {
+        incomplete_because(&self.index(), self.blocks.pruned_to())
+    }
+
+    /// See [`crate::StoreReader::snapshot_height`].
+    pub(crate) fn snapshot_height(&self) -> Option<Height> {
+        let pruned_to = self.blocks.pruned_to();
+        self.index().progress(|it| it.unlisted_after(pruned_to).map(|_| it.snapshot))
+    }
+
+    /// See [`crate::Maintenance::unindexed`].
+    pub(crate) fn unindexed(&self) -> Option<Height> {
+        let first = self.index().progress(|it| it.unread_after(Height(0)))?.start;
+        (first <= self.blocks.pruned_to()).then_some(first)
+    }
+}
+
+fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
+    index.progress(|progress| {
+        progress.unlisted_after(pruned_to)?;
+        let first = pruned_to.next();
+        let counts = progress.unread.iter().map(|it| it.end.0.saturating_sub(it.start.max(first).0));
+        Some(crate::lacks_history(counts.sum()))
+    })
+}
+
+/// The place of an asset's CREATE, or of the first transaction of a voucher, which has none.
+fn beginning(index: &Index, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
+    if let Some(place) = index.creation(asset)? {
+        return Ok(Some(place));
+    }
+    index.look(|it| match it.spender(&link::first_arrival_key(*asset))? {
+        Some((arrival, _)) => Ok(it.transaction(&arrival)?.map(|(place, _)| place)),
+        None => Ok(None),
+    })
+}

@@ -1,0 +1,252 @@
+//! The thread that flushes and merges the index, and rebuilds it from the blocks.
+//!
+//! A damaged index is rebuilt beside the one in use, which meanwhile answers what it can, so that the chain goes on.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::{
+    clock::Stopwatch,
+    files::{RESERVE_BYTES, check_room},
+};
+use cairn_ledger::ids::Height;
+
+use super::{Indexer, Work};
+use crate::{
+    Problem, StoreError,
+    files::{corrupt, io_error},
+    index::{Encoded, Index},
+    threads::lower_priority,
+};
+
+/// After as many consecutive errors of a flush, commits fail, unless a new index is being made.
+const FAILURES_MAX: usize = 3;
+/// The number of blocks that are read before other tasks get their turn.
+const STEP_BLOCKS: u64 = 32;
+/// How often the thread looks whether a task that has failed is due again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The tasks, the most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Task {
+    Flush,
+    /// Continue the index that replaces a damaged one.
+    Renew,
+    /// Read the blocks that the index in use lacks below the tip.
+    CatchUp,
+    Merge,
+}
+
+impl Task {
+    const ALL: [Self; 4] = [Self::Flush, Self::Renew, Self::CatchUp, Self::Merge];
+
+    /// The pause after it has failed.
+    fn retry_after(self) -> Duration {
+        match self {
+            Self::Flush | Self::CatchUp => PAUSE,
+            Self::Renew | Self::Merge => 60 * PAUSE,
+        }
+    }
+}
+
+impl Indexer {
+    /// The main function of the thread. It returns when the store stops, or when the index cannot be written.
+    pub(crate) fn run(&self) {
+        lower_priority();
+        let (mut renewal, mut failures) = (None, 0);
+        while let Some(task) = self.next_task() {
+            let index = self.index();
+            let done = match task {
+                Task::Flush => self.flush(&index),
+                Task::Renew => self.renew(&mut renewal),
+                Task::CatchUp => self.catch_up(STEP_BLOCKS),
+                Task::Merge => index.merge(&index.runs_to_merge(), &|| self.flush_if_due()),
+            };
+            let had_failed = self.work.lock().failed[task as usize].is_some();
+            let error = done.err().filter(|_| Arc::ptr_eq(&index, &self.index()));
+            match (task, &error) {
+                (_, None) if task == Task::Flush => failures = 0,
+                (_, None | Some(StoreError::Damaged { .. })) => {}
+                (_, Some(error)) => self.report(task, (&index, error), (had_failed, &mut failures)),
+            }
+            let has_failed = error.is_some_and(|it| !matches!(it, StoreError::Damaged { .. }));
+            self.work.update(|work| work.failed[task as usize] = has_failed.then(Stopwatch::start));
+        }
+        if renewal.take().is_some() {
+            let _ = self.home.renewal().remove();
+        }
+        if !self.work.lock().abandoned
+            && let Err(error) = self.flush(&self.index())
+        {
+            tracing::warn!(target: "cairn_node::store::index", %error, "the query index was not written: the next start reads more blocks");
+            self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
+        }
+    }
+
+    /// Waits until a task is due. `None` if the thread is to end.
+    fn next_task(&self) -> Option<Task> {
+        let mut work = self.work.lock();
+        loop {
+            if work.stopping || work.abandoned || work.error.is_some() {
+                return None;
+            }
+            if let Some(task) = Task::ALL.into_iter().find(|it| self.is_due(*it, &work)) {
+                return Some(task);
+            }
+            match work.failed.iter().any(Option::is_some) {
+                true => _ = self.work.wait_for(&mut work, PAUSE),
+                false => self.work.wait(&mut work),
+            }
+        }
+    }
+
+    fn is_due(&self, task: Task, work: &Work) -> bool {
+        if work.failed[task as usize].is_some_and(|at| at.elapsed() < task.retry_after()) {
+            return false;
+        }
+        let head = self.head.read();
+        let next = head.index.height().next();
+        match task {
+            Task::Flush => head.index.weight() >= self.limits.flush_weight,
+            Task::Renew => work.renewal.is_some_and(|next| !self.blocks.lacks(next)),
+            _ if work.renewal.is_some() => false,
+            Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
+            Task::Merge => !head.index.runs_to_merge().is_empty(),
+        }
+    }
+
+    pub(super) fn is_repairing(&self, work: &Work) -> bool {
+        let has_ended = work.stopping || work.abandoned || work.error.is_some();
+        !has_ended && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
+    }
+
+    /// Keeps commits from waiting for a long merge. Returns whether that may continue.
+    fn flush_if_due(&self) -> bool {
+        let is_due = self.is_due(Task::Flush, &self.work.lock());
+        // The flush is repeated, and its error reported, after the merge has ended.
+        (!is_due || self.flush(&self.index()).is_ok()) && self.is_running()
+    }
+
+    fn report(
+        &self,
+        task: Task,
+        (index, error): (&Arc<Index>, &StoreError),
+        (had_failed, failures): (bool, &mut usize),
+    ) {
+        let path = &self.home.path;
+        match (task, error) {
+            (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
+            (Task::Renew, _) => {
+                tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
+                self.findings.add(Problem::IndexNotReplaced, self.home.renewal().path, error);
+            }
+            (_, StoreError::Full { .. }) if had_failed => {}
+            (_, StoreError::Full { .. }) => {
+                tracing::warn!(target: "cairn_node::store::index", %error, "the query index waits for room on the disk");
+                self.findings.add(Problem::IndexWithoutSpace, path, error);
+            }
+            (_, StoreError::Corrupt { .. }) => self.found_damaged(index, error),
+            (Task::CatchUp | Task::Merge, _) => {
+                tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
+                self.findings.add(Problem::IndexWriteFailed, path, error);
+            }
+            (Task::Flush, _) => {
+                *failures += 1;
+                self.report_flush(error, *failures);
+            }
+        }
+    }
+
+    /// Its directory may be gone, so a new index is made.
+    fn report_flush(&self, error: &StoreError, failures: usize) {
+        let (mut work, is_pruned) = (self.work.lock(), self.is_pruned());
+        if failures == 1 {
+            tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
+            self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
+        } else if !is_pruned && work.renewal.is_none() {
+            work.counts.damaged += 1;
+            work.renewal = Some(Height(1));
+        }
+        if failures > FAILURES_MAX && (is_pruned || work.failed[Task::Renew as usize].is_some()) {
+            tracing::error!(target: "cairn_node::store::index", %error, "the index takes no more blocks");
+            self.findings.add(Problem::IndexStopped, &self.home.path, error);
+            work.error = Some(error.to_string());
+        }
+    }
+
+    /// Adds the next block to an index.
+    fn read_next(&self, index: &Index) -> Result<(), StoreError> {
+        let (height, last) = index.progress(|it| (it.height, it.block));
+        let (header, rows) = self.blocks.read_rows(height.next())?;
+        if height > Height(0) && header.parent != last {
+            return Err(corrupt(&index.home.path, 0, "it does not match the stored blocks"));
+        }
+        index.push(&header, Encoded::of(&rows), None);
+        Ok(())
+    }
+
+    /// Adds up to so many blocks to the index in use, if it is below the tip.
+    pub(crate) fn catch_up(&self, blocks: u64) -> Result<(), StoreError> {
+        let (index, tip) = (self.index(), self.height());
+        for _ in (index.height().0..tip.0).take(blocks as usize) {
+            self.read_next(&index)?;
+            index.flush_above(self.limits.weight_max)?;
+        }
+        let head = self.head.read();
+        if head.index.height() == head.tip.height {
+            head.index.update(|it| it.state = Some(head.state.clone()));
+        }
+        Ok(())
+    }
+
+    /// Adds some blocks to the new index. When it has all, it takes the place of the old one.
+    fn renew(&self, renewal: &mut Option<Index>) -> Result<(), StoreError> {
+        let added = if self.is_pruned() { Ok(true) } else { self.add_blocks(renewal) };
+        let next = match &added {
+            Ok(false) | Err(StoreError::Damaged { .. }) => renewal.as_ref().map(|it| it.height().next()),
+            Ok(true) | Err(_) => {
+                *renewal = None;
+                let _ = self.home.renewal().remove();
+                added.is_err().then_some(Height(1))
+            }
+        };
+        let mut work = self.work.lock();
+        // A snapshot may have been installed meanwhile.
+        work.renewal = work.renewal.and(next);
+        added.map(drop)
+    }
+
+    /// Returns whether the new index is in place.
+    fn add_blocks(&self, renewal: &mut Option<Index>) -> Result<bool, StoreError> {
+        let home = self.home.renewal();
+        // The rest of the disk is for blocks.
+        check_room(&home.path.with_file_name(""), 4 * RESERVE_BYTES)
+            .map_err(io_error("making", &home.path))?;
+        let new = match renewal {
+            Some(new) => new,
+            None => renewal.insert(Index::create(&home)?),
+        };
+        for _ in 0..STEP_BLOCKS {
+            if new.height() < self.height() {
+                self.read_next(new)?;
+                new.flush_above(self.limits.flush_weight)?;
+            }
+        }
+        if new.height() < self.height() {
+            return Ok(false);
+        }
+        new.flush()?;
+        {
+            // Commits and reads wait for the blocks that came during that flush.
+            let head = &mut *self.head.write();
+            while new.height() < head.tip.height {
+                self.read_next(new)?;
+            }
+            new.update(|it| (it.state, it.pruned_to) = (Some(head.state.clone()), self.blocks.pruned_to()));
+            new.flush()?;
+            self.replace(head, &home)?;
+        }
+        self.work.lock().counts.repaired += 1;
+        tracing::info!(target: "cairn_node::store::index", height = new.height().0, "the damaged query index was replaced");
+        Ok(true)
+    }
+}

@@ -1,0 +1,136 @@
+//! The manifest names the files of an index, and says which blocks they have. Replacing it commits a flush or a merge.
+
+use std::{fs, io::Write, ops::Range};
+
+use cairn_ledger::{
+    block::Header,
+    encoding::{DecodeError, Reader, Writer},
+    ids::{BlockId, Height},
+    state::StateHash,
+};
+
+use super::{Home, run::RunName, unreadable};
+use crate::{
+    StoreError,
+    files::{corrupt, replace},
+};
+
+pub(super) const FILE: &str = "manifest";
+/// The version of the layout of all files of the index.
+const TAG: &[u8] = b"cairn/index/5";
+
+/// The blocks whose rows an index has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    /// The last block.
+    pub(crate) height: Height,
+    pub(crate) block: BlockId,
+    /// Its header, for a start at which that block is damaged.
+    pub(crate) header: Option<Header>,
+    /// The hash of the state after it. It is unknown while the index is rebuilt.
+    pub(crate) state: Option<StateHash>,
+    /// The height of the snapshot with which the index began; 0 if it began with the first block.
+    pub(crate) snapshot: Height,
+    /// The earlier blocks that it has not read, in order. It has what the rules need of them. Lists lack the rows of
+    /// those up to the snapshot.
+    pub(crate) unread: Vec<Range<Height>>,
+    /// The last pruned block.
+    pub(crate) pruned_to: Height,
+}
+
+impl Progress {
+    pub(crate) fn is_unread(&self, height: Height) -> bool {
+        self.unread.iter().any(|it| it.contains(&height))
+    }
+
+    /// The first unread blocks after a height.
+    pub(crate) fn unread_after(&self, height: Height) -> Option<Range<Height>> {
+        let ranges = self.unread.iter().map(|it| it.start.max(height.next())..it.end);
+        ranges.into_iter().find(|it| !it.is_empty())
+    }
+
+    /// The first blocks after a height whose rows the lists lack.
+    pub(crate) fn unlisted_after(&self, height: Height) -> Option<Range<Height>> {
+        let unread = self.unread_after(height)?;
+        Some(unread.start..unread.end.min(self.snapshot.next())).filter(|it| !it.is_empty())
+    }
+
+    pub(super) fn mark_read(&mut self, height: Height) {
+        let around = |it: &Range<Height>| {
+            [it.start..it.end.min(height), it.start.max(height.next())..it.end]
+        };
+        self.unread = self.unread.iter().flat_map(around).filter(|it| !it.is_empty()).collect();
+    }
+
+    fn write(&self, writer: &mut Writer) {
+        writer.u64(self.height.0).raw(&self.block.0).u8(self.header.is_some().into());
+        self.header.iter().for_each(|header| _ = writer.raw(&header.encode()));
+        writer.u8(self.state.is_some().into());
+        self.state.iter().for_each(|state| _ = writer.raw(&state.to_bytes()));
+        writer.u64(self.snapshot.0).u64(self.pruned_to.0).u64(self.unread.len() as u64);
+        self.unread.iter().for_each(|it| _ = writer.u64(it.start.0).u64(it.end.0));
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let header = reader.flag()?.then(|| Header::read(reader)).transpose()?;
+        let state = reader.flag()?.then(|| StateHash::read(reader)).transpose()?;
+        let (snapshot, pruned_to) = (Height(reader.u64()?), Height(reader.u64()?));
+        let unread = (0..reader.u64()?).map(|_| Ok(Height(reader.u64()?)..Height(reader.u64()?)));
+        let unread = unread.collect::<Result<_, DecodeError>>()?;
+        Ok(Self { height, block, header, state, snapshot, unread, pruned_to })
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Manifest {
+    pub(super) salt: u64,
+    /// The length of the file with the rows. Any bytes after it are from a flush that did not end.
+    pub(super) row_bytes: u64,
+    pub(super) runs: Vec<RunName>,
+    /// The number of the last run that was begun.
+    pub(super) last_run: u64,
+    pub(super) progress: Progress,
+}
+
+impl Manifest {
+    pub(super) fn empty() -> Self {
+        let salt = u64::from_le_bytes(cairn_base::clock::random());
+        Self { salt, row_bytes: 0, runs: Vec::new(), last_run: 0, progress: Progress::default() }
+    }
+
+    pub(super) fn write(&self, home: &Home) -> Result<(), StoreError> {
+        let mut writer = Writer::tagged(TAG);
+        writer.raw(&home.label).u64(self.salt).u64(self.row_bytes).u64(self.last_run);
+        writer.u64(self.runs.len() as u64);
+        for RunName { number, bytes, pages, checksum } in &self.runs {
+            writer.u64(*number).u64(*bytes).u64(*pages).u64(*checksum);
+        }
+        self.progress.write(&mut writer);
+        let mut bytes = writer.finish();
+        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
+        replace(&home.path.join(FILE), |file| file.write_all(&bytes))
+    }
+
+    pub(super) fn read(home: &Home) -> Result<Self, StoreError> {
+        let path = home.path.join(FILE);
+        let bytes = fs::read(&path).map_err(unreadable(&path, 0))?;
+        let checked = bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
+        let (bytes, _) = checked.ok_or_else(|| corrupt(&path, 0, "its checksum does not match"))?;
+        let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&home.label));
+        let own = own.ok_or_else(|| corrupt(&path, 0, "it belongs to another store"))?;
+        Self::decode(own).map_err(|error| corrupt(&path, 0, error.to_string()))
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("manifest of the index", bytes);
+        let (salt, row_bytes, last_run) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let mut runs = Vec::new();
+        for _ in 0..reader.u64()? {
+            let (number, bytes, pages) = (reader.u64()?, reader.u64()?, reader.u64()?);
+            runs.push(RunName { number, bytes, pages, checksum: reader.u64()? });
+        }
+        let progress = Progress::read(&mut reader)?;
+        reader.finish().map(|()| Self { salt, row_bytes, runs, last_run, progress })
+    }
+}

@@ -1,0 +1,299 @@
+//! The rows of the index. They have no free-form data, so an erasure leaves them as they are.
+//!
+//! ```text
+//! row  = length ‖ body ‖ CRC-32 of the body
+//! body = 0 ‖ index ‖ id ‖ spent outputs ‖ outputs            a transaction that creates an asset
+//!      | 1 ‖ index ‖ id ‖ asset ‖ spent outputs ‖ outputs    any other committed transaction
+//!      | 2 ‖ output ‖ spender                                an entry of the registry, or a spender from a snapshot
+//!      | 3 ‖ index ‖ id                                      a refused transaction
+//!      | 4 ‖ height ‖ length                                 a block, whose rows are the `length` bytes before it
+//! ```
+
+use std::{
+    fs::File,
+    io::{BufReader, Read},
+    path::Path,
+};
+
+use cairn_base::pace::Pace;
+use cairn_ledger::{
+    condition::Fingerprint,
+    encoding::{DecodeError, Reader, Writer},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+    limits::TRANSACTION_BYTES_MAX,
+    rules::OutputRow,
+};
+
+use super::{
+    entry::{Family, id_key, output_key, owner_key},
+    unreadable,
+};
+use crate::{
+    StoreError,
+    compact::{put, put_count, take, take_count, take_u32},
+    files::corrupt,
+};
+
+const CREATE: u8 = 0;
+const TRANSFER: u8 = 1;
+const SPENDER: u8 = 2;
+const REFUSAL: u8 = 3;
+const BLOCK: u8 = 4;
+
+/// An output with one owner, whose key is also its condition, as nearly all outputs are.
+const PLAIN: u8 = 0;
+/// An output with another condition, which is stored.
+const ED25519: u8 = 1;
+const THRESHOLD: u8 = 2;
+/// An output that was spent before the snapshot from which the row is.
+const UNKNOWN: u8 = 3;
+
+/// A row is shorter than its transaction, but a snapshot may leave gaps among the outputs.
+const BODY_BYTES_MAX: usize = 4 * TRANSACTION_BYTES_MAX;
+
+#[derive(Debug)]
+pub(super) enum Row {
+    Transaction(TransactionRow),
+    Spender(OutputReference, TransactionId),
+    Refusal(TransactionId, u32),
+    /// The height of a block, and the length of its other rows.
+    Block(Height, u64),
+}
+
+#[derive(Debug)]
+pub(super) struct TransactionRow {
+    /// Its index in the block.
+    pub(super) index: u32,
+    pub(super) id: TransactionId,
+    pub(super) asset: TransactionId,
+    pub(super) spent: Vec<OutputReference>,
+    pub(super) outputs: Vec<Output>,
+}
+
+/// An output in a row. The condition of a plain one is computed only when it is needed.
+#[derive(Debug)]
+pub(super) enum Output {
+    Plain(u64, PublicKey),
+    Other(OutputRow),
+    Unknown,
+}
+
+impl Output {
+    pub(super) fn owners(&self) -> &[PublicKey] {
+        match self {
+            Self::Plain(_, owner) => std::slice::from_ref(owner),
+            Self::Other(row) => &row.owners,
+            Self::Unknown => &[],
+        }
+    }
+
+    pub(super) fn row(&self, asset: TransactionId) -> Option<OutputRow> {
+        match *self {
+            Self::Plain(amount, owner) => {
+                let condition = Fingerprint::of_key(&owner);
+                Some(OutputRow { asset, amount, condition, owners: [owner].into() })
+            }
+            Self::Other(ref row) => Some(row.clone()),
+            Self::Unknown => None,
+        }
+    }
+
+    fn write(writer: &mut Writer, output: Option<&OutputRow>) {
+        let Some(OutputRow { asset: _, amount, condition, owners }) = output else {
+            writer.u8(0).u8(UNKNOWN);
+            return;
+        };
+        put(writer, *amount);
+        if let [owner] = owners[..]
+            && Fingerprint::of_key(&owner) == *condition
+        {
+            writer.u8(PLAIN).raw(&owner.0);
+            return;
+        }
+        let Fingerprint { threshold, sha256, cost } = condition;
+        writer.u8(if *threshold { THRESHOLD } else { ED25519 }).raw(sha256);
+        put(writer, *cost);
+        put_count(writer, owners.len());
+        owners.iter().for_each(|owner| _ = writer.raw(&owner.0));
+    }
+
+    /// Reads the number of outputs, and each of them.
+    pub(super) fn read_all(
+        reader: &mut Reader<'_>,
+        asset: TransactionId,
+    ) -> Result<Vec<Self>, DecodeError> {
+        (0..take_count(reader, TRANSACTION_BYTES_MAX)?).map(|_| Self::read(reader, asset)).collect()
+    }
+
+    fn read(reader: &mut Reader<'_>, asset: TransactionId) -> Result<Self, DecodeError> {
+        let amount = take(reader)?;
+        let threshold = match reader.u8()? {
+            PLAIN => return Ok(Self::Plain(amount, PublicKey(reader.array()?))),
+            UNKNOWN => return Ok(Self::Unknown),
+            ED25519 => false,
+            THRESHOLD => true,
+            _ => return Err(reader.malformed()),
+        };
+        let condition = Fingerprint { threshold, sha256: reader.array()?, cost: take(reader)? };
+        let owners = take_count(reader, TRANSACTION_BYTES_MAX)?;
+        let owners = (0..owners).map(|_| reader.array().map(PublicKey));
+        Ok(Self::Other(OutputRow { asset, amount, condition, owners: owners.collect::<Result<_, _>>()? }))
+    }
+}
+
+impl TransactionRow {
+    pub(super) fn output(&self, index: u32) -> Option<OutputRow> {
+        self.outputs.get(index as usize)?.row(self.asset)
+    }
+
+    /// Its outputs with their references.
+    pub(super) fn outputs(&self) -> impl Iterator<Item = (OutputReference, &Output)> {
+        (0..).map(|index| OutputReference { transaction: self.id, index }).zip(&self.outputs)
+    }
+}
+
+impl Row {
+    /// The outputs and keys of the registry that it spends, each with its spender or value.
+    pub(super) fn spenders(&self) -> impl Iterator<Item = (OutputReference, TransactionId)> {
+        let (many, one) = match self {
+            Self::Transaction(row) => (Some(row.spent.iter().map(|at| (*at, row.id))), None),
+            Self::Spender(at, by) => (None, Some((*at, *by))),
+            Self::Refusal(..) | Self::Block(..) => (None, None),
+        };
+        many.into_iter().flatten().chain(one)
+    }
+
+    /// Whether an entry with this key may lead to it.
+    pub(super) fn has_key(&self, family: Family, key: u64) -> bool {
+        match (family, self) {
+            (Family::Transactions, Self::Transaction(row)) => id_key(&row.id) == key,
+            (Family::Assets, Self::Transaction(row)) => id_key(&row.asset) == key,
+            (Family::Owners, Self::Transaction(row)) => {
+                row.outputs.iter().flat_map(Output::owners).any(|it| owner_key(it) == key)
+            }
+            (Family::Spenders, _) => self.spenders().any(|(at, _)| output_key(&at) == key),
+            (Family::Refusals, Self::Refusal(id, _)) => id_key(id) == key,
+            (Family::Blocks, Self::Block(height, _)) => height.0 == key,
+            _ => false,
+        }
+    }
+
+    /// The length of the row that begins with these bytes.
+    pub(super) fn length(front: &[u8]) -> Result<usize, DecodeError> {
+        let mut reader = Reader::new("row of the index", front);
+        Ok(take_count(&mut reader, BODY_BYTES_MAX)? + reader.at() + 4)
+    }
+
+    /// Reads the next row.
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("row of the index", checked_body(reader)?);
+        let row = match reader.u8()? {
+            kind @ (CREATE | TRANSFER) => {
+                let (index, id) = (take_u32(&mut reader)?, TransactionId(reader.array()?));
+                let asset = if kind == CREATE { id } else { TransactionId(reader.array()?) };
+                let spent = 0..take_count(&mut reader, TRANSACTION_BYTES_MAX)?;
+                let spent = spent.map(|_| take_reference(&mut reader)).collect::<Result<_, _>>()?;
+                let outputs = Output::read_all(&mut reader, asset)?;
+                Self::Transaction(TransactionRow { index, id, asset, spent, outputs })
+            }
+            SPENDER => Self::Spender(take_reference(&mut reader)?, TransactionId(reader.array()?)),
+            REFUSAL => {
+                let index = take_u32(&mut reader)?;
+                Self::Refusal(TransactionId(reader.array()?), index)
+            }
+            BLOCK => Self::Block(Height(take(&mut reader)?), take(&mut reader)?),
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish().map(|()| row)
+    }
+}
+
+fn checked_body<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {
+    let length = take_count(reader, BODY_BYTES_MAX)?;
+    let body = reader.raw(length)?;
+    if reader.u32()? == crc32fast::hash(body) { Ok(body) } else { Err(reader.malformed()) }
+}
+
+pub(super) fn take_reference(reader: &mut Reader<'_>) -> Result<OutputReference, DecodeError> {
+    Ok(OutputReference { transaction: TransactionId(reader.array()?), index: take_u32(reader)? })
+}
+
+/// Writes rows one after the other.
+#[derive(Debug, Default)]
+pub(super) struct RowWriter {
+    pub(super) rows: Writer,
+    /// The buffer of the last body, which is reused.
+    body: Vec<u8>,
+}
+
+impl RowWriter {
+    /// Returns the offset of the row.
+    fn write(&mut self, fill: impl FnOnce(&mut Writer)) -> u64 {
+        self.body.clear();
+        let mut body = Writer::after(std::mem::take(&mut self.body));
+        fill(&mut body);
+        self.body = body.finish();
+        let offset = self.rows.len() as u64;
+        put_count(&mut self.rows, self.body.len());
+        self.rows.raw(&self.body).u32(crc32fast::hash(&self.body));
+        offset
+    }
+
+    pub(super) fn transaction(
+        &mut self,
+        (index, id, asset): (u32, &TransactionId, &TransactionId),
+        spent: &[(OutputReference, TransactionId)],
+        outputs: &[Option<&OutputRow>],
+    ) -> u64 {
+        self.write(|body| {
+            put(body.u8(if id == asset { CREATE } else { TRANSFER }), index);
+            body.raw(&id.0).raw(if id == asset { &[] } else { &asset.0 });
+            put_count(body, spent.len());
+            spent.iter().for_each(|(at, _)| put(body.raw(&at.transaction.0), at.index));
+            put_count(body, outputs.len());
+            outputs.iter().for_each(|output| Output::write(body, *output));
+        })
+    }
+
+    pub(super) fn spender(&mut self, at: &OutputReference, by: &TransactionId) -> u64 {
+        self.write(|body| {
+            put(body.u8(SPENDER).raw(&at.transaction.0), at.index);
+            body.raw(&by.0);
+        })
+    }
+
+    pub(super) fn refusal(&mut self, id: &TransactionId, index: u32) -> u64 {
+        self.write(|body| {
+            put(body.u8(REFUSAL), index);
+            body.raw(&id.0);
+        })
+    }
+
+    /// Ends a block, whose rows are all that were written.
+    pub(super) fn block(&mut self, height: Height) -> u64 {
+        let length = self.rows.len() as u64;
+        self.write(|body| {
+            put(body.u8(BLOCK), height.0);
+            put(body, length);
+        })
+    }
+}
+
+/// Compares the rows in the first bytes of a file with their checksums.
+pub(super) fn check(file: File, path: &Path, end: u64, pace: &Pace<'_>) -> Result<(), StoreError> {
+    let (mut file, mut bytes, mut at) = (BufReader::with_capacity(256 << 10, file), vec![], 0);
+    while at < end {
+        let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
+        // No row is shorter, and no length is longer.
+        bytes.resize(4, 0);
+        file.read_exact(&mut bytes).map_err(unreadable(path, at))?;
+        bytes.resize(Row::length(&bytes).map_err(malformed)?, 0);
+        file.read_exact(&mut bytes[4..]).map_err(unreadable(path, at))?;
+        Row::read(&mut Reader::new("row of the index", &bytes)).map_err(malformed)?;
+        at += bytes.len() as u64;
+        if !pace.has_read(bytes.len() as u64) {
+            break;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,305 @@
+//! A run is a file of sorted entries. It is never changed; merging replaces several runs by one.
+//!
+//! ```text
+//! run    = the pages of each family ‖ footer
+//! page   = CRC-32 ‖ count (u16) ‖ (key less the one before ‖ height ‖ index ‖ row)* ‖ zeros       1,024 bytes
+//! footer = for each family: entries ‖ pages ‖ (first key ‖ first position)* ‖ words ‖ filter      each a u64
+//! ```
+
+use std::{
+    fs::{self, File},
+    io,
+    ops::Range,
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_ledger::{
+    block::Place,
+    encoding::{DecodeError, Reader, Writer},
+    ids::Height,
+};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{
+    PIECE_BYTES,
+    entry::{Bounds, Entries, Entry, Family, mix, position},
+    filter::Filter,
+    unreadable, write_synced,
+};
+use crate::{
+    StoreError,
+    compact::{put, take, take_u32},
+    files::{corrupt, io_error},
+};
+
+const PAGE_BYTES: usize = 1024;
+const PAGE_HEAD_BYTES: usize = 4 + 2;
+/// Key, height, index and row.
+const ENTRY_BYTES_MAX: usize = 10 + 6 + 4 + 10;
+
+/// What the manifest says of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RunName {
+    pub(super) number: u64,
+    /// The length of the file.
+    pub(super) bytes: u64,
+    pub(super) pages: u64,
+    /// The hash of its footer.
+    pub(super) checksum: u64,
+}
+
+fn path_of(directory: &Path, number: u64) -> PathBuf {
+    directory.join(format!("{number}.run"))
+}
+
+/// Removes the runs that a crash has left, as far as that is possible.
+pub(super) fn remove_others(directory: &Path, kept: &[RunName]) {
+    for path in fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.path()) {
+        let is_kept = kept.iter().any(|it| path == path_of(directory, it.number));
+        if !is_kept && path.extension().is_some_and(|it| it == "run") {
+            let _ = fs::remove_file(path);
+        }
+    }
+}
+
+/// The part of a run with one family.
+#[derive(Debug, Default)]
+struct Section {
+    entries: u64,
+    first_page: u64,
+    /// The first key and position of each page.
+    fences: Vec<(u64, u64)>,
+    filter: Filter,
+}
+
+#[derive(Debug)]
+pub(super) struct Run {
+    pub(super) name: RunName,
+    pub(super) path: PathBuf,
+    file: File,
+    salt: u64,
+    sections: Vec<Section>,
+}
+
+impl Run {
+    pub(super) fn open(directory: &Path, name: RunName, salt: u64) -> Result<Self, StoreError> {
+        let (path, at) = (path_of(directory, name.number), name.pages * PAGE_BYTES as u64);
+        let file = File::open(&path).map_err(unreadable(&path, 0))?;
+        let mut footer = vec![0; (name.bytes - at) as usize];
+        file.read_exact_at(&mut footer, at).map_err(unreadable(&path, at))?;
+        if xxh3_64_with_seed(&footer, salt) != name.checksum {
+            return Err(corrupt(&path, at, "its checksum does not match"));
+        }
+        let sections = read_footer(&footer).map_err(|it| corrupt(&path, at, it.to_string()))?;
+        Ok(Self { name, path, file, salt, sections })
+    }
+
+    /// Reads a run from the disk, and compares it with its checksums.
+    pub(super) fn check(
+        directory: &Path,
+        name: RunName,
+        salt: u64,
+        pace: &Pace<'_>,
+    ) -> Result<(), StoreError> {
+        // A missing file is found below.
+        let _ = open_uncached(&path_of(directory, name.number));
+        let run = Self::open(directory, name, salt)?;
+        let mut pages = (0..name.pages).take_while(|_| pace.has_read(PAGE_BYTES as u64));
+        pages.try_for_each(|page| run.read_page(page, &((0, 1)..=(0, 0)), &mut Vec::new()))
+    }
+
+    pub(super) fn count(&self, family: Family) -> u64 {
+        self.sections[family as usize].entries
+    }
+
+    /// Adds the entries with a key to a list. `hash` is its [`mix`].
+    pub(super) fn find(
+        &self,
+        family: Family,
+        (key, hash): (u64, u64),
+        found: &mut Vec<Entry>,
+    ) -> Result<(), StoreError> {
+        if !self.sections[family as usize].filter.may_have(hash) {
+            return Ok(());
+        }
+        let bounds = (key, 0)..=(key, u64::MAX);
+        self.pages(family, &bounds).try_for_each(|page| self.read_page(page, &bounds, found))
+    }
+
+    /// The entries within bounds. Pages are read as they are needed.
+    pub(super) fn within(
+        self: &Arc<Self>,
+        family: Family,
+        bounds: Bounds,
+        backwards: bool,
+    ) -> Entries<'static> {
+        let (run, mut pages, mut read) = (Arc::clone(self), self.pages(family, &bounds), vec![]);
+        Box::new(std::iter::from_fn(move || {
+            while read.is_empty() {
+                let page = if backwards { pages.next_back() } else { pages.next() }?;
+                if let Err(error) = run.read_page(page, &bounds, &mut read) {
+                    return Some(Err(error));
+                }
+                if !backwards {
+                    read.reverse();
+                }
+            }
+            read.pop().map(Ok)
+        }))
+    }
+
+    /// The pages that may have entries within bounds.
+    fn pages(&self, family: Family, bounds: &Bounds) -> Range<u64> {
+        let Section { first_page, fences, .. } = &self.sections[family as usize];
+        let first = fences.partition_point(|it| it < bounds.start()).saturating_sub(1);
+        let end = fences.partition_point(|it| it <= bounds.end());
+        first_page + first as u64..first_page + end as u64
+    }
+
+    fn read_page(
+        &self,
+        number: u64,
+        bounds: &Bounds,
+        found: &mut Vec<Entry>,
+    ) -> Result<(), StoreError> {
+        let (mut page, at) = ([0; PAGE_BYTES], number * PAGE_BYTES as u64);
+        self.file.read_exact_at(&mut page, at).map_err(unreadable(&self.path, at))?;
+        let mut reader = Reader::new("page of the index", &page);
+        let mut read = || {
+            if reader.u32()? != checksum((self.salt, self.name.number), number, &page) {
+                return Err(reader.malformed());
+            }
+            let mut key = 0_u64;
+            for _ in 0..reader.u16()? {
+                key = key.wrapping_add(take(&mut reader)?);
+                if key > bounds.end().0 {
+                    break;
+                }
+                let (height, index) = (Height(take(&mut reader)?), take_u32(&mut reader)?);
+                let (position, row) = (position(Place { height, index }), take(&mut reader)?);
+                found.extend(Some(Entry { key, position, row }).filter(|it| it.is_in(bounds)));
+            }
+            Ok(())
+        };
+        read().map_err(|error: DecodeError| corrupt(&self.path, at, error.to_string()))
+    }
+}
+
+/// It covers the index, the run and the place in it, so that a misplaced page is detected too.
+fn checksum((salt, run): (u64, u64), number: u64, page: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(mix(mix(run, salt), number) as u32);
+    hasher.update(&page[4..]);
+    hasher.finalize()
+}
+
+fn read_footer(footer: &[u8]) -> Result<Vec<Section>, DecodeError> {
+    let (mut reader, mut sections, mut first_page) = (Reader::new("footer", footer), vec![], 0);
+    for _ in Family::ALL {
+        let (entries, pages) = (reader.u64()?, reader.u64()?);
+        let fences = (0..pages).map(|_| Ok((reader.u64()?, reader.u64()?)));
+        let mut fences: Vec<_> = fences.collect::<Result<_, DecodeError>>()?;
+        let mut words: Vec<_> = (0..reader.u64()?).map(|_| reader.u64()).collect::<Result<_, _>>()?;
+        fences.shrink_to_fit();
+        words.shrink_to_fit();
+        sections.push(Section { entries, first_page, fences, filter: Filter(words) });
+        first_page += pages;
+    }
+    reader.finish().map(|()| sections)
+}
+
+/// Writes a run, one family after the other.
+pub(super) struct RunWriter {
+    number: u64,
+    pub(super) path: PathBuf,
+    file: File,
+    salt: u64,
+    sections: Vec<Section>,
+    /// The number of pages that have ended.
+    pages: u64,
+    /// The last of these, which are not written yet.
+    unwritten: Vec<u8>,
+    /// The entries of the next page, their number, and the last key.
+    page: (Writer, u16, u64),
+}
+
+impl RunWriter {
+    pub(super) fn create(directory: &Path, number: u64, salt: u64) -> Result<Self, StoreError> {
+        let path = path_of(directory, number);
+        let file = File::options().read(true).write(true).create(true).truncate(true).open(&path);
+        let file = file.map_err(io_error("making", &path))?;
+        let (sections, unwritten, page) = Default::default();
+        Ok(Self { number, path, file, salt, sections, pages: 0, unwritten, page })
+    }
+
+    /// Writes the next family, which has so many sorted entries.
+    pub(super) fn add_family(
+        &mut self,
+        count: u64,
+        entries: impl Iterator<Item = Result<Entry, StoreError>>,
+    ) -> Result<(), StoreError> {
+        let is_hot = Family::ALL[self.sections.len()].is_hot();
+        let filter = if is_hot { Filter::for_keys(count) } else { Filter::default() };
+        let mut section = Section { entries: count, first_page: self.pages, fences: vec![], filter };
+        for entry in entries {
+            let entry = entry?;
+            if PAGE_HEAD_BYTES + self.page.0.len() + ENTRY_BYTES_MAX > PAGE_BYTES {
+                self.end_page().map_err(io_error("writing", &self.path))?;
+            }
+            let ((bytes, count, key), Place { height, index }) = (&mut self.page, entry.place());
+            if *count == 0 {
+                section.fences.push((entry.key, entry.position));
+            }
+            for number in [entry.key - *key, height.0, index.into(), entry.row] {
+                put(bytes, number);
+            }
+            (*count, *key) = (*count + 1, entry.key);
+            section.filter.add(mix(entry.key, self.salt));
+        }
+        section.fences.shrink_to_fit();
+        self.sections.push(section);
+        self.end_page().map_err(io_error("writing", &self.path))
+    }
+
+    fn end_page(&mut self) -> io::Result<()> {
+        if self.page.1 == 0 {
+            return Ok(());
+        }
+        let next = (Writer::with_capacity(PAGE_BYTES), 0, 0);
+        let ((entries, count, _), mut page) = (std::mem::replace(&mut self.page, next), [0; PAGE_BYTES]);
+        page[4..PAGE_HEAD_BYTES].copy_from_slice(&count.to_be_bytes());
+        page[PAGE_HEAD_BYTES..][..entries.len()].copy_from_slice(&entries.finish());
+        let checksum = checksum((self.salt, self.number), self.pages, &page);
+        page[..4].copy_from_slice(&checksum.to_be_bytes());
+        self.unwritten.extend_from_slice(&page);
+        self.pages += 1;
+        if self.unwritten.len() >= PIECE_BYTES {
+            write_synced(&self.file, &self.unwritten, self.written())?;
+            self.unwritten.clear();
+        }
+        Ok(())
+    }
+
+    fn written(&self) -> u64 {
+        self.pages * PAGE_BYTES as u64 - self.unwritten.len() as u64
+    }
+
+    /// Ends and syncs the file.
+    pub(super) fn finish(self) -> Result<Run, StoreError> {
+        let (at, front) = (self.written(), self.unwritten.len());
+        let Self { number, path, file, salt, sections, pages, unwritten, .. } = self;
+        let mut rest = Writer::after(unwritten);
+        for Section { entries, fences, filter, .. } in &sections {
+            rest.u64(*entries).u64(fences.len() as u64);
+            fences.iter().for_each(|(key, position)| _ = rest.u64(*key).u64(*position));
+            rest.u64(filter.0.len() as u64);
+            filter.0.iter().for_each(|word| _ = rest.u64(*word));
+        }
+        let rest = rest.finish();
+        write_synced(&file, &rest, at).map_err(io_error("writing", &path))?;
+        let (bytes, checksum) = (at + rest.len() as u64, xxh3_64_with_seed(&rest[front..], salt));
+        Ok(Run { name: RunName { number, bytes, pages, checksum }, path, file, salt, sections })
+    }
+}
