@@ -383,7 +383,7 @@ CORPUS = $(abspath $(TARGET))/fuzz/corpus/$(PARSER)
 
 # The parsers have no unsafe code, so no sanitizer is needed, and with it no nightly compiler.
 .PHONY: fuzz
-fuzz: $(CARGO_FUZZ) ## Fuzzes PARSER=json, conditions, frames, blocks, journal, proofs, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler
+fuzz: $(CARGO_FUZZ) ## Fuzzes PARSER=json, conditions, frames, blocks, journal, packed, proofs, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler
 	@cp Cargo.lock node/testkit/fuzz/targets/ && mkdir -p "$(CORPUS)"
 	CAIRN_FUZZ_CORPUS="$(CORPUS)" $(CARGO_FUZZ) run --fuzz-dir node/testkit/fuzz/targets --target-dir "$(TARGET)/fuzz" \
 	  --dev --sanitizer none $(if $(filter blocks filters journal,$(PARSER)),--features storage) $(PARSER) "$(CORPUS)" \

@@ -15,6 +15,7 @@ pub mod frames;
 #[cfg(feature = "storage")]
 pub mod journal;
 pub mod json;
+pub mod packed;
 pub mod proofs;
 pub mod receipts;
 #[cfg(test)]

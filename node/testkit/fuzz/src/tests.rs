@@ -42,6 +42,11 @@ fn frames_are_read_as_sent_and_only_signed_messages_verify() {
 }
 
 #[test]
+fn any_text_comes_back_from_its_packed_form() {
+    run(crate::packed::TARGET, 50_000);
+}
+
+#[test]
 fn a_changed_proof_of_another_ledger_proves_no_other_notice() {
     run(crate::proofs::TARGET, 20_000);
 }
