@@ -27,6 +27,7 @@ mod files;
 mod findings;
 mod lookup;
 pub mod memory;
+mod packed_block;
 mod past;
 mod pending;
 pub mod pool;

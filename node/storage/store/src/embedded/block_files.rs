@@ -2,7 +2,6 @@
 //! detected when a block is read, and the block is replaced by the copy of a peer.
 
 use std::{
-    ops::Range,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -21,9 +20,12 @@ use super::{
     backfill::Backfill,
     damage::Damage,
     replay::{Blocks, Decode},
-    segments::{Log, pruned, with_ends},
+    segments::{Log, pruned},
 };
-use crate::{Findings, Problem, StoreError, certified, files::damaged_path, pool, recent::Recent};
+use crate::{
+    Findings, Problem, StoreError, certified, files::damaged_path, packed_block, pool,
+    recent::Recent,
+};
 
 /// The blocks of one chain. A block is here shortly before it is part of the state, so readers
 /// compare its height with the tip first. It takes no lock of another part.
@@ -79,8 +81,8 @@ impl BlockFiles {
 
     /// Writes and syncs a block above the last one.
     pub(super) fn append(&self, block: &Block) -> Result<(), StoreError> {
-        let validators = self.genesis.validators().len();
-        block.with_slices(validators, |payload| self.log.append(block.header.height, payload))
+        let payload = packed_block::pack(block, self.genesis.validators().len());
+        self.log.append(block.header.height, &[&payload])
     }
 
     /// Held while records are replaced, moved or dropped. Commits and reads do not need it.
@@ -166,17 +168,15 @@ impl BlockFiles {
         self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpose())
     }
 
-    /// Reads a transaction, and only the sectors that contain it. `indexed` is its range in the body
-    /// according to the query index; `None` is returned if that is wrong.
+    /// Reads a transaction without the cache; `None` if there is none at that place.
     pub(super) fn read_transaction(
         &self,
         Place { height, index }: Place,
-        indexed: Range<usize>,
     ) -> Result<Option<Arc<[u8]>>, StoreError> {
         self.check_trusted(height)?;
         self.of_block(height, || {
             let Some(record) = self.log.record(height)? else { return Ok(None) };
-            Ok(record.transaction(index, indexed)?.map(Arc::from))
+            record.transaction(index)
         })
     }
 
@@ -220,12 +220,10 @@ impl BlockFiles {
     }
 
     /// Stores the copy of a peer in place of a damaged or absent block. Returns whether it was
-    /// needed. `tip` reads the tip of the store. Without `may_be_erased`, the record has the form that
-    /// earlier programs read.
+    /// needed. `tip` reads the tip of the store.
     pub(super) fn repair(
         &self,
         block: &Block,
-        may_be_erased: bool,
         tip: impl FnOnce() -> Tip,
     ) -> Result<bool, StoreError> {
         let height = block.header.height;
@@ -247,14 +245,12 @@ impl BlockFiles {
             tracing::error!(target: "cairn_node::store::embedded", alarm, height = height.0, block = %stored, "a peer has another block than was stored here");
             return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
         }
-        let bytes = block.encode(self.genesis.validators().len());
-        let is_erasable = may_be_erased && block.header.federation.is_some();
-        let bytes = if is_erasable { with_ends(block, &bytes) } else { bytes };
+        let payload = packed_block::pack(block, self.genesis.validators().len());
         let _rewriting = self.rewriting();
         if !self.lacks(height) {
             return Ok(false);
         }
-        self.log.write_again(height, &bytes)?;
+        self.log.write_again(height, &payload)?;
         self.uncache(|it| it == height);
         self.damage.lock().remove(height);
         Ok(true)

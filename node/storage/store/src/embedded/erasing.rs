@@ -10,8 +10,8 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, ids::Height};
 
-use super::{Embedded, segments::with_ends};
-use crate::{StoreError, erased::edited, files::sync_directory};
+use super::Embedded;
+use crate::{StoreError, erased::edited, files::sync_directory, packed_block};
 
 /// The most that is packed in a second while blocks are being committed.
 const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
@@ -93,10 +93,9 @@ impl Embedded {
         let Some(stored) = self.blocks.of_block(height, read)? else { return Ok(None) };
         let Some(block) = edited(&stored, edit)? else { return Ok(None) };
         let validators = self.blocks.genesis().validators().len();
-        let encoded = block.encode(validators);
-        Block::decode_own(&encoded, validators).map_err(|error| {
+        Block::decode_own(&block.encode(validators), validators).map_err(|error| {
             StoreError::Foreign(format!("erasing would make block {height} unreadable: {error}"))
         })?;
-        Ok(Some(with_ends(&block, &encoded)))
+        Ok(Some(packed_block::pack(&block, validators)))
     }
 }

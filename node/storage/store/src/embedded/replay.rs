@@ -19,7 +19,7 @@ use super::{
     cores::on_all_cores,
     index::{Index, IndexedBlock},
     outputs::Outputs,
-    segments::Log,
+    segments::{Log, binary_form},
     snapshot::{End, SavedState, SnapshotWriter},
 };
 use crate::{
@@ -50,7 +50,9 @@ pub(super) type Decode = fn(&[u8], usize) -> Result<Block, DecodeError>;
 impl Blocks<'_> {
     /// Reads a block; `None` after the end of the log.
     pub(super) fn read(&self, height: Height, decode: Decode) -> Result<Option<Block>, StoreError> {
-        let Some(bytes) = self.log.read(height)? else { return Ok(None) };
+        let Some(payload) = self.log.read(height)? else { return Ok(None) };
+        let bytes = binary_form(payload)
+            .ok_or_else(|| corrupt(self.directory, 0, format!("block {height} is malformed")))?;
         let block = decode(&bytes, self.genesis.validators().len())
             .map_err(|error| corrupt(self.directory, 0, format!("block {height}: {error}")))?;
         if block.header.height != height {

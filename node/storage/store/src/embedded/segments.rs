@@ -30,7 +30,7 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
-pub(super) use self::{packing::is_packed, reading::with_ends};
+pub(super) use self::{packing::is_packed, reading::binary_form};
 use super::{
     record::{Framing, Payload, SECTOR},
     scan::{Found, Scan},

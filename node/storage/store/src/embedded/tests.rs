@@ -2,6 +2,7 @@ mod damage;
 mod erasing;
 mod findings;
 mod joining;
+mod packed;
 mod pruning;
 
 use std::{

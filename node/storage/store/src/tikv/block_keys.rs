@@ -20,7 +20,7 @@ use super::{
         blocks::{self, PIECE_BYTES, PIECES_MAX},
         ends::{self, Ends},
     },
-    keyring::BlockVersion,
+    keyring::{BlockVersion, ENCRYPTED},
 };
 use crate::{DamageCounts, StoreError, recent::Recent, rows::Rows};
 
@@ -56,29 +56,48 @@ impl BlockKeys {
     }
 
     /// The keys and values that store a block.
-    pub(super) fn pairs(&self, block: &Block, rows: &Rows) -> Result<Vec<Pair>, StoreError> {
-        Ok(self.pairs_of(self.tikv.keyring.version(block.header.height)?, block, rows))
+    pub(super) fn pairs(&self, block: &Block) -> Result<Vec<Pair>, StoreError> {
+        Ok(self.pairs_of(self.tikv.keyring.version(block.header.height)?, block))
     }
 
-    fn pairs_of(&self, version: BlockVersion, block: &Block, rows: &Rows) -> Vec<Pair> {
-        let pairs = block_rows(block, self.genesis.validators().len(), rows);
+    fn pairs_of(&self, version: BlockVersion, block: &Block) -> Vec<Pair> {
+        let pairs = block_rows(block, self.genesis.validators().len());
         pairs.into_iter().map(|pair| version.stored(&block.header, pair)).collect()
     }
 
+    /// The [`BlockKeys::pairs`] that TiKV lacks or has with other content. Each can be written by
+    /// itself. The caller holds [`BlockKeys::rewriting`].
+    pub(super) fn wrong_pairs(&self, block: &Block) -> Result<Vec<Pair>, StoreError> {
+        let version = self.tikv.keyring.version(block.header.height)?;
+        let mut pairs = self.pairs_of(version, block);
+        let found = self.tikv.get_authentic(pairs.iter().map(|(key, _)| key.clone()).collect())?;
+        // An earlier version has stored the same piece as other bytes.
+        let content = |key: &[u8], stored: &[u8]| {
+            let row = version.row((key.to_vec(), stored.to_vec()));
+            let (_, value) = row.filter(|(key, _)| blocks::is_piece(key))?;
+            Some((stored.starts_with(&[ENCRYPTED]), blocks::decode(&value).ok()?))
+        };
+        pairs.retain(|(key, value)| {
+            let Some(stored) = found.get(key) else { return true };
+            stored != value && content(key, stored).is_none_or(|it| Some(it) != content(key, value))
+        });
+        Ok(pairs)
+    }
+
     /// Writes the copy of a peer. The caller holds [`BlockKeys::rewriting`].
-    pub(super) fn write_copy(&self, block: &Block, rows: &Rows) -> Result<(), StoreError> {
+    pub(super) fn write_copy(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;
         // The stored block may have other bytes, which its key must no longer open.
         if block.marks().next().is_some() || self.distrusted.lock().contains(&height) {
             return self.switch_to(&[(height, self.write_version(block)?)]);
         }
-        self.tikv.put_each(self.pairs(block, rows)?)
+        self.tikv.put_each(self.pairs(block)?)
     }
 
     /// Writes a block under a new key. It counts after [`BlockKeys::switch_to`].
     pub(super) fn write_version(&self, block: &Block) -> Result<TreeKey, StoreError> {
         let key = TreeKey::replacement(cairn_base::clock::random());
-        let pairs = self.pairs_of(BlockVersion(key), block, &self.rows(block)?);
+        let pairs = self.pairs_of(BlockVersion(key), block);
         let keys: Vec<_> = pairs.iter().map(|(key, _)| key.clone()).collect();
         self.tikv.put_each(pairs)?;
         // The only other copy is about to become unreadable.

@@ -62,7 +62,7 @@ impl Committer {
                 "changes and their state hash count the same outputs"
             );
             directory.prepare_for(&block.header, self.blocks.genesis())?;
-            pieces.extend(self.blocks.pairs(block, rows)?);
+            pieces.extend(self.blocks.pairs(block)?);
             stored.tip = Tip::after(&block.header, changes.state.root());
             stored.state = changes.state.clone();
         }

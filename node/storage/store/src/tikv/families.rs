@@ -53,11 +53,11 @@ pub(super) fn subject_bytes(key: &[u8]) -> usize {
 }
 
 /// The rows that are written to TiKV when a block is committed: its pieces and `ends`.
-pub(super) fn block_rows(block: &Block, validators: usize, rows: &Rows) -> Vec<Pair> {
+pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
     let (chain, certificate) = block.encode_apart(validators);
     let height = block.header.height;
-    let ends = Ends::new(block.header.id(), &chain, rows.ends.clone());
-    let mut pairs = blocks::rows(height, &chain, certificate);
+    let ends = Ends::new(block, &chain);
+    let mut pairs = blocks::rows(height, &chain, &ends.offsets(), certificate);
     pairs.push((ends::key(height), ends.encode()));
     pairs
 }

@@ -7,6 +7,7 @@ mod joining;
 mod large;
 mod lists;
 mod memory_keys;
+mod packed;
 mod random_chains;
 mod removal;
 

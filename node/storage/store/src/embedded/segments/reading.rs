@@ -1,37 +1,43 @@
 //! Reads a stored block, or only the sectors with its header or one of its transactions.
 //!
-//! The query index has the positions of the transactions as they were when it read the block. An
-//! erasure or a repair may move them, so the records that these write begin with their own positions.
+//! New records hold a [packed block](crate::packed_block). Those of earlier versions hold the binary
+//! form, and are read whole for one transaction.
 //!
 //! ```text
-//! payload = block
+//! payload = packed block
+//!         | block
 //!         | "cairn/ends/1" ‖ count (u32) ‖ the end of each transaction in the body (u32) ‖ block
 //! ```
 
-use std::{fs::File, ops::Range, path::PathBuf};
+use std::{fs::File, ops::Range, path::PathBuf, sync::Arc};
 
 use cairn_ledger::{
     block::{self, Block, Header},
+    encoding::Reader,
     ids::Height,
+    limits::STORED_TRANSACTION_BYTES_MAX,
 };
 
 use super::{Framing, Log, SECTOR, Span, read_padded, segment_path, unreadable};
-use crate::{StoreError, files::corrupt, pruned::Horizon, rows};
+use crate::{
+    StoreError,
+    files::corrupt,
+    packed_block::{self, Layout, number},
+    pruned::Horizon,
+};
 
 const ENDS_TAG: &[u8] = b"cairn/ends/1";
 
-/// The payload of a block with the positions of its transactions.
-pub(in crate::embedded) fn with_ends(block: &Block, encoded: &[u8]) -> Vec<u8> {
-    let numbers = [block.header.transactions].into_iter().chain(rows::ends(block));
-    let numbers: Vec<_> = numbers.map(u32::to_be_bytes).collect();
-    [ENDS_TAG, numbers.as_flattened(), encoded].concat()
+/// The binary form of the block in a payload; `None` if the payload is malformed.
+pub(in crate::embedded) fn binary_form(mut payload: Vec<u8>) -> Option<Vec<u8>> {
+    if Layout::of(&payload).is_some() {
+        return packed_block::unpack(&payload);
+    }
+    payload.drain(..block_at(&payload).min(payload.len()));
+    Some(payload)
 }
 
-fn number(bytes: &[u8]) -> Option<usize> {
-    bytes.first_chunk().map(|bytes| u32::from_be_bytes(*bytes) as usize)
-}
-
-/// The offset of the block in a payload that begins with these bytes.
+/// The offset of the block in a payload of an earlier version that begins with these bytes.
 fn block_at(front: &[u8]) -> usize {
     front.strip_prefix(ENDS_TAG).and_then(number).map_or(0, |count| ENDS_TAG.len() + 4 + 4 * count)
 }
@@ -56,61 +62,59 @@ impl Log {
         Ok(Some(Record { file, path, height, span, framing: self.framing }))
     }
 
-    /// Reads the binary form of a block.
+    /// Reads the payload of a block, and verifies its checksums. See [`binary_form`].
     pub(in crate::embedded) fn read(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
-        self.record(height)?.map(|record| record.block()).transpose()
+        self.record(height)?.map(|record| record.payload()).transpose()
     }
 }
 
 impl Record {
-    fn block(&self) -> Result<Vec<u8>, StoreError> {
-        let sectors = self.sectors(0..self.span.sectors as usize)?;
-        let payload = self.framing.payload(self.height, &sectors);
-        let mut payload = payload.map_err(|number| self.damaged(number))?;
-        payload.drain(..block_at(&payload).min(payload.len()));
-        Ok(payload)
-    }
-
     pub(in crate::embedded) fn header(&self) -> Result<Header, StoreError> {
-        let header = block::front(&self.front()?.1);
+        let head = self.part(0..packed_block::HEAD_BYTES)?;
+        let header = match (Layout::of(&head), block_at(&head)) {
+            (Some(layout), _) => block::front(&head[layout.front.start..]),
+            (None, 0) => block::front(&head),
+            (None, at) => block::front(&self.part(at..at + Block::HEAD_BYTES)?),
+        };
         header.map_err(|error| corrupt(&self.path, self.span.offset(), error.to_string()))
     }
 
-    /// Reads the transaction with an index. `indexed` is its range in the body according to the query
-    /// index. Returns `None` if no transaction has that range.
+    /// Reads the transaction with an index; `None` if the block has fewer.
     pub(in crate::embedded) fn transaction(
         &self,
         index: u32,
-        indexed: Range<usize>,
-    ) -> Result<Option<Vec<u8>>, StoreError> {
-        let (at, front) = self.front()?;
-        let body = at + Block::body_at(&front).ok_or_else(|| self.damaged(0))?;
-        let within = if at == 0 { indexed } else { self.range_of(index)? };
-        let with_length = body + within.start - 4..body + within.end;
-        if Framing::sectors_of(&with_length).end > self.span.sectors as usize {
+    ) -> Result<Option<Arc<[u8]>>, StoreError> {
+        let Some(layout) = Layout::of(&self.part(0..packed_block::HEAD_BYTES)?) else {
+            return self.plain_transaction(index);
+        };
+        let Some(offsets) = layout.offsets_of(index as usize) else { return Ok(None) };
+        let within = packed_block::between(&self.part(offsets)?).ok_or_else(|| self.damaged(0))?;
+        let mut text = Vec::new();
+        cairn_packed::unpack(&self.part(within)?, STORED_TRANSACTION_BYTES_MAX, &mut text)
+            .map_err(|_| self.damaged(0))?;
+        Ok(Some(text.into()))
+    }
+
+    /// The same in a record of an earlier version.
+    fn plain_transaction(&self, index: u32) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if index >= self.header()?.transactions {
             return Ok(None);
         }
-        let mut bytes = self.part(with_length)?;
-        let length = number(bytes.drain(..4).as_slice());
-        Ok((length == Some(bytes.len())).then_some(bytes))
+        let payload = self.payload()?;
+        let find = || -> Option<Arc<[u8]>> {
+            let block = payload.get(block_at(&payload)..)?;
+            let mut body = Reader::new("body", block.get(Block::body_at(block)?..)?);
+            for _ in 0..index {
+                body.bytes(STORED_TRANSACTION_BYTES_MAX).ok()?;
+            }
+            body.bytes(STORED_TRANSACTION_BYTES_MAX).ok().map(Arc::from)
+        };
+        find().map(Some).ok_or_else(|| self.damaged(0))
     }
 
-    /// The range of a transaction in the body, in a record that has its own positions.
-    fn range_of(&self, index: u32) -> Result<Range<usize>, StoreError> {
-        let at = ENDS_TAG.len() + 4 * index as usize;
-        let ends = self.part(at..at + 8)?;
-        let before = if index == 0 { Some(0) } else { number(&ends) };
-        let range = before.zip(number(&ends[4..])).map(|(before, end)| before + 4..end);
-        range.filter(|range| range.start <= range.end).ok_or_else(|| self.damaged(0))
-    }
-
-    /// The offset of the block in the payload, and its first bytes.
-    fn front(&self) -> Result<(usize, Vec<u8>), StoreError> {
-        let front = self.part(0..Block::HEAD_BYTES)?;
-        match block_at(&front) {
-            0 => Ok((0, front)),
-            at => Ok((at, self.part(at..at + Block::HEAD_BYTES)?)),
-        }
+    fn payload(&self) -> Result<Vec<u8>, StoreError> {
+        let sectors = self.sectors(0..self.span.sectors as usize)?;
+        self.framing.payload(self.height, &sectors).map_err(|number| self.damaged(number))
     }
 
     fn part(&self, part: Range<usize>) -> Result<Vec<u8>, StoreError> {

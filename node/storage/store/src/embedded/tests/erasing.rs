@@ -10,7 +10,8 @@ const SECRET: &str = "confidential";
 /// Commits a block whose first transaction has the secret. Erasing makes it longer or shorter.
 fn commit_secret(federation: &Federation, store: &Embedded) -> Arc<Block> {
     let (height, alice) = (store.tip().0.height.0, key(1));
-    let notes = [SECRET.repeat(if height % 3 == 0 { 150 } else { 2 }), "public".to_owned()];
+    // The second one makes the blocks fill several segments.
+    let notes = [SECRET.repeat(if height % 3 == 0 { 150 } else { 2 }), "public".repeat(170)];
     let sign = |note| create(&alice, &format!("{note}{height}"), &[(&[alice.public()], 1)]).bytes;
     federation.commit(store, &notes.map(sign))
 }
@@ -38,8 +39,7 @@ fn check_erased(store: &Embedded, blocks: &[Arc<Block>]) {
     for block in blocks.iter().map(|block| erased(block)) {
         let height = block.header.height;
         for (index, bytes) in (0..).zip(&block.body) {
-            // The record has the positions, whatever the index says.
-            let read = store.blocks.read_transaction(Place { height, index }, 4..5);
+            let read = store.blocks.read_transaction(Place { height, index });
             assert_eq!(read.unwrap().as_ref(), Some(bytes));
         }
         assert_eq!(*store.block(height).unwrap().unwrap(), block);

@@ -1,6 +1,9 @@
-//! The binary form of a block in pieces, `b ‖ height ‖ number → length of the whole ‖ piece,
-//! packed`, with its certificate behind them. The pieces are the same whichever signatures the
-//! certificate has, so a late attempt to write them writes the same bytes.
+//! The binary form of a block in pieces, `b ‖ height ‖ number → length of the whole ‖ piece`, with
+//! its certificate behind them. A piece is [packed](crate::packed_block), or compressed if it has
+//! mostly free-form data. Earlier versions compressed every piece.
+//!
+//! The block is cut before that, and without its certificate. So a key has the same content whichever
+//! version writes it, and a late or repeated write leaves the block readable.
 
 use std::ops::Range;
 
@@ -10,7 +13,9 @@ use cairn_ledger::{
     ids::Height,
     limits::FRAME_BYTES_MAX,
 };
-use cairn_tikv::{Pair, pack, unpack};
+use cairn_tikv::Pair;
+
+use crate::{packed_block, pool};
 
 pub(in super::super) const LETTER: u8 = b'b';
 /// The size of a piece, except the last one. It is far below the maximum size of a value in TiKV,
@@ -18,6 +23,9 @@ pub(in super::super) const LETTER: u8 = b'b';
 pub(in super::super) const PIECE_BYTES: usize = 128 * 1024;
 /// The maximum number of pieces of a block.
 pub(in super::super) const PIECES_MAX: u32 = FRAME_BYTES_MAX.div_ceil(PIECE_BYTES) as u32;
+
+/// The first byte of a packed piece. [`cairn_tikv::pack`] never begins with it.
+const PACKED: u8 = 0x80;
 
 /// The number of the certificate's key.
 const CERTIFICATE: u16 = u16::MAX;
@@ -39,18 +47,33 @@ pub(in super::super) fn range(height: Height) -> Range<Vec<u8>> {
     key(height, 0)..end
 }
 
-/// The rows of a block, from its two parts ([`Block::encode_apart`]).
+/// The rows of a block, from its two parts ([`Block::encode_apart`]). `offsets` are those of
+/// its transactions in `chain`, in ascending order.
 ///
 /// # Panics
 /// When the block exceeds the limits.
-pub(in super::super) fn rows(height: Height, chain: &[u8], certificate: Vec<u8>) -> Vec<Pair> {
+pub(in super::super) fn rows(
+    height: Height,
+    chain: &[u8],
+    offsets: &[usize],
+    certificate: Vec<u8>,
+) -> Vec<Pair> {
     assert!(chain.len() <= FRAME_BYTES_MAX, "limits keep blocks below a frame");
     let whole = u32::try_from(chain.len()).expect("a frame is below 4 GiB");
-    let pieces = (0..).zip(chain.chunks(PIECE_BYTES)).map(|(number, piece)| {
+    let values = pool::map_parts(offsets.len(), chain.chunks(PIECE_BYTES), |(number, piece)| {
+        let start = number * PIECE_BYTES;
+        let cuts = offsets[offsets.partition_point(|at| *at <= start)..].iter();
+        let cuts = cuts.map(|at| at - start).take_while(|at| *at < piece.len());
+        let packed = packed_block::pack_piece(piece, cuts);
         let mut writer = Writer::default();
-        writer.u32(whole).raw(&pack(piece));
-        (key(height, number), writer.finish())
+        if packed.len() <= piece.len() / 2 {
+            writer.u32(whole).u8(PACKED).raw(&packed);
+        } else {
+            writer.u32(whole).raw(&cairn_tikv::pack(piece));
+        }
+        writer.finish()
     });
+    let pieces = (0..).zip(values).map(|(number, value)| (key(height, number), value));
     pieces.chain([(key(height, CERTIFICATE), certificate)]).collect()
 }
 
@@ -58,8 +81,11 @@ pub(in super::super) fn rows(height: Height, chain: &[u8], certificate: Vec<u8>)
 pub(in super::super) fn decode(value: &[u8]) -> Result<(usize, Vec<u8>), DecodeError> {
     let mut reader = Reader::new("piece of a block", value);
     let whole = reader.count(FRAME_BYTES_MAX)?;
-    let piece = unpack(&value[4..], PIECE_BYTES).ok_or(reader.malformed())?;
-    Ok((whole, piece))
+    let piece = match &value[4..] {
+        [PACKED, packed @ ..] => packed_block::unpack_piece(packed, PIECE_BYTES),
+        compressed => cairn_tikv::unpack(compressed, PIECE_BYTES),
+    };
+    Ok((whole, piece.ok_or(reader.malformed())?))
 }
 
 /// Joins the pieces of a block, or returns the number of the first missing one.
@@ -98,7 +124,7 @@ mod tests {
         for length in [1, PIECE_BYTES - 400, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES + 5] {
             let rest: Vec<u8> = (0..length).map(|at| (at * 31 % 251) as u8).collect();
             let chain = [&front[..], &[0; 4], &rest].concat();
-            let pairs = rows(height, &chain, b"certificate".to_vec());
+            let pairs = rows(height, &chain, &[], b"certificate".to_vec());
             assert!(pairs.is_sorted());
             assert!(pairs.iter().all(|(key, _)| range(height).contains(key)));
             let whole = [&front[..], &[0, 0, 0, 11], b"certificate", &rest].concat();

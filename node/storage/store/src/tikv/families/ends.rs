@@ -32,9 +32,19 @@ pub(in super::super) struct Ends {
 
 impl Ends {
     /// The positions for a block and its encoded form without the certificate.
-    pub(in super::super) fn new(block: BlockId, chain: &[u8], ends: Vec<u32>) -> Self {
+    pub(in super::super) fn new(block: &Block, chain: &[u8]) -> Self {
         let first = Block::body_at(chain).expect("this is how a block begins");
-        Self { block, first, ends }
+        let ends = block.body.iter().scan(0, |end: &mut u32, text| {
+            *end += 4 + u32::try_from(text.len()).expect("a transaction is far below 4 GiB");
+            Some(*end)
+        });
+        Self { block: block.header.id(), first, ends: ends.collect() }
+    }
+
+    /// The offsets of each transaction and of the outcomes in the encoded form.
+    pub(in super::super) fn offsets(&self) -> Vec<usize> {
+        let ends = self.ends.iter().map(|end| self.first + *end as usize);
+        [self.first].into_iter().chain(ends).collect()
     }
 
     pub(in super::super) fn encode(&self) -> Vec<u8> {

@@ -1,0 +1,36 @@
+//! Packed pieces beside those of earlier versions.
+
+use super::*;
+
+#[test]
+fn pieces_of_earlier_versions_are_read_beside_packed_ones_and_are_not_wrong() {
+    for federation in [Federation::new(1), Federation::newest(1)] {
+        let (keys, scratch, alice) = (MemoryKeys::new(), Scratch::absent(), key(1));
+        let store = open(&keys, &scratch.0, &federation.genesis).unwrap();
+        let sign = |note: u32| create(&alice, &note.to_string(), &[(&[alice.public()], 1)]).bytes;
+        let block = federation.commit(&store, &(0..300).map(sign).collect::<Vec<_>>());
+        let version = store.tikv.keyring.version(Height(1)).unwrap();
+        let pairs = store.blocks.pairs(&block).unwrap();
+        assert_eq!(pairs.len(), 4, "two pieces, the certificate and the ends");
+
+        // A late write of an earlier version replaces one of the two pieces.
+        let (name, packed) = version.row(pairs[0].clone()).unwrap();
+        let (_, mut piece) = families::blocks::decode(&packed).unwrap();
+        assert!(packed.len() < piece.len() / 2);
+        let write_compressed = |piece: &[u8]| {
+            let value = [&packed[..4], &cairn_tikv::pack(piece)[..]].concat();
+            assert_ne!(value, packed);
+            store
+                .tikv
+                .put_each(vec![version.stored(&block.header, (name.clone(), value))])
+                .unwrap();
+        };
+        write_compressed(&piece);
+        assert_eq!(store.blocks.read(Height(1)).unwrap(), *block);
+        assert!(store.blocks.wrong_pairs(&block).unwrap().is_empty());
+
+        piece[1000] ^= 1;
+        write_compressed(&piece);
+        assert_eq!(store.blocks.wrong_pairs(&block).unwrap(), pairs[..1]);
+    }
+}
