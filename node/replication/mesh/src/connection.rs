@@ -8,7 +8,7 @@ use std::{
     net::IpAddr,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -23,11 +23,12 @@ use tokio::{
 };
 
 use super::{
-    AskError, Channel, Hello, Peer, Service, Services,
+    AskError, Channel, Hello, Peer, Services,
     counters::{PeerBytes, PeerTraffic, Tally, count},
     duplicate::{self, Notice},
     frame::{self, Frame, FrameError, Kind, PAYLOAD_BYTES_MAX},
     outbox::{Outbox, Unsent},
+    packing::{self, Payload, READS_PACKED},
 };
 use cairn_base::clock::Stopwatch;
 
@@ -83,6 +84,8 @@ pub(super) struct Connection {
     /// The consensus key that the peer's process has proved.
     pub(super) key: Option<PublicKey>,
     outbox: Outbox,
+    /// Whether the peer has said that it reads packed frames.
+    reads_packed: AtomicBool,
     asked: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
     next_id: AtomicU64,
     shares: Arc<Semaphore>,
@@ -117,13 +120,16 @@ fn broken(error: &io::Error) -> String {
 
 impl Connection {
     pub(super) fn new(remote: &Remote, services: Arc<Services>, tally: Arc<Tally>) -> Self {
+        let outbox = Outbox::new();
+        outbox.push(Frame::ping()).expect("a new outbox has room");
         Self {
             peer: remote.hello.index,
             incarnation: remote.hello.incarnation,
             address: remote.address,
             since: Stopwatch::start(),
             key: remote.key,
-            outbox: Outbox::new(),
+            outbox,
+            reads_packed: AtomicBool::new(false),
             asked: Mutex::new(HashMap::new()),
             next_id: AtomicU64::new(1),
             shares: Arc::new(Semaphore::new(SHARES)),
@@ -177,10 +183,14 @@ impl Connection {
     }
 
     /// Sends a request and waits for the answer.
-    pub(super) async fn ask(&self, channel: Channel, request: Bytes, within: Duration) -> Reply {
-        let (peer, size) = (self.peer, request.len());
+    pub(super) async fn ask(&self, channel: Channel, request: Payload, within: Duration) -> Reply {
+        let (peer, size) = (self.peer, request.plain.len());
+        let (kind, request) = match request.packed.filter(|_| self.reads_packed.load(Relaxed)) {
+            Some(packed) => (Kind::PackedRequest, packed),
+            None => (Kind::Request, request.plain),
+        };
         let id = self.next_id.fetch_add(1, Relaxed);
-        let Some(frame) = Frame::fitting(channel, Kind::Request, id, request) else {
+        let Some(frame) = Frame::fitting(channel, kind, id, request) else {
             let reason = format!("a request of {size} bytes; at most {PAYLOAD_BYTES_MAX} fit");
             return Err(AskError::Declined { peer, reason });
         };
@@ -205,7 +215,7 @@ impl Connection {
     /// The time until the peer answers an empty request. Every version declines it, which is an answer.
     async fn probe(&self, channel: Channel, within: Duration) -> Option<Duration> {
         let since = Stopwatch::start();
-        let reply = self.ask(channel, Bytes::new(), within).await;
+        let reply = self.ask(channel, Bytes::new().into(), within).await;
         matches!(reply, Ok(_) | Err(AskError::Declined { .. })).then(|| since.elapsed())
     }
 
@@ -253,6 +263,7 @@ impl Connection {
             let code = match what {
                 FrameError::Length(_) => "FRAME_LENGTH",
                 FrameError::Kind { .. } => "FRAME_KIND",
+                FrameError::Packed => "FRAME_PACKED",
             };
             self.tally.warn_limited(code, &subject, &what.to_string());
         }
@@ -291,7 +302,7 @@ impl Connection {
         loop {
             while let Some(frame) = frame::take(&mut arrived)? {
                 count(&self.tally.frames_received);
-                self.receive(frame);
+                self.receive(frame)?;
             }
             arrived.reserve(WRITE_BUFFER_BYTES / 4);
             let got = timeout(SILENCE, reader.read_buf(&mut arrived))
@@ -305,9 +316,9 @@ impl Connection {
         }
     }
 
-    fn receive(self: &Arc<Self>, frame: Frame) {
+    fn receive(self: &Arc<Self>, frame: Frame) -> Result<(), FrameError> {
         match frame.kind {
-            Kind::Ping => {}
+            Kind::Ping => self.reads_packed.store(frame.id & READS_PACKED != 0, Relaxed),
             Kind::OneWay => match (Notice::read(&frame), self.services.of(frame.channel)) {
                 (Some(notice), _) => self.services.notices.add(self.peer, notice),
                 (None, Some(service)) => service.notify(self.peer, frame.payload),
@@ -317,7 +328,12 @@ impl Connection {
             Kind::Request if frame.channel == Channel::Chain && frame.payload.is_empty() => {
                 self.decline(frame.channel, frame.id, "");
             }
-            Kind::Request => self.serve(frame),
+            Kind::Request => self.serve(frame.channel, frame.id, frame.payload.into()),
+            Kind::PackedRequest => {
+                let plain = packing::unpack(&frame.payload)?;
+                self.serve(frame.channel, frame.id, Payload { plain, packed: Some(frame.payload) });
+            }
+            Kind::PackedAnswer => self.answered(frame.id, Ok(packing::unpack(&frame.payload)?)),
             Kind::Answer => self.answered(frame.id, Ok(frame.payload)),
             Kind::Declined => {
                 let said = &frame.payload[..frame.payload.len().min(REASON_BYTES_MAX)];
@@ -325,6 +341,7 @@ impl Connection {
                 self.answered(frame.id, Err(AskError::Declined { peer: self.peer, reason }));
             }
         }
+        Ok(())
     }
 
     /// Passes an answer to its caller, if that still waits.
@@ -334,22 +351,22 @@ impl Connection {
         }
     }
 
-    fn serve(self: &Arc<Self>, frame: Frame) {
-        let Frame { channel, id, payload, .. } = frame;
+    fn serve(self: &Arc<Self>, channel: Channel, id: u64, request: Payload) {
+        let size = request.plain.len();
         let Some(service) = self.services.of(channel) else {
             return self.decline(channel, id, "no service is registered for that channel");
         };
-        let shares = u32::try_from(1 + payload.len() / SHARE_BYTES).unwrap_or(u32::MAX);
+        let shares = u32::try_from(1 + size / SHARE_BYTES).unwrap_or(u32::MAX);
         let Ok(share) = Arc::clone(&self.shares).try_acquire_many_owned(shares) else {
             count(&self.tally.overloaded);
             return self.decline(channel, id, "too many requests at once; ask again later");
         };
         let (this, service) = (Arc::clone(self), Arc::clone(service));
-        let is_small_batch = channel == Channel::Batches && payload.len() <= SMALL_BATCH_BYTES;
+        let is_small_batch = channel == Channel::Batches && size <= SMALL_BATCH_BYTES;
         tokio::spawn(async move {
             // Stops when the connection ends before the answer is there.
             let answer = tokio::select! {
-                answer = answer(&*service, this.peer, payload) => answer,
+                answer = service.answer_payload(this.peer, request) => answer,
                 () = this.outbox.closed() => return,
             };
             match answer {
@@ -357,27 +374,27 @@ impl Connection {
                     let frame = Frame { channel, kind: Kind::Answer, id, payload };
                     let _ = this.count_dropped(this.outbox.push_deferred(frame));
                 }
-                answer => this.reply(channel, id, answer),
+                Ok(plain) if channel == Channel::Blocks && this.reads_packed.load(Relaxed) => {
+                    this.reply(channel, id, packing::pack_answer(plain).await);
+                }
+                Ok(plain) => this.reply(channel, id, plain.into()),
+                Err(reason) => this.decline(channel, id, &reason),
             }
             drop(share);
         });
     }
 
-    fn reply(&self, channel: Channel, id: u64, answer: Result<Bytes, String>) {
-        match answer {
-            Ok(answer) => {
-                let size = answer.len();
-                match Frame::fitting(channel, Kind::Answer, id, answer) {
-                    // A full queue counts the drop, and the caller times out.
-                    Some(frame) => drop(self.push(frame)),
-                    None => {
-                        let reason =
-                            format!("the answer has {size} bytes; at most {PAYLOAD_BYTES_MAX} fit");
-                        self.decline(channel, id, &reason);
-                    }
-                }
+    fn reply(&self, channel: Channel, id: u64, answer: Payload) {
+        let size = answer.plain.len();
+        let (kind, answer) = answer.into_answer();
+        match Frame::fitting(channel, kind, id, answer) {
+            // A full queue counts the drop, and the caller times out.
+            Some(frame) => drop(self.push(frame)),
+            None => {
+                let reason =
+                    format!("the answer has {size} bytes; at most {PAYLOAD_BYTES_MAX} fit");
+                self.decline(channel, id, &reason);
             }
-            Err(reason) => self.decline(channel, id, &reason),
         }
     }
 
@@ -386,10 +403,6 @@ impl Connection {
         let payload = Bytes::copy_from_slice(said);
         let _ = self.push(Frame { channel, kind: Kind::Declined, id, payload });
     }
-}
-
-async fn answer(service: &dyn Service, from: Peer, request: Bytes) -> Result<Bytes, String> {
-    service.answer(from, request).await
 }
 
 struct Forget<'a> {

@@ -5,7 +5,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use cairn_ledger::limits::FRAME_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::Channel;
+use super::{Channel, packing::READS_PACKED};
 
 /// Channel, kind and request id.
 const HEAD_BYTES: usize = 1 + 1 + 8;
@@ -27,7 +27,7 @@ const READ_AHEAD_BYTES: usize = 256 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
-    /// Keeps an idle connection open.
+    /// Keeps an idle connection open. Its id says that the sender reads packed frames.
     Ping = 0,
     /// Has no answer.
     OneWay = 1,
@@ -37,6 +37,10 @@ pub(super) enum Kind {
     Answer = 3,
     /// The request was declined; the payload is the reason as text.
     Declined = 4,
+    /// A request with a packed payload. Only for a receiver that has said that it reads them.
+    PackedRequest = 5,
+    /// The same for an answer.
+    PackedAnswer = 6,
 }
 
 /// One message between validators.
@@ -44,7 +48,7 @@ pub(super) enum Kind {
 pub struct Frame {
     pub(super) channel: Channel,
     pub(super) kind: Kind,
-    /// The same for a request and its answer; 0 for the other kinds.
+    /// The same for a request and its answer; flags in a ping; 0 in a one-way message.
     pub(super) id: u64,
     /// The bytes for the service of the channel.
     pub payload: Bytes,
@@ -64,11 +68,14 @@ pub enum FrameError {
         /// The byte of the kind.
         kind: u8,
     },
+    /// A packed payload cannot be restored.
+    #[error("a frame whose packed payload is malformed or past a limit")]
+    Packed,
 }
 
 impl Frame {
     pub(super) fn ping() -> Self {
-        Self { channel: Channel::Chain, kind: Kind::Ping, id: 0, payload: Bytes::new() }
+        Self { channel: Channel::Chain, kind: Kind::Ping, id: READS_PACKED, payload: Bytes::new() }
     }
 
     /// Its size on the wire.
@@ -152,7 +159,8 @@ fn channel_of(byte: u8) -> Option<Channel> {
 }
 
 fn kind_of(byte: u8) -> Option<Kind> {
-    [Kind::Ping, Kind::OneWay, Kind::Request, Kind::Answer, Kind::Declined]
+    use Kind::{Answer, Declined, OneWay, PackedAnswer, PackedRequest, Ping, Request};
+    [Ping, OneWay, Request, Answer, Declined, PackedRequest, PackedAnswer]
         .into_iter()
         .find(|kind| *kind as u8 == byte)
 }
@@ -221,7 +229,7 @@ mod tests {
 
     #[test]
     fn an_unknown_channel_or_kind_is_rejected() {
-        for (channel, kind) in [(0, 1), (7, 1), (255, 1), (1, 5), (1, 255)] {
+        for (channel, kind) in [(0, 1), (7, 1), (255, 1), (1, 7), (1, 255)] {
             let mut arrived = wire(&frame(b"x"));
             arrived[4] = channel;
             arrived[5] = kind;

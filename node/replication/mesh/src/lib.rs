@@ -7,7 +7,7 @@
 //! that needs an answer retries.
 //!
 //! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
-//! `frame` (wire format), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
+//! `frame` (wire format), `packing` (packed transactions), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
 //! as one validator), `guests`, `connections` (dialling and accepting all peers), `inquiry` (a request without a
 //! connection), `observers` (connections that only ask).
 //!
@@ -45,6 +45,7 @@
 //! | one-way message, request | What the channel's service grants. At most 128 requests and 64 MiB wait. |
 //! | answer, declined request | It is matched only with requests to the same connection. Callers verify it. |
 //! | late answer to a measurement | Its round trip is shown too long. Nothing is decided by it. |
+//! | packed request or answer | What the same bytes gain unpacked, for at least a sixteenth of the traffic. Limits count unpacked bytes. |
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
 //! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
@@ -63,6 +64,7 @@ mod inquiry;
 mod key_proof;
 mod observers;
 mod outbox;
+pub mod packing;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -90,6 +92,7 @@ use self::{
     counters::count,
     duplicate::{Notices, Other},
     hello::Hello,
+    packing::Payload,
     tls::Identity,
 };
 pub use self::{
@@ -133,6 +136,11 @@ pub trait Service: Send + Sync + 'static {
 
     /// Answers a request, in a task of its own. The text of an error is sent to the peer.
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String>;
+
+    /// As [`Service::answer`], for a service that keeps the packed form in which a request came.
+    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, String> {
+        self.answer(from, request.plain).await
+    }
 }
 
 /// Why a request has no answer.
@@ -362,6 +370,17 @@ impl Mesh {
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, AskError> {
+        self.ask_payload(to, channel, request.into(), within).await
+    }
+
+    /// As [`Mesh::ask`], for a request that may have a packed form. A peer that reads that form gets it.
+    pub async fn ask_payload(
+        &self,
+        to: Peer,
+        channel: Channel,
+        request: Payload,
+        within: Duration,
+    ) -> Result<Bytes, AskError> {
         let connection = self.connections.to(to).ok_or(AskError::Disconnected(to))?;
         connection.ask(channel, request, within).await
     }
@@ -376,7 +395,7 @@ impl Mesh {
         within: Duration,
     ) -> Result<Bytes, AskError> {
         let connection = self.connections.to_voter(to).ok_or(AskError::Disconnected(to))?;
-        connection.ask(channel, request, within).await
+        connection.ask(channel, request.into(), within).await
     }
 
     /// Sends a request to the service for [`Channel::Blocks`] of whoever listens at an address, without

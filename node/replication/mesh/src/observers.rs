@@ -27,6 +27,7 @@ use super::{
     frame::{self, Frame, Kind},
     hello::ANY_INDEX,
     inquiry::exchange_hello,
+    packing::{self, READS_PACKED},
     tls,
 };
 
@@ -102,16 +103,28 @@ impl ObserverConnection {
                     let Frame { kind: Kind::Request, id, payload, .. } = request? else {
                         return Err(io::Error::other("it sent something else than a request"));
                     };
-                    let answer = answer(payload);
-                    answers.spawn(async move { (id, answer.await) });
+                    answers.spawn(answer_to(id, answer(payload)));
                 }
-                Some(answered) = answers.join_next() => match answered? {
-                    (id, Ok(bytes)) => send(&mut stream, Kind::Answer, id, bytes).await?,
-                    (id, Err(why)) => send(&mut stream, Kind::Declined, id, why.into()).await?,
-                },
+                Some(answered) = answers.join_next() => {
+                    let (id, (kind, bytes)) = answered?;
+                    send(&mut stream, kind, id, bytes).await?;
+                }
             }
         }
     }
+}
+
+/// The id, the kind and the payload of the frame that answers a request.
+async fn answer_to(
+    id: u64,
+    answer: impl Future<Output = Result<Bytes, String>>,
+) -> (u64, (Kind, Bytes)) {
+    let frame = match answer.await {
+        Ok(plain) if id & READS_PACKED != 0 => packing::pack_answer(plain).await.into_answer(),
+        Ok(plain) => (Kind::Answer, plain),
+        Err(why) => (Kind::Declined, why.into()),
+    };
+    (id, frame)
 }
 
 /// Why an observer has no connection.
@@ -205,7 +218,7 @@ async fn exchange(
     let (mut reader, mut writer) = tokio::io::split(stream);
     let asked = parking_lot::Mutex::new(HashMap::<u64, Reply>::new());
     let write = async {
-        for id in 1.. {
+        for id in READS_PACKED.. {
             let Some((request, reply)) = queue.recv().await else { break };
             asked.lock().retain(|_, caller| !caller.is_closed());
             asked.lock().insert(id, reply);
@@ -222,6 +235,7 @@ async fn exchange(
             let reason = &payload[..payload.len().min(REASON_BYTES_MAX)];
             let _ = caller.send(match kind {
                 Kind::Answer => Ok(payload),
+                Kind::PackedAnswer => packing::unpack(&payload).map_err(|error| error.to_string()),
                 _ => Err(String::from_utf8_lossy(reason).into_owned()),
             });
         }
@@ -259,6 +273,32 @@ async fn next_frame(
         }
         if timeout(SILENCE, stream.read_buf(arrived)).await?? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_observer_asks_for_packed_answers_and_an_earlier_one_gets_plain_ones() {
+        let plain = packing::tests::payload(3);
+        let answer = || std::future::ready(Ok(plain.clone()));
+        assert_eq!(answer_to(1, answer()).await, (1, (Kind::Answer, plain.clone())));
+
+        let (here, mut there) = tokio::io::duplex(64 * 1024);
+        let (requests, queue) = mpsc::channel(1);
+        tokio::spawn(exchange(here, queue));
+        let mut arrived = BytesMut::new();
+        for lies in [false, true] {
+            let (reply, answered) = oneshot::channel();
+            requests.send((Bytes::new(), reply)).await.unwrap();
+            let request = next_frame(&mut there, &mut arrived, usize::MAX).await.unwrap();
+            let (id, (kind, bytes)) = answer_to(request.id, answer()).await;
+            assert_eq!(kind, Kind::PackedAnswer);
+            send(&mut there, kind, id, bytes.slice(usize::from(lies)..)).await.unwrap();
+            assert_eq!(answered.await.unwrap().ok(), (!lies).then(|| plain.clone()));
         }
     }
 }

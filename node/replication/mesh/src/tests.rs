@@ -291,10 +291,70 @@ async fn cut_off_after(bytes: &[u8]) -> Counters {
     honest.mesh.counters()
 }
 
+/// The next request or answer on the channel of blocks.
+async fn next_on_blocks(
+    stream: &mut (impl tokio::io::AsyncRead + Unpin),
+    arrived: &mut bytes::BytesMut,
+) -> Frame {
+    loop {
+        match frame::take(arrived).unwrap() {
+            Some(frame) if frame.channel == Channel::Blocks => return frame,
+            Some(_) => {}
+            None => assert!(stream.read_buf(arrived).await.unwrap() > 0, "it was closed"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_peer_gets_packed_frames_only_after_it_has_said_that_it_reads_them() {
+    use frame::Kind::{Answer, PackedAnswer, PackedRequest, Request};
+    let (mut listeners, at) = listeners(2).await;
+    let honest = node(members(2, 1), 1, &key(1), listeners.pop().unwrap(), &at);
+    let client = first_identity().client(Some(key(1).public()), None);
+    let stream = TcpStream::connect(&at[1]).await.unwrap();
+    let connector = tokio_rustls::TlsConnector::from(client);
+    let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
+    let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 1 };
+    hello::exchange(&mut stream, &mine, 1).await.unwrap();
+    let (plain, mut arrived) = (packing::tests::payload(3), bytes::BytesMut::new());
+    let packed = packing::pack(&plain).unwrap();
+    let table = [
+        (Frame { id: 0, ..Frame::ping() }, Answer, Request, &plain),
+        (Frame::ping(), PackedAnswer, PackedRequest, &packed),
+    ];
+    for (ping, answer_kind, request_kind, expected) in table {
+        ping.write(&mut stream).await.unwrap();
+        let payload = plain.iter().rev().copied().collect();
+        let reversed = Frame { channel: Channel::Blocks, kind: Request, id: 1, payload };
+        reversed.write(&mut stream).await.unwrap();
+        let answer = next_on_blocks(&mut stream, &mut arrived).await;
+        assert_eq!((answer.kind, &answer.payload), (answer_kind, expected));
+        let request = Payload { plain: plain.clone(), packed: Some(packed.clone()) };
+        let _ = honest.mesh.ask_payload(0, Channel::Blocks, request, Duration::ZERO).await;
+        let request = next_on_blocks(&mut stream, &mut arrived).await;
+        assert_eq!((request.kind, &request.payload), (request_kind, expected));
+    }
+}
+
+#[tokio::test]
+async fn services_and_callers_read_plain_bytes_that_were_sent_packed() {
+    let (nodes, _) = connected(2).await;
+    let (mesh, plain) = (&nodes[0].mesh, packing::tests::payload(100));
+    let reversed: Bytes = plain.iter().rev().copied().collect();
+    assert_eq!(mesh.ask(1, Channel::Blocks, reversed.clone(), DEADLINE).await.unwrap(), plain);
+    assert!(mesh.counters().bytes_received < plain.len() as u64 * 2 / 3);
+    let before = mesh.counters().bytes_sent;
+    let request = Payload { plain: plain.clone(), packed: packing::pack(&plain) };
+    assert_eq!(mesh.ask_payload(1, Channel::Blocks, request, DEADLINE).await.unwrap(), reversed);
+    assert!(mesh.counters().bytes_sent - before < plain.len() as u64 * 2 / 3);
+}
+
 #[tokio::test]
 async fn a_member_that_sends_a_malformed_frame_is_disconnected() {
     #[rustfmt::skip]
-    let table: [(&[u8], &str); 5] = [
+    let table: [(&[u8], &str); 7] = [
+        (&[0, 0, 0, 11, 5, 5, 0, 0, 0, 0, 0, 0, 0, 1, 9], "a malformed packed request"),
+        (&[0, 0, 0, 14, 3, 6, 0, 0, 0, 0, 0, 0, 0, 1, 9, 9, 9, 9], "a packed answer past the limit"),
         (&[0, 0, 0, 0],                                   "length 0"),
         (&[0, 0, 0, 9, 1, 1, 0, 0, 0, 0, 0, 0, 0],        "shorter than a head"),
         (&[0xff; 64],                                     "length 2^32-1"),

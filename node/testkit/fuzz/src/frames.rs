@@ -1,6 +1,6 @@
 //! The frames of the mesh, and the consensus messages, reports, batches and notes in them.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use bytes::BytesMut;
 use cairn_consensus::{
@@ -13,13 +13,14 @@ use cairn_consensus::{
 };
 use cairn_ledger::{
     block::Header,
-    encoding::Writer,
+    encoding::{Reader, Writer},
     limits::VALIDATORS_MAX,
     protocol::Protocol,
     signature::SigningKey,
+    transaction::build::{self, Share},
     vote::{VoteKind, proposal_sign_bytes},
 };
-use cairn_mesh::{Channel, Frame, FrameError, take_frame};
+use cairn_mesh::{Channel, Frame, FrameError, packing, take_frame};
 
 use crate::{
     Target, bounded,
@@ -65,6 +66,11 @@ fn seeds() -> Vec<Vec<u8>> {
         Note::Relay { messages: 6, batches: 2 },
     ];
     payloads.extend(notes.iter().map(Note::encode));
+    let mut body = Writer::default();
+    body.u32(2).bytes(&transaction()).bytes(&transaction());
+    let body = body.finish();
+    payloads.push(packing::pack(&body).expect("transactions become shorter").to_vec());
+    payloads.push(body);
     assert!(SignedBatch::verify(BATCH.bytes().clone(), GENESIS.set()).is_ok(), "the seed is valid");
     let frame = |kind: u8, payload: &[u8]| {
         let mut frame = Writer::default();
@@ -76,6 +82,13 @@ fn seeds() -> Vec<Vec<u8>> {
     let stream = [frame(0, &[]), frame(1, &payloads[0]), frame(3, &report.encode())].concat();
     assert_eq!(receive(&stream, 1).0.len(), 3, "the seed is valid");
     payloads.into_iter().chain([stream]).collect()
+}
+
+/// A transaction that packing makes shorter.
+pub(crate) fn transaction() -> Arc<[u8]> {
+    let shares = [Share::to(KEYS[0].public(), 1)];
+    let created = build::create(r#"{"note":"one"}"#, "null", &shares, &KEYS[0]);
+    created.expect("it is valid").into()
 }
 
 /// A message of each kind, with valid signatures.
@@ -132,7 +145,20 @@ fn receive(input: &[u8], piece: usize) -> (Vec<Frame>, Option<FrameError>) {
     (frames, None)
 }
 
+/// Any payload comes back from its packed form, and any packed form names the places of its texts.
+fn check_packing(payload: &[u8]) {
+    if let Some(packed) = packing::pack(payload) {
+        assert_eq!(packing::unpack(&packed).as_deref(), Ok(payload));
+    }
+    let Ok(plain) = bounded(payload, || packing::unpack(payload)) else { return };
+    for (place, _) in packing::texts(payload) {
+        let mut reader = Reader::new("text", &plain[place.start - 4..]);
+        assert_eq!(reader.bytes(place.len()), Ok(&plain[place]));
+    }
+}
+
 fn check_payload(payload: &[u8]) {
+    check_packing(payload);
     // A report may have fields of later versions, so it has more than one encoding.
     if let Ok(report) = bounded(payload, || Report::decode(payload)) {
         assert_eq!(Report::decode(&report.encode()), Ok(report));
