@@ -29,9 +29,11 @@ use std::{io, path::Path};
 use cairn_base::files::{in_file, is_full, sync_directory_of};
 use cairn_ledger::{
     block::Body,
+    cores::Cores,
     encoding::Writer,
     ids::{BlockId, ChainId, Height, PublicKey},
 };
+use cairn_store::pool::AllCores;
 
 mod disk;
 mod guard;
@@ -44,7 +46,9 @@ mod tests;
 use self::{
     disk::FileDisk,
     guard::Guard,
-    layout::{AREA, KIND_BODY, KIND_INPUT, KIND_SIGNED_INPUT, Owner, PAGE_BYTES, Slot, Stamp},
+    layout::{
+        AREA, KIND_INPUT, KIND_PACKED_BODY, KIND_SIGNED_INPUT, Owner, PAGE_BYTES, Slot, Stamp,
+    },
     scan::{Found, read_all, scan},
 };
 pub use self::{
@@ -415,14 +419,36 @@ impl Journal {
         Ok(())
     }
 
-    /// Appends a body that came from a peer, so that it is on this disk before this validator votes for it.
+    /// Appends a body, so that it is on this disk before this validator votes for it.
     pub fn append_body(&mut self, block: BlockId, transactions: &Body) {
-        let bytes: usize = transactions.iter().map(|it| size_of::<u32>() + it.len()).sum();
+        self.append_body_with(block, transactions, &[]);
+    }
+
+    /// The same for a caller that has packed bytes of the transactions, by their index. They must unpack to
+    /// those transactions, and be at most one byte longer. The others are packed here.
+    pub fn append_body_with(
+        &mut self,
+        block: BlockId,
+        transactions: &Body,
+        known: &[Option<&[u8]>],
+    ) {
+        let known_at = |index: usize| known.get(index).copied().flatten();
+        let missing: Vec<&[u8]> = (0..transactions.len())
+            .filter(|index| known_at(*index).is_none())
+            .map(|index| &transactions[index][..])
+            .collect();
+        let shares: Vec<Vec<Vec<u8>>> =
+            AllCores.map(&missing, |_, share| share.iter().copied().map(packed).collect());
+        let mut made = shares.iter().flatten().map(Vec::as_slice);
+        let all: Vec<&[u8]> = (0..transactions.len())
+            .map(|index| known_at(index).or_else(|| made.next()).expect("the others were packed"))
+            .collect();
+        let bytes: usize = all.iter().map(|it| size_of::<u32>() + it.len()).sum();
         self.pending.reserve(bytes + RECORDS_BYTES);
-        self.record(KIND_BODY, |writer| {
-            let count = u32::try_from(transactions.len()).expect("limits keep a body far below");
+        self.record(KIND_PACKED_BODY, |writer| {
+            let count = u32::try_from(all.len()).expect("limits keep a body far below");
             writer.raw(&block.0).u32(count);
-            for transaction in transactions {
+            for transaction in &all {
                 writer.bytes(transaction);
             }
         });
@@ -516,4 +542,10 @@ impl Journal {
         self.page_is_dirty = false;
         Ok(())
     }
+}
+
+fn packed(transaction: &[u8]) -> Vec<u8> {
+    let mut packed = Vec::with_capacity(transaction.len() + 1);
+    cairn_packed::pack(transaction, &mut packed);
+    packed
 }

@@ -81,6 +81,7 @@ fn seeds() -> Vec<Vec<u8>> {
         seeds.push([&[1], kind_and_payload].concat());
     };
     add(&|journal| journal.append_body(BLOCK, &vec![Arc::from(&b"one"[..]); 2]));
+    add(&|journal| journal.append_body(BLOCK, &vec![frames::transaction()]));
     let signed = Some(signature(SignKind::Prevote, 1, BLOCK));
     add(&|journal| journal.append(b"input", signed).expect("it is the first"));
     for input in inputs() {
@@ -170,8 +171,11 @@ fn check_record(kind: u8, payload: &[u8]) {
     match bounded(payload, || open(&disk, Height(0))).as_ref().map(|(_, it)| &it.records[..]) {
         Ok([Record::Input(input)]) if kind == KIND_INPUT => assert_eq!(input, payload),
         Ok([Record::Input(input)]) => assert!(payload.ends_with(input), "it follows a signature"),
-        Ok([Record::Body { block, transactions }]) => {
-            assert_eq!(file_after(|journal| journal.append_body(*block, transactions)), file);
+        Ok(records @ [Record::Body { block, transactions }]) => {
+            let again = file_after(|journal| journal.append_body(*block, transactions));
+            let (_, recovered) =
+                open(&SimulatedDisk::holding(again), Height(0)).expect("it is whole");
+            assert_eq!(recovered.records, records, "a body comes back after it was packed");
         }
         Err(JournalError::Corrupt { .. }) if kind != KIND_INPUT => {}
         other => panic!("one record is read as {other:?}"),

@@ -30,8 +30,8 @@ pub(super) const AREA: u64 = 3 * PAGE_BYTES;
 pub(super) const ALIGN: usize = 8;
 /// Bytes of a record before its payload.
 pub(super) const RECORD_HEADER: usize = 32;
-/// Largest record: a full body, with a length in front of each transaction.
-pub(super) const RECORD_BYTES_MAX: usize = BLOCK_BYTES_MAX + 4 * BLOCK_TRANSACTIONS_MAX + 4096;
+/// Largest record: a full body, with a length in front of each transaction, and the byte that packing may add.
+pub(super) const RECORD_BYTES_MAX: usize = BLOCK_BYTES_MAX + 5 * BLOCK_TRANSACTIONS_MAX + 4096;
 /// The format that this program writes and reads.
 pub(super) const FORMAT: u32 = 1;
 
@@ -215,7 +215,9 @@ pub(super) struct RawRecord<'a> {
 /// Record kinds. Never reused.
 pub(super) const KIND_INPUT: u8 = 1;
 pub(super) const KIND_SIGNED_INPUT: u8 = 2;
+/// Only earlier programs write a body that is not packed.
 pub(super) const KIND_BODY: u8 = 3;
+pub(super) const KIND_PACKED_BODY: u8 = 4;
 
 /// What the chain appended, in that order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -243,12 +245,22 @@ pub(super) fn interpret(
             let input = raw.payload[OwnSignature::BYTES..].to_vec();
             Ok((Record::Input(input), Some(signature)))
         }
-        KIND_BODY => {
+        KIND_BODY | KIND_PACKED_BODY => {
             let block = BlockId(reader.array()?);
             let count = reader.count(BLOCK_TRANSACTIONS_MAX)?;
             let mut transactions = Vec::with_capacity(count);
+            let (mut text, mut room) = (Vec::new(), RECORD_BYTES_MAX);
             for _ in 0..count {
-                transactions.push(reader.bytes(TRANSACTION_BYTES_MAX)?.into());
+                if raw.kind == KIND_BODY {
+                    transactions.push(reader.bytes(TRANSACTION_BYTES_MAX)?.into());
+                    continue;
+                }
+                let packed = reader.bytes(TRANSACTION_BYTES_MAX + 1)?;
+                text.clear();
+                cairn_packed::unpack(packed, room.min(TRANSACTION_BYTES_MAX), &mut text)
+                    .map_err(|_| reader.malformed())?;
+                room -= text.len();
+                transactions.push(text.as_slice().into());
             }
             reader.finish()?;
             Ok((Record::Body { block, transactions }, None))

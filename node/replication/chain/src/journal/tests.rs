@@ -420,3 +420,50 @@ fn a_purge_of_an_unused_journal_keeps_its_signatures_or_its_damage() {
     }
     std::fs::remove_file(&path).unwrap();
 }
+
+fn created(count: u8) -> Body {
+    use cairn_store::testing::{create, key};
+    (0..count).map(|n| create(&key(1), &n.to_string(), &[(&[key(1).public()], 1)]).bytes).collect()
+}
+
+/// Opens a journal that has one record of a body, with these bytes for its transactions.
+fn open_with_body(kind: u8, stored: &[&[u8]]) -> Result<Vec<Record>, JournalError> {
+    let (disk, mut journal) = new();
+    journal.record(kind, |writer| {
+        writer.raw(&[1; 32]).u32(stored.len() as u32);
+        for bytes in stored {
+            writer.bytes(bytes);
+        }
+    });
+    journal.sync().unwrap();
+    Journal::open_on(Box::new(disk), CHAIN, KEY, Height(0)).map(|(_, recovered)| recovered.records)
+}
+
+#[test]
+fn a_body_is_written_packed_and_comes_back_whole() {
+    let (block, mut transactions) = (BlockId([1; 32]), created(20));
+    transactions.push(b"junk".as_slice().into());
+    let second = packed(&transactions[1]);
+    let (disk, mut journal) = new();
+    journal.append_body_with(block, &transactions, &[None, Some(&second[..])]);
+    journal.sync().unwrap();
+    let plain: usize = transactions.iter().map(|it| it.len()).sum();
+    assert!(5 * journal.synced < 3 * plain as u64, "{} of {plain} bytes", journal.synced);
+    assert_eq!(open(&disk, 0).1.records, [Record::Body { block, transactions }]);
+}
+
+#[test]
+fn the_plain_body_of_an_earlier_program_is_read() {
+    let (block, transactions) = (BlockId([1; 32]), created(1));
+    let records = open_with_body(layout::KIND_BODY, &[&transactions[0][..]]).unwrap();
+    assert_eq!(records, [Record::Body { block, transactions }]);
+}
+
+#[test]
+fn a_packed_text_at_the_limit_is_read_and_a_longer_one_is_corrupt() {
+    for excess in [0, 1] {
+        let text = packed(&vec![7; cairn_ledger::limits::TRANSACTION_BYTES_MAX + excess]);
+        let opened = open_with_body(KIND_PACKED_BODY, &[&text[..]]);
+        assert_eq!(matches!(opened, Err(JournalError::Corrupt { .. })), excess == 1);
+    }
+}

@@ -3,10 +3,11 @@
 //!
 //! The tasks of a validator's process: [`sender`] makes its own batches, [`lines`] sends batches to peers,
 //! [`receiver`] receives theirs, [`checks`] checks them, [`references`] writes and reads the ordered log. [`tasks`] starts
-//! them.
+//! them. [`packed`] finds the packed transactions of batches for the journal.
 
 mod checks;
 mod lines;
+pub(super) mod packed;
 mod receiver;
 mod references;
 mod sender;

@@ -229,7 +229,8 @@ impl<H: Host> Chain<H> {
         if (self.proposals.take_fetched(&id) || !is_in_log)
             && let Some(journal) = &mut self.signing.journal
         {
-            journal.append_body(id, &body);
+            let batches = self.direct.as_ref().map(|it| it.batches_of(header)).unwrap_or_default();
+            journal.append_body_with(id, &body, &super::direct::packed::packed_in(&batches, &body));
         }
         self.host.serve_body(id, body);
         Ok(())

@@ -1,6 +1,6 @@
 //! A batch as its origin has signed it, and the limits of batches.
 
-use std::{fmt, hash::BuildHasher, sync::LazyLock};
+use std::{fmt, hash::BuildHasher, ops::Range, sync::LazyLock};
 
 use bytes::Bytes;
 use cairn_ledger::{
@@ -111,6 +111,7 @@ pub struct SignedBatch {
     fingerprints: Vec<u64>,
     load: usize,
     bytes: Bytes,
+    packed: Option<Bytes>,
 }
 
 impl fmt::Debug for SignedBatch {
@@ -158,7 +159,8 @@ impl SignedBatch {
 
     fn new(id: BatchId, origin: Origin, transactions: Body, bytes: Bytes) -> Self {
         let load = load_of(&transactions).max(Limits::LOAD_MIN);
-        Self { id, origin, fingerprints: fingerprints(&transactions), transactions, load, bytes }
+        let fingerprints = fingerprints(&transactions);
+        Self { id, origin, fingerprints, transactions, load, bytes, packed: None }
     }
 
     /// Reads a batch of one of these validators, and verifies its signature.
@@ -203,9 +205,31 @@ impl SignedBatch {
         self.load
     }
 
-    /// The bytes that are sent to peers.
+    /// The signed bytes, which peers receive.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
+    }
+
+    /// Where each transaction is in [`Self::bytes`].
+    pub fn places(&self) -> impl Iterator<Item = Range<usize>> {
+        // Validator, height, sequence, the previous batch behind its count, and the count of transactions.
+        let mut end = 2 + 8 + 8 + 4 + self.origin.previous.map_or(0, |it| it.0.0.len()) + 4;
+        self.transactions.iter().map(move |transaction| {
+            let start = end + 4;
+            end = start + transaction.len();
+            start..end
+        })
+    }
+
+    /// Keeps the mesh's packed form of [`Self::bytes`], so that it is made once for all peers and the journal.
+    #[must_use]
+    pub fn with_packed(self, packed: Option<Bytes>) -> Self {
+        Self { packed, ..self }
+    }
+
+    /// The form that [`Self::with_packed`] has kept.
+    pub fn packed(&self) -> Option<&Bytes> {
+        self.packed.as_ref()
     }
 
     pub(crate) fn fingerprints(&self) -> &[u64] {

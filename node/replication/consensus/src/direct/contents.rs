@@ -79,7 +79,7 @@ impl Contents {
     }
 
     /// The batches of a block and who names them: its proposer if possible.
-    fn of(&self, block: BlockId, proposer: Peer) -> Option<(Peer, &[BatchId])> {
+    pub(crate) fn of(&self, block: BlockId, proposer: Peer) -> Option<(Peer, &[BatchId])> {
         let mut sources = [(proposer, false)].into_iter().chain(self.said.keys().copied());
         sources.find_map(|from| Some((from.0, self.said_by(from, block)?)))
     }

@@ -87,6 +87,8 @@ pub struct DirectPath {
     window: usize,
     pool: Pool,
     contents: Contents,
+    /// The last block that this validator has built, and its batches.
+    proposed: Option<(BlockId, Vec<BatchId>)>,
     relays: Relays,
     round_trips: RoundTrips,
     /// The round trip to a quorum.
@@ -109,6 +111,7 @@ impl DirectPath {
             validators: Peer::try_from(start.set.validators().len()).expect("at most 128"),
             pool: Pool::new(start),
             contents: Contents::default(),
+            proposed: None,
             relays: Relays::default(),
             round_trips: RoundTrips::default(),
             round_trip: Duration::ZERO,
@@ -314,6 +317,17 @@ impl DirectPath {
     pub fn proposes(&mut self, block: BlockId, batches: &[BatchId]) {
         let note = |peer| Action::Note(peer, Note::Contents(block, batches.to_vec()));
         self.actions.extend(self.others().map(note));
+        self.proposed = Some((block, batches.to_vec()));
+    }
+
+    /// The batches of a proposed block, up to the first one that is missing. They may not match the header.
+    pub fn batches_of(&self, header: &Header) -> Vec<Arc<SignedBatch>> {
+        let block = header.id();
+        let ids = match &self.proposed {
+            Some((own, ids)) if *own == block => ids.as_slice(),
+            _ => self.contents.of(block, header.proposer).map(|(_, ids)| ids).unwrap_or_default(),
+        };
+        ids.iter().map_while(|id| self.pool.get(id).cloned()).collect()
     }
 
     /// The transactions of a proposed block, if its batches are here. They may not match the header.

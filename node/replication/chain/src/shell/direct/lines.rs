@@ -13,11 +13,11 @@ use std::{
 
 use cairn_base::clock::Stopwatch;
 use cairn_consensus::direct::{BatchId, SignedBatch};
-use cairn_mesh::{Channel, Mesh, Peer};
+use cairn_mesh::{Channel, Mesh, Peer, packing::Payload};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-/// The window of a new line, and the greatest one, in bytes. One batch may always be on its way.
+/// The window of a new line, and the greatest one, in unpacked bytes. One batch may always be on its way.
 const WINDOW_FIRST: usize = 1 << 20;
 const WINDOW_MAX: usize = 16 << 20;
 
@@ -129,9 +129,13 @@ impl Lines {
         let line = lines.entry(to).or_default();
         change(line);
         while let Some(batch) = line.next(self.clock.elapsed()) {
-            let (lines, id, bytes) = (Arc::clone(self), batch.id(), batch.bytes().clone());
+            let (lines, id) = (Arc::clone(self), batch.id());
+            let request = Payload { plain: batch.bytes().clone(), packed: batch.packed().cloned() };
             self.runtime.spawn(async move {
-                let answer = lines.mesh.ask(to, Channel::Batches, bytes, ACKNOWLEDGED_WITHIN).await;
+                let answer = lines
+                    .mesh
+                    .ask_payload(to, Channel::Batches, request, ACKNOWLEDGED_WITHIN)
+                    .await;
                 let now = lines.clock.elapsed();
                 lines.change(to, &|line| line.answered(&id, answer.is_ok(), now));
             });

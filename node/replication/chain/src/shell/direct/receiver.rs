@@ -5,7 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_consensus::direct::SignedBatch;
 use cairn_ledger::validator_set::ValidatorSet;
-use cairn_mesh::{Peer, Service};
+use cairn_mesh::{
+    Peer, Service,
+    packing::{self, Payload},
+};
 use tokio::sync::Semaphore;
 
 use super::DirectEvent;
@@ -34,8 +37,14 @@ impl Service for BatchReceiver {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+        self.answer_payload(from, request.into()).await
+    }
+
+    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, String> {
         let room = self.room.get(usize::from(from)).ok_or("only validators send batches")?;
-        let batch = SignedBatch::verify(request, &self.set)?;
+        let batch = SignedBatch::verify(request.plain, &self.set)?;
+        let packed = request.packed.or_else(|| packing::pack(batch.bytes()));
+        let batch = batch.with_packed(packed);
         let load = u32::try_from(batch.load()).expect("a batch is far below 4 GiB");
         let place = Arc::clone(room).acquire_many_owned(load).await;
         let place = place.expect("the semaphore is never closed");

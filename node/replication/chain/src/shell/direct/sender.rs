@@ -10,7 +10,7 @@ use cairn_base::clock::{self, Stopwatch};
 use cairn_consensus::direct::{BatchId, Limits, Origin, SignedBatch};
 use cairn_ledger::{block::Tip, execution::Candidate, ids::Peer, validator_set::ValidatorSet};
 use cairn_mempool::{Mempool, Outgoing};
-use cairn_mesh::SharedCredential;
+use cairn_mesh::{SharedCredential, packing};
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
@@ -126,12 +126,10 @@ impl Sender {
         };
         let body: Vec<_> = candidates.iter().map(|one| Arc::clone(one.bytes())).collect();
         self.metrics.appended_bytes.inc_by(body.iter().map(|bytes| bytes.len() as u64).sum());
-        let batch = Arc::new(SignedBatch::sign_with(
-            self.set.chain(),
-            &self.credential.current(),
-            origin,
-            body,
-        ));
+        let batch =
+            SignedBatch::sign_with(self.set.chain(), &self.credential.current(), origin, body);
+        let packed = packing::pack(batch.bytes());
+        let batch = Arc::new(batch.with_packed(packed));
         let (id, load) = (batch.id(), batch.load());
         outgoing.iter().for_each(Outgoing::sent);
         let sent = Sent { id, load, since: Stopwatch::start(), _transactions: outgoing };
