@@ -27,22 +27,22 @@
 
 mod changes;
 mod digest;
+mod proof;
 
 use std::sync::Arc;
 
 use self::changes::{Signatures, Step};
 use crate::{
-    block::{Block, Header, PartHashes, Parts},
-    erasure::form::Form,
+    block::{Block, Header},
     execution::Outcome,
     genesis::Genesis,
     ids::{ChainId, Hash},
-    merkle,
     validator_set::ValidatorSet,
 };
 
 pub use changes::SetChange;
 pub use digest::certified_digest;
+pub use proof::BlockProof;
 
 /// A receipt for one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,35 +76,8 @@ impl Receipt {
         voters: &ValidatorSet,
         changes: &[SetChange],
     ) -> Option<Self> {
-        let at = index as usize;
-        if block.header.chain != voters.chain() {
-            return None;
-        }
-        let transaction = block.body.get(at)?.clone();
-        let outcome = block.outcomes.get(at)?.clone();
-        let signatures = Signatures::of(block, voters)?;
-        let (steps, trusted) = changes::needed(changes, &signatures);
-        let link = block.header.federation.as_ref();
-        let names_voters = link.is_some_and(|link| link.lineage.is_some());
-        // Without the voters, a verifier knows only the keys of the last validators that it trusts.
-        let signatures = match trusted {
-            Some(trusted) if !names_voters => signatures.known_to(trusted),
-            _ => signatures,
-        };
-        let erased = link.and_then(|_| Form::read(&transaction, &outcome));
-        Some(Self {
-            chain: voters.chain(),
-            kept_hash: link.and_then(|it| PartHashes::in_block(it, &transaction, &outcome).kept),
-            data_hash: erased.as_ref().map(|form| form.erased.data_hash),
-            transaction: erased.map_or(transaction, |it| Parts::of(&it.text, &outcome).rest.into()),
-            index,
-            outcome,
-            path: merkle::path(&block.leaves(), at),
-            header: block.header.clone(),
-            signatures,
-            voters: names_voters.then(|| voters.encode()),
-            changes: link.map(|_| steps),
-        })
+        let transaction = Arc::clone(block.body.get(index as usize)?);
+        BlockProof::of(block).receipt((index, transaction), voters, changes)
     }
     /// The receipt file: indented JSON that ends in a newline.
     pub fn to_json(&self) -> String {

@@ -22,7 +22,7 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
-use super::{Query, StoreError, missing_at};
+use super::{Query, StoreError, missing_at, proofs::ProofCache};
 
 /// The number of erasures whose ground and signers are cached.
 const EXPLAINED_MAX: usize = 1024;
@@ -57,11 +57,12 @@ impl Query {
         hidden.entry((place.height, place.index)).or_insert_with(|| Arc::clone(erasure));
     }
 
-    /// Empties the cache after stored blocks have changed. These places need no hiding any more.
+    /// Empties the caches after stored blocks have changed. These places need no hiding any more.
     pub fn forget_blocks(&self, erased: impl IntoIterator<Item = Place>) {
         let mut recent = self.recent.lock();
         self.erased.generation.fetch_add(1, SeqCst);
         recent.clear();
+        *self.proofs.lock() = ProofCache::default();
         let mut hidden = self.erased.hidden.write();
         erased.into_iter().for_each(|place| drop(hidden.remove(&(place.height, place.index))));
     }

@@ -33,6 +33,7 @@ mod digests;
 mod erased;
 mod feed;
 pub mod origin;
+mod proofs;
 pub mod pruned;
 mod receipts;
 mod registry;
@@ -91,6 +92,7 @@ pub struct Query {
     /// Who votes, as of the last change of the validators.
     history: RwLock<Arc<History>>,
     recent: Mutex<VecDeque<Arc<Block>>>,
+    proofs: Mutex<proofs::ProofCache>,
     erased: erased::ErasedReads,
     list_max: usize,
 }
@@ -110,6 +112,7 @@ impl Query {
             genesis,
             history,
             recent: Mutex::default(),
+            proofs: Mutex::default(),
             erased: erased::ErasedReads::default(),
             list_max: LIST_MAX,
         }

@@ -36,9 +36,11 @@ impl Query {
         checkpoint: Height,
         place: Place,
     ) -> Result<Option<String>, StoreError> {
-        let block = self.whole_block(place.height)?;
-        let receipt =
-            block.and_then(|it| self.history().receipt_from(checkpoint, &it, place.index));
+        let Some(proof) = self.block_proof(place.height)? else { return Ok(None) };
+        let Some(transaction) = self.store.transaction(place)? else { return Ok(None) };
+        let history = self.history();
+        let changes = history.changes_between(checkpoint, place.height);
+        let receipt = proof.receipt((place.index, transaction), history.at(place.height), changes);
         Ok(receipt.map(|receipt| receipt.to_json()))
     }
 

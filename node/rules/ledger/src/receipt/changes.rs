@@ -18,7 +18,7 @@ use crate::{
     ids::{Hash, Height, PublicKey},
     recovery::is_recovery,
     validator_set::ValidatorSet,
-    vote::is_quorum,
+    vote::{Certificate, is_quorum},
 };
 
 /// The proof of a change of the validators: the earlier ones have signed the block that makes it.
@@ -66,7 +66,8 @@ impl SetChange {
     pub fn of(block: &Block, voters: &ValidatorSet, next: &Federation) -> Self {
         let step = Step {
             header: block.header.clone(),
-            signatures: Signatures::of(block, voters).unwrap_or_default(),
+            signatures: Signatures::of(&block.header, &block.certificate, voters)
+                .unwrap_or_default(),
             next: Arc::clone(next.set()),
             rest: Hash(Sha256::digest(next.encode_rest()).into()),
         };
@@ -129,16 +130,20 @@ fn is_required(changes: &[SetChange]) -> bool {
 
 impl Signatures {
     /// `None` when a signer is not among the voters.
-    pub(super) fn of(block: &Block, voters: &ValidatorSet) -> Option<Self> {
-        let signers = block.certificate.signatures.iter().map(|(index, signature)| {
+    pub(super) fn of(
+        header: &Header,
+        certificate: &Certificate,
+        voters: &ValidatorSet,
+    ) -> Option<Self> {
+        let signers = certificate.signatures.iter().map(|(index, signature)| {
             let validator = voters.validators().get(usize::from(*index))?;
-            let key = match is_recovery(&block.header) {
+            let key = match is_recovery(header) {
                 true => SignerKey::Member(validator.member_key),
                 false => SignerKey::Consensus(validator.consensus_key),
             };
             Some(Signer { name: validator.name.clone(), signature: *signature, key })
         });
-        Some(Self { round: block.certificate.round, signers: signers.collect::<Option<_>>()? })
+        Some(Self { round: certificate.round, signers: signers.collect::<Option<_>>()? })
     }
 
     /// The signatures whose keys these validators have.

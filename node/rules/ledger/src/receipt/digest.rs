@@ -20,7 +20,7 @@ pub fn certified_digest(
     changes: &[SetChange],
 ) -> Option<serde_json::Value> {
     let state_hash = state.opening(&block.header, path)?;
-    let signatures = Signatures::of(block, voters)?;
+    let signatures = Signatures::of(&block.header, &block.certificate, voters)?;
     let (steps, _) = changes::needed(changes, &signatures);
     Some(json!({
         "format": 1,

@@ -8,6 +8,7 @@ use crate::{
     block::tests::decided,
     execution::tests::{create, key},
     genesis::tests::founders,
+    merkle,
     refusal::RecordedRefusal,
 };
 

@@ -1,0 +1,94 @@
+//! The part of a receipt that all transactions of a block share.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use super::{
+    Receipt, SetChange,
+    changes::{self, Signatures},
+};
+use crate::{
+    block::{Block, Header, PartHashes, Parts},
+    erasure::form::Form,
+    execution::Outcome,
+    ids::Hash,
+    merkle::Tree,
+    refusal::RecordedRefusal,
+    validator_set::ValidatorSet,
+    vote::Certificate,
+};
+
+/// The header, the certificate, the outcomes and the Merkle tree of a block. It contains no transaction, so an
+/// erasure does not change it.
+#[derive(Clone, Debug)]
+pub struct BlockProof {
+    header: Header,
+    certificate: Certificate,
+    transactions: usize,
+    /// By the index in the block. All other transactions are committed.
+    refusals: BTreeMap<u32, RecordedRefusal>,
+    tree: Tree,
+}
+
+impl BlockProof {
+    /// Hashes all transactions of a decided block.
+    pub fn of(block: &Block) -> Self {
+        let refusals = (0..).zip(&block.outcomes).filter_map(|(index, outcome)| match outcome {
+            Outcome::Committed => None,
+            Outcome::Refused(why) => Some((index, why.clone())),
+        });
+        let leaves = block.leaves();
+        Self {
+            header: block.header.clone(),
+            certificate: block.certificate.clone(),
+            transactions: leaves.len(),
+            refusals: refusals.collect(),
+            tree: Tree::of(leaves),
+        }
+    }
+
+    /// An estimate of its size in memory, in bytes.
+    pub fn size(&self) -> usize {
+        let refusals = self.refusals.values().map(|it| 2 * size_of_val(it) + it.text.len());
+        size_of::<Self>()
+            + self.certificate.signatures.len() * size_of::<(u16, [u8; 64])>()
+            + 2 * self.transactions * size_of::<Hash>()
+            + refusals.sum::<usize>()
+    }
+
+    /// The same as [`Receipt::after`]. The caller passes the `transaction` that the block has at `index`, whole or erased.
+    pub fn receipt(
+        &self,
+        (index, transaction): (u32, Arc<[u8]>),
+        voters: &ValidatorSet,
+        changes: &[SetChange],
+    ) -> Option<Receipt> {
+        if self.header.chain != voters.chain() || index as usize >= self.transactions {
+            return None;
+        }
+        let refusal = self.refusals.get(&index).cloned();
+        let outcome = refusal.map_or(Outcome::Committed, Outcome::Refused);
+        let signatures = Signatures::of(&self.header, &self.certificate, voters)?;
+        let (steps, trusted) = changes::needed(changes, &signatures);
+        let link = self.header.federation.as_ref();
+        let names_voters = link.is_some_and(|link| link.lineage.is_some());
+        // Without the voters, a verifier knows only the keys of the last validators that it trusts.
+        let signatures = match trusted {
+            Some(trusted) if !names_voters => signatures.known_to(trusted),
+            _ => signatures,
+        };
+        let erased = link.and_then(|_| Form::read(&transaction, &outcome));
+        Some(Receipt {
+            chain: voters.chain(),
+            kept_hash: link.and_then(|it| PartHashes::in_block(it, &transaction, &outcome).kept),
+            data_hash: erased.as_ref().map(|form| form.erased.data_hash),
+            transaction: erased.map_or(transaction, |it| Parts::of(&it.text, &outcome).rest.into()),
+            index,
+            outcome,
+            path: self.tree.path(index as usize),
+            header: self.header.clone(),
+            signatures,
+            voters: names_voters.then(|| voters.encode()),
+            changes: link.map(|_| steps),
+        })
+    }
+}
