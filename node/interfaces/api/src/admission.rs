@@ -1,10 +1,11 @@
 //! Admission: parses transactions and checks their signatures and the state before they enter the
 //! mempool.
 //!
-//! Verifying one signature alone costs three times as much as verifying it in a batch of hundreds.
-//! So all requests that arrive during one check are checked together in the next. Under load some
-//! also wait shortly for others: see [`gathering`]. Clients take turns: see [`queue`].
+//! Requests wait in a [`queue`], in which clients take turns. [`cairn_mempool::checks`] takes all that have arrived
+//! when a core is free, and [`checker`] answers them. Under load some requests first wait shortly for
+//! others: see [`gathering`].
 
+mod checker;
 mod examination;
 mod gathering;
 mod queue;
@@ -17,16 +18,18 @@ use cairn_ledger::{
     refusal::{Refusal, Rule},
     transaction::{Admitted, RespelledNumber},
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::{
+    runtime::Handle,
+    sync::{Semaphore, mpsc, oneshot},
+};
 
 use self::{
-    examination::examine,
+    checker::Checker,
     gathering::gather,
-    queue::{ListPlaces, QUEUE_MAX, RequestQueue},
+    queue::{ListPlaces, QUEUE_MAX},
 };
 use super::{QuorumHeight, error::ApiError, submit::Wait};
-use cairn_base::clock::Stopwatch;
-use cairn_mempool::{ClientId, Mempool, Prerequisite};
+use cairn_mempool::{ClientId, Mempool, Prerequisite, checks::Lane};
 use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
 
@@ -182,7 +185,7 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    /// Starts the task that checks transactions. It ends when the result is dropped.
+    /// Starts the task that queues requests for their check. It ends when the result is dropped.
     pub(super) fn open(
         query: Arc<Query>,
         mempool: Arc<Mempool>,
@@ -190,9 +193,16 @@ impl Admission {
         quorum_height: Arc<dyn QuorumHeight>,
         input_timeout: Duration,
     ) -> Self {
-        let (requests, queue) = mpsc::channel(QUEUE_MAX);
-        let checker = Checker { query: Arc::clone(&query), mempool, metrics: Arc::clone(&metrics) };
-        tokio::spawn(check_queued(RequestQueue::new(queue), checker));
+        let (requests, arriving) = mpsc::channel(QUEUE_MAX);
+        let checker = Arc::new(Checker {
+            queue: Arc::default(),
+            query: Arc::clone(&query),
+            mempool,
+            metrics: Arc::clone(&metrics),
+            runtime: Handle::current(),
+        });
+        checker.mempool.checks().register(Lane::Clients, &checker);
+        tokio::spawn(enqueue(arriving, checker));
         let (lists, catching_up) = (ListPlaces::default(), Semaphore::new(CATCH_UP_MAX));
         Self { requests, query, metrics, lists, catching_up, quorum_height, input_timeout }
     }
@@ -288,54 +298,12 @@ impl Admission {
     }
 }
 
-/// Combines queued requests whenever a thread is free, until all senders are dropped.
-async fn check_queued(mut queue: RequestQueue, checker: Checker) {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let threads = Arc::new(Semaphore::new(cores));
-    loop {
-        let Ok(thread) = Arc::clone(&threads).acquire_owned().await else { return };
-        let Some(first) = queue.next().await else { return };
-        let requests = gather(first, &mut queue, checker.mempool.load()).await;
-        tokio::spawn(checker.clone().serve(requests, thread));
-    }
-}
-
-/// What a batch is checked against.
-#[derive(Clone)]
-struct Checker {
-    query: Arc<Query>,
-    mempool: Arc<Mempool>,
-    metrics: Arc<Metrics>,
-}
-
-impl Checker {
-    /// Checks the transactions of several requests together, and sends each request its results.
-    async fn serve(self, requests: Vec<AdmissionRequest>, thread: OwnedSemaphorePermit) {
-        let (items, waiting): (Vec<_>, Vec<_>) =
-            requests.into_iter().map(|request| (request.items, request.reply)).unzip();
-        let check = tokio::task::spawn_blocking(move || {
-            let (watch, count) =
-                (Stopwatch::start(), items.iter().map(|it| it.as_slice().len()).sum());
-            let answers = examine(&self.query, &self.mempool, &items);
-            self.metrics.checked("door", count, watch.seconds());
-            answers
-        });
-        // This task sends the results: the checking thread would need a system call to wake each request.
-        let Ok(answers) = check.await else { return };
-        drop(thread);
-        match answers {
-            Ok(answers) => {
-                for (reply, answers) in waiting.into_iter().zip(answers) {
-                    let _ = reply.send(Ok(answers));
-                }
-            }
-            Err(error) => {
-                let failure = ApiError::from(error);
-                for reply in waiting {
-                    let _ = reply.send(Err(failure.clone()));
-                }
-            }
-        }
+/// Gathers arriving requests and queues them for their check, until all senders are dropped.
+async fn enqueue(mut arriving: mpsc::Receiver<AdmissionRequest>, checker: Arc<Checker>) {
+    while let Some(first) = arriving.recv().await {
+        let requests = gather(first, &mut arriving, checker.mempool.load()).await;
+        checker.queue.lock().extend(requests);
+        checker.mempool.checks().wake();
     }
 }
 

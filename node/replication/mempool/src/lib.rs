@@ -11,6 +11,8 @@
 //!
 //! Clients take turns in the queue, and the longest queue is refused first (`fairness`).
 //!
+//! Before a transaction enters, its signatures are verified in one queue with the batches of peers ([`checks`]).
+//!
 //! A group leaves only as a whole, in one batch. `groups` holds the members that arrive one by one.
 
 use std::{sync::Arc, time::Duration};
@@ -35,6 +37,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
+pub mod checks;
 mod fairness;
 mod groups;
 mod outgoing;
@@ -44,6 +47,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+use checks::CheckQueue;
 pub use fairness::{ClientId, FairQueue, Turn, has_room};
 pub use groups::{GroupError, check_group_size};
 pub use outgoing::Outgoing;
@@ -140,6 +144,7 @@ pub struct Mempool {
     /// Nothing before the first epoch, and on the direct path.
     order: watch::Sender<Option<Arc<dyn Order>>>,
     lookup: Lookup,
+    checks: Arc<CheckQueue>,
     metrics: Arc<Metrics>,
     runtime: Handle,
 }
@@ -174,12 +179,18 @@ impl Mempool {
             stopping: watch::Sender::new(false),
             order: watch::Sender::new(order),
             lookup,
+            checks: CheckQueue::new(Handle::current()),
             metrics,
             runtime: Handle::current(),
         });
         tokio::spawn(Self::flush(Arc::clone(&mempool)));
         tokio::spawn(Self::expire(Arc::clone(&mempool), limits.timeout));
         mempool
+    }
+
+    /// The queue in which this process checks the signatures of clients and of peers.
+    pub fn checks(&self) -> &Arc<CheckQueue> {
+        &self.checks
     }
 
     /// Submits one transaction.

@@ -1,5 +1,5 @@
-//! Checks the transactions of some requests: all signatures together, then each transaction or whole group
-//! against the state.
+//! Checks the transactions of some requests against the state, each alone or as a whole group. Their signatures
+//! have been verified before.
 //!
 //! BigchainDB reports a missing input or a double spend before an invalid signature, so the state is checked
 //! for transactions with invalid signatures too.
@@ -8,7 +8,6 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use cairn_ledger::{
     ids::OutputReference,
-    json::Strictness,
     refusal::{Refusal, Rule},
     rules::{self, View},
     transaction::{self, Admitted, Parsed, group},
@@ -17,7 +16,7 @@ use cairn_ledger::{
 use super::{
     AdmissionResult, FaultDetail, Items, Missing, RejectedTransaction, undecided::Undecided,
 };
-use cairn_mempool::{Mempool, Prerequisite};
+use cairn_mempool::{Mempool, Prerequisite, checks::Verdict};
 use cairn_query::{Checks, Query, StoreError};
 
 /// A transaction after the checks that need no state.
@@ -28,6 +27,19 @@ enum Item {
 }
 
 impl Item {
+    fn of(query: &Query, verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Signed(admitted) => Self::Signed(admitted),
+            Verdict::Unsigned(parsed) => Self::Unsigned(parsed),
+            Verdict::Unparsed(bytes, refusal) => {
+                let refusal = rules::refusal_of(&bytes, refusal, &query.electorate());
+                let fault = respelled(&bytes, &refusal);
+                let rejected = RejectedTransaction { id: None, refusal, fault, missing: None };
+                Self::Unparsed(Box::new(rejected))
+            }
+        }
+    }
+
     fn parsed(&self) -> Option<&Parsed> {
         match self {
             Self::Signed(admitted) => Some(admitted),
@@ -41,14 +53,14 @@ impl Item {
     }
 }
 
-/// The results of each request. The members of a whole group are all admitted, or none.
+/// The results of each request, from the verdicts on all their transactions. The members of a whole group are all admitted, or none.
 pub(super) fn examine(
     query: &Query,
     mempool: &Mempool,
     requests: &[Items],
+    verdicts: Vec<Verdict>,
 ) -> Result<Vec<Vec<AdmissionResult>>, StoreError> {
-    let bytes: Vec<_> = requests.iter().flat_map(Items::as_slice).cloned().collect();
-    let items = read(query, &bytes);
+    let items: Vec<_> = verdicts.into_iter().map(|verdict| Item::of(query, verdict)).collect();
     query.with_checks(items.iter().filter_map(Item::parsed), |view, checks| {
         let undecided = Undecided::new(mempool);
         let mut examination = Examination { query, view, checks, undecided };
@@ -59,24 +71,6 @@ pub(super) fn examine(
         });
         results.collect()
     })
-}
-
-fn read(query: &Query, all: &[Arc<[u8]>]) -> Vec<Item> {
-    let mut parsed = Vec::with_capacity(all.len());
-    let results = all.iter().zip(transaction::parse_all(all, Strictness::Strict));
-    let unparsed = results.map(|(bytes, result)| {
-        let refusal = result.map(|transaction| parsed.push(transaction)).err()?;
-        let refusal = rules::refusal_of(bytes, refusal, &query.electorate());
-        let fault = respelled(bytes, &refusal);
-        let rejected = RejectedTransaction { id: None, refusal, fault, missing: None };
-        Some(Item::Unparsed(Box::new(rejected)))
-    });
-    let unparsed: Vec<_> = unparsed.collect();
-    let mut verified = transaction::admit(parsed).into_iter().map(|result| match result {
-        Ok(admitted) => Item::Signed(Arc::new(admitted)),
-        Err(parsed) => Item::Unsigned(Box::new(parsed)),
-    });
-    unparsed.into_iter().filter_map(|item| item.or_else(|| verified.next())).collect()
 }
 
 struct Examination<'a, 'c, 'r> {

@@ -1,4 +1,4 @@
-//! Decides which requests are checked together.
+//! Decides which requests are queued together.
 //!
 //! Transactions that are checked together also leave in one batch, which each peer receives, verifies and
 //! acknowledges once. So a single transaction whose client waits for a block anyway may wait for others.
@@ -7,12 +7,14 @@
 use std::time::Duration;
 
 use cairn_mempool::Load;
-use tokio::time::{Instant, timeout_at};
+use tokio::{
+    sync::mpsc::Receiver,
+    time::{Instant, timeout_at},
+};
 
-use super::{AdmissionRequest, queue::RequestQueue};
+use super::AdmissionRequest;
 
-/// Requests are combined until they have this many transactions. Larger batches are not verified
-/// faster, and delay the first request.
+/// The wait ends at the latest with this many transactions.
 const TRANSACTIONS_MAX: usize = 512;
 
 /// The wait ends with one in so many of the transactions that were pending at the last block. A proposer
@@ -23,10 +25,10 @@ const PART_OF_PENDING: usize = 4;
 const PART_OF_LATENCY: u32 = 4;
 const WAIT_MAX: Duration = Duration::from_millis(10);
 
-/// The requests for one check. Those of one client are in the order of their arrival.
+/// The requests that are queued together, in the order of their arrival.
 pub(super) async fn gather(
     first: AdmissionRequest,
-    queue: &mut RequestQueue,
+    queue: &mut Receiver<AdmissionRequest>,
     load: Load,
 ) -> Vec<AdmissionRequest> {
     let until = Instant::now() + (load.latency / PART_OF_LATENCY).min(WAIT_MAX);
@@ -39,8 +41,8 @@ pub(super) async fn gather(
         requests.push(request);
         next = match may_wait {
             _ if transactions >= TRANSACTIONS_MAX => None,
-            true => timeout_at(until, queue.next()).await.ok().flatten(),
-            false => queue.try_next(),
+            true => timeout_at(until, queue.recv()).await.ok().flatten(),
+            false => queue.try_recv().ok(),
         };
     }
     requests
@@ -65,11 +67,10 @@ mod tests {
             (  12,  20, &[true; 3],           3,    0, "enough have come"),
             (  12,  20, &[true; 9],           9,    0, "all that are queued"),
             (  64,  20, &[true, false, true], 3,    0, "one of them must not wait"),
-            (9000,  20, &[true; 600],         512,  0, "a full check"),
+            (9000,  20, &[true; 600],         512,  0, "the most that wait"),
         ];
         for (pending, latency_ms, requests, count, waited_ms, why) in table {
-            let (sender, channel) = mpsc::channel(requests.len());
-            let mut queue = RequestQueue::new(channel);
+            let (sender, mut queue) = mpsc::channel(requests.len());
             for &may_wait in requests {
                 let (items, reply) = (Items::One([0].into()), oneshot::channel().0);
                 let request = AdmissionRequest { client: ClientId::Node, items, may_wait, reply };
@@ -77,7 +78,7 @@ mod tests {
             }
             let load = Load { pending, latency: Duration::from_millis(latency_ms) };
             let began = Instant::now();
-            let gathered = gather(queue.try_next().unwrap(), &mut queue, load).await;
+            let gathered = gather(queue.try_recv().unwrap(), &mut queue, load).await;
             assert_eq!((gathered.len(), began.elapsed().as_millis()), (count, waited_ms), "{why}");
         }
     }

@@ -1,47 +1,65 @@
 //! The requests that wait for their check, and the places of lists. Clients take turns at both.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use cairn_mempool::{ClientId, FairQueue, Turn, has_room};
+use cairn_mempool::{ClientId, FairQueue, Turn, checks::load_of, has_room};
 use parking_lot::Mutex;
-use tokio::sync::mpsc::Receiver;
 
-use super::AdmissionRequest;
+use super::{AdmissionRequest, ApiError};
 
-/// Maximum number of requests that are put in order. As many can wait in the channel.
-pub(super) const QUEUE_MAX: usize = 8192;
+/// Maximum number of requests that wait for their check.
+pub(super) const QUEUE_MAX: usize = 16_384;
 
 /// The limit of concurrent requests with more than one transaction.
 const LISTS_MAX: usize = 64;
 
-/// The requests of a channel, in the turns of their clients.
+/// When there are more suspects, all are forgotten.
+const SUSPECTS_MAX: usize = 4096;
+
+/// The waiting requests, in the turns of their clients.
+#[derive(Default)]
 pub(super) struct RequestQueue {
-    channel: Receiver<AdmissionRequest>,
     ordered: FairQueue<AdmissionRequest>,
+    load: usize,
+    /// The clients that have sent an invalid signature. Their signatures are verified apart from the others.
+    suspects: HashSet<ClientId>,
 }
 
 impl RequestQueue {
-    pub(super) fn new(channel: Receiver<AdmissionRequest>) -> Self {
-        Self { channel, ordered: FairQueue::default() }
-    }
-
-    /// Waits for a request; `None` when all senders are dropped. Nothing is lost if the call is cancelled.
-    pub(super) async fn next(&mut self) -> Option<AdmissionRequest> {
-        match self.try_next() {
-            None => self.channel.recv().await,
-            request => request,
-        }
-    }
-
-    /// The next request, if one waits.
-    pub(super) fn try_next(&mut self) -> Option<AdmissionRequest> {
-        while self.ordered.len() < QUEUE_MAX
-            && let Ok(request) = self.channel.try_recv()
-        {
+    /// Adds requests, and answers those for which there is no room.
+    pub(super) fn extend(&mut self, requests: Vec<AdmissionRequest>) {
+        for request in requests {
+            if self.ordered.len() >= QUEUE_MAX {
+                let _ = request.reply.send(Err(ApiError::Overloaded));
+                continue;
+            }
             let cost = request.items.as_slice().len();
+            self.load += load_of(request.items.as_slice());
             self.ordered.push(request.client, cost, Turn::default(), request);
         }
-        self.ordered.pop()
+    }
+
+    pub(super) fn load(&self) -> usize {
+        self.load
+    }
+
+    /// Removes requests until they have the load `room`. Returns those of suspects, and the others.
+    pub(super) fn take(&mut self, room: usize) -> (Vec<AdmissionRequest>, Vec<AdmissionRequest>) {
+        let (mut taken, before) = (Vec::new(), self.load);
+        while before - self.load < room
+            && let Some(request) = self.ordered.pop()
+        {
+            self.load -= load_of(request.items.as_slice());
+            taken.push(request);
+        }
+        taken.into_iter().partition(|request| self.suspects.contains(&request.client))
+    }
+
+    pub(super) fn suspect(&mut self, client: ClientId) {
+        if self.suspects.len() >= SUSPECTS_MAX {
+            self.suspects.clear();
+        }
+        self.suspects.insert(client);
     }
 }
 
@@ -76,24 +94,48 @@ impl Drop for ListPlace<'_> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::sync::{mpsc, oneshot};
+    use cairn_mempool::checks::CHECK_LOAD;
+    use tokio::sync::oneshot;
 
     use super::{super::Items, *};
 
     const GREEDY: ClientId = ClientId::Network(1);
     const POLITE: ClientId = ClientId::Network(2);
 
+    /// A queue with lists of these clients and lengths.
+    fn queue_of(lists: &[(ClientId, usize)]) -> RequestQueue {
+        let requests = lists.iter().map(|&(client, count)| {
+            let (items, reply) = (Items::List(vec![[0].into(); count]), oneshot::channel().0);
+            AdmissionRequest { client, items, may_wait: false, reply }
+        });
+        let mut queue = RequestQueue::default();
+        queue.extend(requests.collect());
+        queue
+    }
+
+    fn clients(requests: &[AdmissionRequest]) -> Vec<ClientId> {
+        requests.iter().map(|request| request.client).collect()
+    }
+
     #[test]
     fn a_single_transaction_is_checked_before_the_lists_of_another_client() {
-        let (sender, channel) = mpsc::channel(4);
-        for (client, count) in [(GREEDY, 9), (GREEDY, 9), (POLITE, 1)] {
-            let (items, reply) = (Items::List(vec![[0].into(); count]), oneshot::channel().0);
-            let request = AdmissionRequest { client, items, may_wait: false, reply };
-            assert!(sender.try_send(request).is_ok());
-        }
-        let mut queue = RequestQueue::new(channel);
-        let clients: Vec<_> = std::iter::from_fn(|| Some(queue.try_next()?.client)).collect();
-        assert_eq!(clients, [POLITE, GREEDY, GREEDY]);
+        let mut queue = queue_of(&[(GREEDY, 9), (GREEDY, 9), (POLITE, 1)]);
+        assert_eq!(clients(&queue.take(CHECK_LOAD).1), [POLITE, GREEDY, GREEDY]);
+    }
+
+    #[test]
+    fn a_check_takes_1024_queued_transactions() {
+        let mut queue = queue_of(&[(GREEDY, 64); 48]);
+        let lists: Vec<_> = (0..4).map(|_| queue.take(CHECK_LOAD).1.len()).collect();
+        assert_eq!((lists, queue.load()), (vec![16, 16, 16, 0], 0));
+    }
+
+    #[test]
+    fn a_client_that_has_sent_an_invalid_signature_is_checked_apart() {
+        let mut queue = queue_of(&[(GREEDY, 9), (POLITE, 1)]);
+        queue.suspect(GREEDY);
+        let (suspects, others) = queue.take(CHECK_LOAD);
+        assert_eq!((clients(&suspects), clients(&others)), (vec![GREEDY], vec![POLITE]));
     }
 
     #[test]

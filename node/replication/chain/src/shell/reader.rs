@@ -19,17 +19,13 @@ use tokio::{
 use super::{Event, Inbox};
 use crate::executor::{Prepared, prepare};
 use cairn_base::clock::Stopwatch;
-use cairn_mempool::Mempool;
+use cairn_mempool::{Mempool, checks::WORTH_A_THREAD};
 use cairn_order::{Order, Ordered, ReadError};
 use cairn_telemetry::metrics::Metrics;
 
 /// The maximum size of prepared transactions that are not decided yet. Further entries stay in the
 /// log.
 const AHEAD_BYTES_MAX: usize = 24 << 20;
-
-/// With this many bytes of transactions, another thread is started while one is busy. Fewer wait
-/// for the busy one, because it is cheaper to verify many signatures at once.
-pub(super) const WORTH_A_THREAD: usize = 256 << 10;
 
 /// The interval between attempts when the log cannot be read or the limit is reached. Usually a
 /// notification comes earlier.

@@ -1,25 +1,20 @@
-//! Checks the transactions of peers' batches ahead of the votes. Origins take turns, so that one that
-//! floods delays no other, and what a vote waits for comes first.
+//! Gives the batches of peers to the queue of signature checks, ahead of the votes. Origins take turns, so that
+//! one that floods delays no other, and what a vote waits for comes first.
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Weak},
 };
 
-use cairn_base::clock::Stopwatch;
 use cairn_consensus::direct::{BatchId, SignedBatch};
-use cairn_ledger::execution::candidates;
+use cairn_ledger::execution::Candidate;
+use cairn_mempool::checks::{CheckQueue, Finish, Lane, Source, Work};
 use cairn_mesh::Peer;
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
-use tokio::{
-    runtime::Handle,
-    sync::{OwnedSemaphorePermit, Semaphore},
-};
 
 use super::DirectEvent;
-use crate::shell::{Event, Inbox, reader::WORTH_A_THREAD};
+use crate::shell::{Event, Inbox};
 
 type Queue = VecDeque<Weak<SignedBatch>>;
 
@@ -47,9 +42,9 @@ impl Waiting {
         }
     }
 
-    fn is_worth_a_thread(&self) -> bool {
+    fn load(&self) -> usize {
         let all = self.first.iter().chain(self.of_origin.values().flatten());
-        all.filter_map(Weak::upgrade).map(|batch| batch.load()).sum::<usize>() >= WORTH_A_THREAD
+        all.filter_map(Weak::upgrade).map(|batch| batch.load()).sum()
     }
 
     fn next_in_turn(&mut self) -> Option<Weak<SignedBatch>> {
@@ -59,11 +54,10 @@ impl Waiting {
         queue.pop_front()
     }
 
-    /// The batches for one check. Several small ones go together, because it is cheaper to verify many
-    /// signatures at once.
-    fn take(&mut self) -> Vec<Arc<SignedBatch>> {
+    /// The batches for one check, until they have the load `room`.
+    fn take(&mut self, room: usize) -> Vec<Arc<SignedBatch>> {
         let (mut taken, mut load, is_urgent) = (Vec::new(), 0, !self.first.is_empty());
-        while load < WORTH_A_THREAD {
+        while load < room {
             let is_done = is_urgent && !taken.is_empty();
             let urgent = self.first.pop_front();
             let Some(next) = urgent.or_else(|| (!is_done).then(|| self.next_in_turn())?) else {
@@ -78,76 +72,60 @@ impl Waiting {
     }
 }
 
-/// The queue of the checks. While a check runs, another begins only if enough is waiting.
+/// The source of the peers' batches.
 pub(super) struct Checks {
     waiting: Mutex<Waiting>,
-    /// A permit for each core. They are taken and returned under the lock, so no batch is left without a thread.
-    threads: Arc<Semaphore>,
-    cores: usize,
+    queue: Arc<CheckQueue>,
     inbox: Inbox,
     metrics: Arc<Metrics>,
-    runtime: Handle,
 }
 
 impl Checks {
-    pub(super) fn new(inbox: Inbox, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads = Arc::new(Semaphore::new(cores));
-        Arc::new(Self { waiting: Mutex::default(), threads, cores, inbox, metrics, runtime })
+    pub(super) fn new(queue: Arc<CheckQueue>, inbox: Inbox, metrics: Arc<Metrics>) -> Arc<Self> {
+        let checks = Arc::new(Self { waiting: Mutex::default(), queue, inbox, metrics });
+        checks.queue.register(Lane::Peers, &checks);
+        checks
     }
 
-    pub(super) fn push(self: &Arc<Self>, batch: &Arc<SignedBatch>) {
-        let mut waiting = self.waiting.lock();
-        waiting.push(batch);
-        if (self.running() == 0 || waiting.is_worth_a_thread())
-            && let Ok(thread) = Arc::clone(&self.threads).try_acquire_owned()
-        {
-            drop(waiting);
-            let checks = Arc::clone(self);
-            self.runtime.spawn_blocking(move || checks.run(thread));
-        }
+    pub(super) fn push(&self, batch: &Arc<SignedBatch>) {
+        self.waiting.lock().push(batch);
+        self.queue.wake();
     }
 
     pub(super) fn move_to_front(&self, id: BatchId) {
         self.waiting.lock().move_to_front(id);
     }
-
-    fn running(&self) -> usize {
-        self.cores - self.threads.available_permits()
-    }
-
-    /// Checks batches until none is left, or the other threads suffice.
-    fn run(&self, thread: OwnedSemaphorePermit) {
-        while !self.inbox.is_closed() {
-            let mut waiting = self.waiting.lock();
-            let is_needed = self.running() == 1 || waiting.is_worth_a_thread();
-            let taken = if is_needed { waiting.take() } else { Vec::new() };
-            if taken.is_empty() {
-                return drop(thread);
-            }
-            drop(waiting);
-            // After a panic, which the hook has printed, the waiting batches still need this thread.
-            let _ =
-                catch_unwind(AssertUnwindSafe(|| check_now(&taken, &self.inbox, &self.metrics)));
-        }
-    }
 }
 
-fn check_now(batches: &[Arc<SignedBatch>], inbox: &Inbox, metrics: &Metrics) {
-    let watch = Stopwatch::start();
-    let all: Vec<_> = batches.iter().flat_map(|batch| batch.transactions()).cloned().collect();
-    let mut checked = candidates(&all, |_| None).into_iter();
-    metrics.checked("log", all.len(), watch.seconds());
-    let each = batches
-        .iter()
-        .map(|batch| (batch.id(), checked.by_ref().take(batch.transactions().len()).collect()));
-    inbox.put(Event::Direct(DirectEvent::Checked(each.collect()), None));
+impl Source for Checks {
+    fn load(&self) -> usize {
+        self.waiting.lock().load()
+    }
+
+    fn take(&self, room: usize) -> Vec<Work> {
+        let batches = self.waiting.lock().take(room);
+        if batches.is_empty() {
+            return Vec::new();
+        }
+        let texts = batches.iter().flat_map(|batch| batch.transactions()).cloned().collect();
+        let (inbox, metrics) = (self.inbox.clone(), Arc::clone(&self.metrics));
+        let finish: Finish = Box::new(move |verdicts, seconds| {
+            metrics.checked("log", verdicts.len(), seconds);
+            let mut checked = verdicts.into_iter().map(Candidate::from);
+            let each = batches.iter().map(|batch| {
+                (batch.id(), checked.by_ref().take(batch.transactions().len()).collect())
+            });
+            inbox.put(Event::Direct(DirectEvent::Checked(each.collect()), None));
+        });
+        vec![Work { texts, is_suspect: false, finish }]
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use cairn_consensus::direct::Origin;
     use cairn_ledger::ids::{ChainId, Height};
+    use cairn_mempool::checks::CHECK_LOAD;
     use cairn_store::testing::key;
 
     use super::*;
@@ -163,7 +141,8 @@ mod tests {
         batches.iter().for_each(|batch| waiting.push(batch));
         waiting.move_to_front(batches[4].id());
         batches.remove(1);
-        let order = std::iter::from_fn(|| waiting.take().pop()).map(|it| it.origin().sequence);
+        let order =
+            std::iter::from_fn(|| waiting.take(CHECK_LOAD).pop()).map(|it| it.origin().sequence);
         assert_eq!(order.collect::<Vec<_>>(), [4, 0, 5, 6, 2, 3], "1 has left the pool");
     }
 }

@@ -50,7 +50,7 @@ pub(in crate::shell) fn start(
     let Parts { mesh, order, metrics, .. } = parts;
     let (inbox, window) = (chain.host.inbox.clone(), Arc::<Window>::default());
     mesh.serve(Channel::Batches, Arc::new(BatchReceiver::new(parts.set().clone(), inbox.clone())));
-    let checks = Checks::new(inbox.clone(), metrics.clone(), runtime.clone());
+    let checks = Checks::new(Arc::clone(parts.mempool.checks()), inbox.clone(), metrics.clone());
     let mut tasks = Vec::new();
     let references = (!order.is_absent()).then(|| {
         let (references, own) = mpsc::channel(REFERENCES_MAX);
