@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use crate::{
     AccountsAt, AccountsSettings, NotIndexed,
     rows::{FORMAT, LastBlock},
+    source::postings,
     table::{FREE_BYTES_MIN, IndexError, Result, Table},
     writer::{LAST_BLOCK, add_block},
 };
@@ -159,8 +160,10 @@ impl Cursor {
         {
             return Ok(Some(full));
         }
-        match self.store.block_to_follow(height) {
-            Ok(block) => add_block(table, &block).map(|()| None),
+        // The store is read first, because its errors must not leave a part of a block in the table.
+        let block = self.store.block_to_follow(height);
+        match block.and_then(|block| Ok((postings(&*self.store, &block)?, block))) {
+            Ok((postings, block)) => add_block(table, &block.header, postings).map(|()| None),
             Err(error) => Ok(Some(error)),
         }
     }

@@ -7,8 +7,10 @@
 //! Read in this order:
 //!
 //! * `table`: sorted rows, the newest in memory; `rows`: their keys and values.
+//! * `names`: the numbers by which rows name keys and assets.
 //! * `series`: a value at any height. `roster`: a list at any height.
-//! * `posting`: a transaction's effect on each key. `writer` turns it into rows, and `reader` reads them.
+//! * `posting`: a transaction's effect on each key. `source` gets it from the store, `writer` turns it into rows, and
+//!   `reader` reads them.
 //! * `cursor`: the thread that opens the table and adds blocks.
 
 use std::{
@@ -26,11 +28,13 @@ use parking_lot::Mutex;
 
 pub mod csv;
 mod cursor;
+mod names;
 mod posting;
 mod reader;
 mod roster;
 mod rows;
 mod series;
+mod source;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -39,6 +39,10 @@ pub(crate) struct Posting {
     pub(crate) issuers: Vec<PublicKey>,
     /// The spent outputs, each with its signers.
     pub(crate) inputs: Vec<(Reference, Vec<PublicKey>)>,
+    /// For each of them, its shares if it is simple: the signature of one key spends it. The store has those.
+    pub(crate) simple_inputs: Vec<Option<Shares>>,
+    /// The indexes of the new outputs that are not simple, in ascending order. The index keeps their shares.
+    pub(crate) complex_outputs: Vec<u32>,
     /// The new outputs with their indexes, except a retired or locked one.
     pub(crate) outputs: Vec<(u32, Shares)>,
     pub(crate) escrows: Vec<Escrow>,
@@ -61,7 +65,8 @@ struct Part {
 }
 
 impl Posting {
-    /// `None` for elections, statements and declarations, whose outputs are not shares.
+    /// `None` for elections, statements and declarations, whose outputs are not shares. The caller sets
+    /// `simple_inputs` and `complex_outputs`.
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
         let (operation, terms) = (transaction.operation(), transaction.terms());
         if operation.makes_asset() && operation != Operation::Create
@@ -123,7 +128,7 @@ impl Posting {
         net
     }
 
-    /// The movement of each key whose balance changes. The caller sets `balance` and `home`.
+    /// The movement of each key whose balance changes. It lacks `balance` and `home`.
     pub(crate) fn movements(
         &self,
         spent: &[Shares],

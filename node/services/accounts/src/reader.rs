@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use cairn_api_types::accounts::{Amounts, Balance, Holding, Movement, OpenEscrow, Supply};
+use cairn_api_types::{
+    DecisionTime,
+    accounts::{Amounts, Balance, Holding, Movement, OpenEscrow, Supply},
+};
 use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 use cairn_store::StoreError;
 
 use crate::{
+    names::{name_of, number_of},
     roster::Roster,
-    rows::{Family, Owners, Totals, ordinal},
+    rows::{Account, Effect, Family, Owners, Posted, Totals, ordinal, place_of},
     series::Series,
     table::Table,
 };
@@ -54,8 +58,10 @@ impl AccountsAt {
 
     /// What a key has of an asset.
     pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<Amounts, StoreError> {
-        let series = Series(&self.table, Family::Balance.key(&(*owner, *asset)));
-        Ok(series.at::<(Amounts, u64)>(self.height)?.unwrap_or_default().0)
+        match (number_of(&self.table, &owner.0)?, number_of(&self.table, &asset.0)?) {
+            (Some(owner), Some(asset)) => self.amounts(owner, asset),
+            _ => Ok(Amounts::default()),
+        }
     }
 
     /// The same as a row of a list.
@@ -75,8 +81,13 @@ impl AccountsAt {
         from: u64,
         most: usize,
     ) -> Result<Listed<Balance>, StoreError> {
-        let assets = Roster(&self.table, Family::Assets.key(owner)).at(self.height, from, most)?;
-        assets.try_map(|asset_id| self.balance_row(owner, asset_id))
+        let Some(owner) = number_of(&self.table, &owner.0)? else { return Ok(Listed::empty()) };
+        let assets = Roster(&self.table, Family::Assets.key(&owner)).at(self.height, from, most)?;
+        assets.try_map(|asset: u64| {
+            let asset_id = TransactionId(name_of(&self.table, asset)?);
+            let home = self.totals(asset)?.and_then(|it| it.home);
+            Ok(Balance { asset_id, home, amounts: self.amounts(owner, asset)? })
+        })
     }
 
     /// The holders of an asset, the oldest first. Their amounts add up to the circulating shares.
@@ -86,12 +97,12 @@ impl AccountsAt {
         from: u64,
         most: usize,
     ) -> Result<Listed<Holding>, StoreError> {
+        let Some(asset) = number_of(&self.table, &asset.0)? else { return Ok(Listed::empty()) };
         let holders =
-            Roster(&self.table, Family::Holders.key(asset)).at(self.height, from, most)?;
+            Roster(&self.table, Family::Holders.key(&asset)).at(self.height, from, most)?;
         holders.try_map(|owners: Owners| {
-            let series = Series(&self.table, Family::Holding.key(&(*asset, owners.clone())));
-            let holding = series.at::<(i128, u64)>(self.height)?;
-            let (amount, _) = holding.ok_or_else(|| self.table.unusable("a holding is missing"))?;
+            let amount = self.holding(asset, &owners)?.filter(|it| *it > 0);
+            let amount = amount.ok_or_else(|| self.table.unusable("a holding is missing"))?;
             let Owners { keys: public_keys, signatures, receiver: escrow_receiver } = owners;
             Ok(Holding { public_keys, signatures, escrow_receiver, amount: amount.unsigned_abs() })
         })
@@ -99,7 +110,8 @@ impl AccountsAt {
 
     /// The sums of an asset; `None` if no asset with shares has this id.
     pub fn supply(&self, asset: &TransactionId) -> Result<Option<Supply>, StoreError> {
-        let totals = Series(&self.table, Family::Supply.key(asset)).at(self.height)?;
+        let Some(number) = number_of(&self.table, &asset.0)? else { return Ok(None) };
+        let totals = self.totals(number)?;
         Ok(totals.map(|Totals { issued, retired, moved_out, moved_in, home, holders }| {
             let [issued, retired, moved_out, moved_in] =
                 [issued, retired, moved_out, moved_in].map(i128::unsigned_abs);
@@ -137,23 +149,76 @@ impl AccountsAt {
             Some(from) => first = first.max(from),
             None => {}
         }
-        let key = |place: u64| Family::Movement.key(&(owner, place));
+        let table = &*self.table;
+        let Some(owner) = number_of(table, &owner.0)? else { return Ok(Listed::empty()) };
+        let key = |asset: u64, place: u64| Family::Movement.key(&((owner, asset), place));
+        let posted = |place: u64| table.required::<Posted>(&Family::Transaction.key(&place));
         // One more row is the start of the next part.
-        let rows = most.saturating_add(1);
-        let items: Vec<Movement> = match asset {
-            None => self.table.scan(key(first)..=key(last), newest_first, rows)?,
-            Some(asset) => {
-                let bound = |place| Family::MovementOfAsset.key(&((owner, asset), place));
-                let places = self.table.scan(bound(first)..=bound(last), newest_first, rows)?;
-                places
-                    .into_iter()
-                    .map(|it| self.table.required(&key(it)))
-                    .collect::<Result<_, _>>()?
+        let (rows, mut items) = (most.saturating_add(1), Vec::new());
+        if let Some(asset) = asset {
+            let Some(asset) = number_of(table, &asset.0)? else { return Ok(Listed::empty()) };
+            let keys = key(asset, first)..=key(asset, last);
+            for effect in table.scan::<Effect>(keys, newest_first, rows)? {
+                items.push(self.movement(&posted(effect.place)?, effect)?);
             }
-        };
+        } else {
+            let bound = |place: u64| Family::MovementOfKey.key(&(owner, place));
+            for place in table.scan::<u64>(bound(first)..=bound(last), newest_first, rows)? {
+                let posted = posted(place)?;
+                items.push(self.movement(&posted, table.required(&key(posted.asset, place))?)?);
+            }
+        }
         let mut listed = Listed { items, next: None };
         listed.truncate(most);
         Ok(listed)
+    }
+
+    /// A balance by the numbers of its key and asset. An earlier one is in the last movement up to that height.
+    fn amounts(&self, owner: u64, asset: u64) -> Result<Amounts, StoreError> {
+        let account: Account =
+            self.table.get(&Family::Account.key(&(owner, asset)))?.unwrap_or_default();
+        if account.since <= self.height {
+            return Ok(account.balance);
+        }
+        let key = |place: u64| Family::Movement.key(&((owner, asset), place));
+        let keys = key(0)..=key(ordinal(self.height.next(), 0) - 1);
+        let last = self.table.scan::<Effect>(keys, true, 1)?.pop();
+        Ok(last.map(|it| it.balance).unwrap_or_default())
+    }
+
+    fn totals(&self, asset: u64) -> Result<Option<Totals>, StoreError> {
+        Ok(Series(&self.table, Family::Supply.key(&asset)).at(self.height)?)
+    }
+
+    /// The holding of a sole owner follows from its balance.
+    fn holding(&self, asset: u64, owners: &Owners) -> Result<Option<i128>, StoreError> {
+        let Some(key) = owners.only_key().filter(|_| owners.signatures == 1) else {
+            let series = Series(&self.table, Family::Holding.key(&(asset, owners.clone())));
+            return Ok(series.at::<(i128, u64)>(self.height)?.map(|(amount, _)| amount));
+        };
+        let Some(owner) = number_of(&self.table, &key.0)? else { return Ok(None) };
+        let repeated = Series(&self.table, Family::Repeated.key(&(owner, asset)));
+        Ok(Some(self.amounts(owner, asset)?.own - repeated.at::<i128>(self.height)?.unwrap_or(0)))
+    }
+
+    fn movement(&self, posted: &Posted, effect: Effect) -> Result<Movement, StoreError> {
+        let Effect { place, kind, net, balance, retired, counterparties, counterparties_complete } =
+            effect;
+        let (height, index) = place_of(place);
+        let keys = counterparties.into_iter().map(|it| name_of(&self.table, it).map(PublicKey));
+        Ok(Movement {
+            transaction_id: posted.id,
+            asset_id: TransactionId(name_of(&self.table, posted.asset)?),
+            home: self.totals(posted.asset)?.and_then(|it| it.home),
+            decided: DecisionTime { height, index, time_ms: posted.time_ms },
+            kind,
+            net,
+            balance,
+            retired,
+            counterparties: keys.collect::<Result<Vec<_>, _>>()?,
+            counterparties_complete,
+            group: posted.group,
+        })
     }
 }
 
@@ -167,6 +232,10 @@ impl Listed<Movement> {
 }
 
 impl<T> Listed<T> {
+    fn empty() -> Self {
+        Self { items: Vec::new(), next: None }
+    }
+
     fn try_map<U>(
         self,
         convert: impl FnMut(T) -> Result<U, StoreError>,

@@ -8,7 +8,7 @@ use cairn_ledger::ids::Height;
 
 use crate::{
     reader::Listed,
-    rows::Row,
+    rows::{Row, encode},
     table::{Result, Table},
 };
 
@@ -28,8 +28,8 @@ impl Roster<'_> {
     /// Adds a member, and returns its number.
     pub(crate) fn enter(self, member: impl Row, height: Height) -> Result<u64> {
         let number: u64 = self.0.get(&self.1)?.unwrap_or(0);
-        self.0.put(self.key(MEMBERS, number), &(height, member));
-        self.0.put(self.1, &(number + 1));
+        self.0.put(&self.key(MEMBERS, number), &(height, member));
+        self.0.put(&self.1, &(number + 1));
         Ok(number)
     }
 
@@ -38,7 +38,7 @@ impl Roster<'_> {
             let key = self.key(level, number / FANOUT);
             let mut node: Node = self.0.get(&key)?.unwrap_or_default();
             node.push(((number % FANOUT) as u8, height));
-            self.0.put(key, &node);
+            self.0.put(&key, &node);
             if node.len() < FANOUT as usize {
                 break;
             }
@@ -84,6 +84,6 @@ impl Roster<'_> {
     }
 
     fn key(&self, level: u8, number: u64) -> Vec<u8> {
-        [&self.1[..], &[level], &number.to_be_bytes()].concat()
+        [&self.1[..], &[level], &encode(&number)].concat()
     }
 }

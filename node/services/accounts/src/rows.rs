@@ -1,8 +1,8 @@
 //! The keys and values of the index.
 
 use cairn_api_types::{
-    AssetHome, DecisionTime, Reference,
-    accounts::{Amounts, Movement, MovementKind, OpenEscrow},
+    AssetHome, Reference,
+    accounts::{Amounts, MovementKind, OpenEscrow},
 };
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
@@ -11,27 +11,40 @@ use cairn_ledger::{
 };
 
 /// The version of all keys and values, and of their meaning. An index with another version is rebuilt.
-pub(crate) const FORMAT: u8 = 2;
+pub(crate) const FORMAT: u8 = 3;
 
-/// The first byte of a key.
+/// The first byte of a key. Keys and assets are named by their numbers, except in the rows of escrows and in [`Owners`].
 #[derive(Clone, Copy)]
 pub(crate) enum Family {
     /// The one [`LastBlock`].
     LastBlock,
-    /// Output → [`Shares`].
+    /// The number that the next key or asset gets.
+    Count,
+    /// The bytes of a key or an asset → its number.
+    Number,
+    /// Number → those bytes.
+    Name,
+    /// An output that is not simple → [`Shares`].
     Output,
     /// Key and output → the number of an escrow in the key's roster.
     EscrowNumber,
-    /// Key and [`ordinal`] → [`Movement`].
+    /// [`ordinal`] → [`Posted`].
+    Transaction,
+    /// Key, asset and [`ordinal`] → [`Effect`]. These rows are also the earlier versions of a balance.
     Movement,
-    /// Key, asset and [`ordinal`] → that ordinal.
-    MovementOfAsset,
-    /// Key and asset → a series of [`Amounts`], with the number in the key's roster.
-    Balance,
-    /// Asset and [`Owners`] → a series of amounts, with the number in the asset's roster.
+    /// Key and [`ordinal`] → that ordinal.
+    MovementOfKey,
+    /// Key and asset → [`Account`].
+    Account,
+    /// Asset and [`Owners`] → a series of amounts, with the number in the asset's roster. Sole owners have none.
     Holding,
+    /// Key and asset → a series of the part of `own` whose conditions need several signatures of that one key. Only
+    /// imported ledgers have such conditions.
+    Repeated,
     /// Asset → a series of [`Totals`].
     Supply,
+    /// The key of a series and a height → an earlier version.
+    Version,
     /// Key → a roster of assets.
     Assets,
     /// Asset → a roster of [`Owners`].
@@ -41,6 +54,12 @@ pub(crate) enum Family {
 }
 
 impl Family {
+    /// Whether a row is of a family that the writer looks up for most transactions, and that is never scanned.
+    pub(crate) fn is_cached(key: &[u8]) -> bool {
+        let cached = [Self::Count, Self::Number, Self::Account, Self::Holding, Self::Supply];
+        cached.into_iter().any(|family| key.first() == Some(&(family as u8)))
+    }
+
     pub(crate) fn key(self, of: &impl Row) -> Vec<u8> {
         let mut writer = Writer::with_capacity(80);
         of.write(writer.u8(self as u8));
@@ -52,6 +71,11 @@ impl Family {
 pub(crate) fn ordinal(height: Height, index: u32) -> u64 {
     const _: () = assert!(BLOCK_TRANSACTIONS_MAX <= 1 << 16);
     height.0 << 16 | u64::from(index)
+}
+
+/// The height and the index of an [`ordinal`].
+pub(crate) fn place_of(ordinal: u64) -> (Height, u32) {
+    (Height(ordinal >> 16), (ordinal & 0xffff) as u32)
 }
 
 /// The last block that the index has.
@@ -74,6 +98,12 @@ pub(crate) struct Owners {
 }
 
 impl Owners {
+    /// The key, if there is only one and the output is not in escrow. The owner is *sole* if one signature is enough.
+    pub(crate) fn only_key(&self) -> Option<PublicKey> {
+        let [key] = self.keys[..] else { return None };
+        self.receiver.is_none().then_some(key)
+    }
+
     /// The sender and the receiver of an escrow.
     pub(crate) fn parties(&self) -> Option<[PublicKey; 2]> {
         let receiver = self.receiver?;
@@ -86,6 +116,40 @@ impl Owners {
 pub(crate) struct Shares {
     pub(crate) owners: Owners,
     pub(crate) amount: u64,
+}
+
+/// What a key has of an asset after the last block.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Account {
+    /// The block that changed `balance` last.
+    pub(crate) since: Height,
+    pub(crate) balance: Amounts,
+    /// The number of the asset in the key's roster.
+    pub(crate) in_assets: u64,
+    /// The key's holding as a sole owner.
+    pub(crate) sole: i128,
+    /// The number of that holding in the asset's roster.
+    pub(crate) in_holders: u64,
+}
+
+/// What the movements of one transaction have in common.
+pub(crate) struct Posted {
+    pub(crate) id: TransactionId,
+    pub(crate) asset: u64,
+    pub(crate) time_ms: u64,
+    pub(crate) group: Option<Hash>,
+}
+
+/// The rest of a movement.
+pub(crate) struct Effect {
+    /// The [`ordinal`] of its transaction.
+    pub(crate) place: u64,
+    pub(crate) kind: MovementKind,
+    pub(crate) net: Amounts,
+    pub(crate) balance: Amounts,
+    pub(crate) retired: u64,
+    pub(crate) counterparties: Vec<u64>,
+    pub(crate) counterparties_complete: bool,
 }
 
 /// The sums of an asset.
@@ -139,12 +203,10 @@ structs! {
     Totals { issued, retired, moved_out, moved_in, home, holders }
     Amounts { own, joint, escrow_in, escrow_out }
     Reference { transaction_id, output_index }
-    DecisionTime { height, index, time_ms }
     OpenEscrow { output, asset_id, home, amount, sender, receiver, until_ms }
-    Movement {
-        transaction_id, asset_id, home, decided, kind, net, balance, retired, counterparties,
-        counterparties_complete, group
-    }
+    Account { since, balance, in_assets, sole, in_holders }
+    Posted { id, asset, time_ms, group }
+    Effect { place, kind, net, balance, retired, counterparties, counterparties_complete }
 }
 
 /// Implements [`Row`] for integers, big-endian, so that keys sort by them.
@@ -161,7 +223,21 @@ macro_rules! integers {
     )*};
 }
 
-integers!(u8 u32 u64);
+integers!(u8 u32);
+
+/// A length, then the number without its leading zeros, so that keys are short and sort by it.
+impl Row for u64 {
+    fn write(&self, to: &mut Writer) {
+        let zeros = self.leading_zeros() as usize / 8;
+        to.u8((8 - zeros) as u8).raw(&self.to_be_bytes()[zeros..]);
+    }
+    fn read(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (length, mut bytes) = (usize::from(from.u8()?), [0; 8]);
+        let zeros = bytes.len().checked_sub(length).ok_or_else(|| from.malformed())?;
+        bytes[zeros..].copy_from_slice(from.raw(length)?);
+        Ok(Self::from_be_bytes(bytes))
+    }
+}
 
 /// Most sums are small or zero: a length, then the zigzag form without its leading zeros.
 impl Row for i128 {

@@ -1,10 +1,12 @@
 //! Sorted rows with one writer. The newest are in memory, until a flush adds all of them to an LSM tree in one
 //! atomic step. There is no journal: after a crash, the blocks since the last flush are read again.
+//!
+//! The rows that most transactions need stay in a cache after a flush, so that the writer seldom reads the tree.
 
 use std::{
     collections::BTreeMap,
     fmt::Display,
-    ops::RangeInclusive,
+    ops::{Bound, RangeInclusive},
     path::{Path, PathBuf},
     sync::{
         OnceLock,
@@ -19,14 +21,18 @@ use cairn_base::{
 use cairn_ledger::encoding::Reader;
 use cairn_store::{StoreError, sorted};
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Slice, config::PinningPolicy};
+use foldhash::HashMap;
 use parking_lot::RwLock;
 
-use crate::rows::{Row, encode};
+use crate::rows::{Family, Row, encode};
 
 const CACHE_BYTES: u64 = 8 << 20;
 
 /// The memory of new rows from which a flush is due.
 const FLUSH_BYTES: usize = 32 << 20;
+
+/// A flush empties the cache if it has more rows. A key with one asset needs two.
+const CACHED_ROWS_MAX: usize = 300_000;
 
 /// The memory of a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = 100;
@@ -58,17 +64,31 @@ impl From<IndexError> for StoreError {
 
 pub(crate) type Result<T> = std::result::Result<T, IndexError>;
 
+/// The value of a row in the cache.
+struct Cached {
+    value: Slice,
+    /// Whether the tree lacks it.
+    is_new: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Table {
     directory: Option<PathBuf>,
     /// The first flush creates it.
     tree: OnceLock<(Keyspace, Database)>,
-    recent: RwLock<BTreeMap<Vec<u8>, Slice>>,
+    /// The new rows of the families that are not cached.
+    recent: RwLock<BTreeMap<Slice, Slice>>,
+    /// See [`Family::is_cached`].
+    cache: RwLock<HashMap<Slice, Cached>>,
+    /// By how much both have grown since the last flush.
     recent_bytes: AtomicUsize,
     damage: OnceLock<String>,
     /// The number of rows that were requested.
     #[cfg(test)]
     pub(crate) reads: AtomicUsize,
+    /// The number of lookups that went to the tree.
+    #[cfg(test)]
+    pub(crate) tree_reads: AtomicUsize,
 }
 
 impl Table {
@@ -87,15 +107,26 @@ impl Table {
     }
 
     pub(crate) fn get<T: Row>(&self, key: &[u8]) -> Result<Option<T>> {
-        #[cfg(test)]
-        self.reads.fetch_add(1, Relaxed);
         // Memory comes first, so that a concurrent flush hides no row.
-        let recent = self.recent.read().get(key).cloned();
-        let value = match (recent, self.tree.get()) {
-            (None, Some((rows, _))) => rows.get(key).map_err(|it| self.failed("reading", it))?,
-            (recent, _) => recent,
+        let value = match self.in_memory(key) {
+            None => self.in_tree(key)?,
+            found => found,
         };
         value.map(|bytes| self.decode(&bytes)).transpose()
+    }
+
+    /// Like [`Self::get`], but a row of a cached family stays in memory. Only the writer calls it: another thread
+    /// could cache a value that has been replaced meanwhile.
+    pub(crate) fn get_and_cache<T: Row>(&self, key: &[u8]) -> Result<Option<T>> {
+        if let Some(value) = self.in_memory(key) {
+            return self.decode(&value).map(Some);
+        }
+        let Some(value) = self.in_tree(key)? else { return Ok(None) };
+        let row = self.decode(&value)?;
+        if Family::is_cached(key) {
+            self.insert(key, Cached { value, is_new: false });
+        }
+        Ok(Some(row))
     }
 
     /// A row to which another row refers.
@@ -115,25 +146,22 @@ impl Table {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
-        let mut found: BTreeMap<_, _> =
-            take(self.recent.read().range(keys.clone()), backwards, most)
+        let bounds = (Bound::Included(&keys.start()[..]), Bound::Included(&keys.end()[..]));
+        let mut found: BTreeMap<Slice, Slice> =
+            take(self.recent.read().range::<[u8], _>(bounds), backwards, most)
                 .map(|(key, value)| (key.clone(), value.clone()))
                 .collect();
         if let Some((rows, _)) = self.tree.get() {
             for row in take(rows.range(keys), backwards, most) {
                 let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
-                found.entry(key.to_vec()).or_insert(value);
+                found.entry(key).or_insert(value);
             }
         }
         take(found.values(), backwards, most).map(|bytes| self.decode(bytes)).collect()
     }
 
-    pub(crate) fn put(&self, key: Vec<u8>, value: &impl Row) {
-        let value = encode(value);
-        let bytes = key.capacity() + value.len() + ROW_OVERHEAD_BYTES;
-        if self.recent.write().insert(key, value.into()).is_none() {
-            self.recent_bytes.fetch_add(bytes, Relaxed);
-        }
+    pub(crate) fn put(&self, key: &[u8], value: &impl Row) {
+        self.insert(key, Cached { value: encode(value).into(), is_new: true });
     }
 
     pub(crate) fn needs_flush(&self) -> bool {
@@ -151,13 +179,26 @@ impl Table {
         database
             .persist(PersistMode::Buffer)
             .map_err(|it| sorted::failed("compacting", directory, it))?;
-        let recent =
-            self.recent.read().iter().map(|(key, it)| (key[..].into(), it.clone())).collect();
-        sorted::ingest(rows, recent).map_err(|it| self.failed("writing", it))?;
-        // The rows are freed after the lock is released.
+        sorted::ingest(rows, self.new_rows()).map_err(|it| self.failed("writing", it))?;
+        // The rows are freed after the locks are released.
         let _flushed = std::mem::take(&mut *self.recent.write());
+        let _evicted = {
+            let mut cache = self.cache.write();
+            cache.values_mut().for_each(|it| it.is_new = false);
+            (cache.len() > CACHED_ROWS_MAX).then(|| std::mem::take(&mut *cache))
+        };
         self.recent_bytes.store(0, Relaxed);
         Ok(())
+    }
+
+    /// The rows that the next flush writes.
+    pub(crate) fn new_rows(&self) -> Vec<(Slice, Slice)> {
+        let mut rows: Vec<_> =
+            self.recent.read().iter().map(|(key, it)| (key.clone(), it.clone())).collect();
+        let cache = self.cache.read();
+        let changed = cache.iter().filter(|(_, it)| it.is_new);
+        rows.extend(changed.map(|(key, it)| (key.clone(), it.value.clone())));
+        rows
     }
 
     /// Fails if any thread has found damage.
@@ -168,6 +209,33 @@ impl Table {
     /// Records that the index must be rebuilt.
     pub(crate) fn unusable(&self, why: impl Display) -> IndexError {
         IndexError::Unusable(self.damage.get_or_init(|| why.to_string()).clone())
+    }
+
+    fn in_memory(&self, key: &[u8]) -> Option<Slice> {
+        #[cfg(test)]
+        self.reads.fetch_add(1, Relaxed);
+        match Family::is_cached(key) {
+            true => self.cache.read().get(key).map(|it| it.value.clone()),
+            false => self.recent.read().get(key).cloned(),
+        }
+    }
+
+    fn in_tree(&self, key: &[u8]) -> Result<Option<Slice>> {
+        let Some((rows, _)) = self.tree.get() else { return Ok(None) };
+        #[cfg(test)]
+        self.tree_reads.fetch_add(1, Relaxed);
+        rows.get(key).map_err(|it| self.failed("reading", it))
+    }
+
+    fn insert(&self, key: &[u8], row: Cached) {
+        let bytes = key.len() + row.value.len() + ROW_OVERHEAD_BYTES;
+        let is_added = match Family::is_cached(key) {
+            true => self.cache.write().insert(key.into(), row).is_none(),
+            false => self.recent.write().insert(key.into(), row.value).is_none(),
+        };
+        if is_added {
+            self.recent_bytes.fetch_add(bytes, Relaxed);
+        }
     }
 
     fn open_tree(&self, directory: &Path) -> Result<&(Keyspace, Database)> {

@@ -162,6 +162,26 @@ async fn movements_name_their_kind_and_counterparties_and_change_is_none() {
     assert_eq!(found.collect::<Vec<_>>(), expected);
 }
 
+#[test]
+fn only_transfers_of_simple_outputs_without_terms_are_not_parsed() {
+    let (chain, owner) = (Chain::new(), Arc::new(key(1)));
+    let commit = |draft: Draft| {
+        let signed = chain.commit(draft.sign());
+        let block = chain.store.block_to_follow(chain.store.tip().0.height).unwrap();
+        (signed, source::outlines(&*chain.store, &block).unwrap()[0].is_plain)
+    };
+    let (made, create) = commit(Draft::create(&owner, Value::Null).to(&owner, 3));
+    let spend = |at, outputs: &[Share]| Draft {
+        outputs: outputs.to_vec(),
+        ..Draft::transfer(&owner, made.id, at)
+    };
+    let (split, payment) = commit(spend(made.output(0), &[share(&[1], 2), share(&[1], 1)]));
+    let (_, joint) = commit(spend(split.output(0), &[share(&[1, 2], 2)]));
+    let (_, retirement) =
+        commit(spend(split.output(1), &[share(&[1], 1)]).with(|it| it.retire = Some(0)));
+    assert_eq!([create, payment, joint, retirement], [false, true, false, false]);
+}
+
 #[tokio::test]
 async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
     let (chain, forger) = (Chain::new(), Arc::new(key(1)));
@@ -246,10 +266,7 @@ async fn an_index_of_another_branch_or_format_is_rebuilt() {
     let check = || remove_if_unusable(&chain.directory, &*chain.store).unwrap();
     assert_eq!(check(), None);
     let table = Table::open(Some(&chain.directory)).unwrap();
-    table.put(
-        LAST_BLOCK.to_vec(),
-        &LastBlock { format: FORMAT + 1, ..table.required(LAST_BLOCK).unwrap() },
-    );
+    table.put(LAST_BLOCK, &LastBlock { format: FORMAT + 1, ..table.required(LAST_BLOCK).unwrap() });
     table.flush().unwrap();
     drop(table);
     assert!(check().unwrap().contains("format"));
@@ -288,7 +305,8 @@ async fn a_read_that_meets_damage_fails_and_starts_a_rebuild() {
     let chain = Chain::new();
     let (asset, accounts) = (chain.give(7).id, chain.open());
     let now = chain.now(&accounts).await;
-    now.table.put(Family::Balance.key(&(public(1), asset)), &0_u8);
+    let number = |name: [u8; 32]| names::number_of(&now.table, &name).unwrap().unwrap();
+    now.table.put(&Family::Account.key(&(number(public(1).0), number(asset.0))), &0_u8);
     assert!(matches!(now.balance(&public(1), &asset), Err(StoreError::Unreachable(_))));
     drop(now);
     assert_eq!(chain.now(&accounts).await.balance(&public(1), &asset).unwrap().own, 7);

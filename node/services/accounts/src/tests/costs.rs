@@ -24,15 +24,25 @@ fn id(number: u64) -> TransactionId {
 fn add(accounts: &mut AccountsAt, posting: Posting) {
     accounts.height = accounts.height.next();
     let decided = DecisionTime { height: accounts.height, index: 0, time_ms: 0 };
-    post(&accounts.table, &Posting { id: id(accounts.height.0), ..posting }, decided).unwrap();
+    post(&accounts.table, Posting { id: id(accounts.height.0), ..posting }, decided).unwrap();
     if accounts.table.needs_flush() {
         accounts.table.flush().unwrap();
     }
 }
 
+fn shares(key: PublicKey, amount: u64) -> Shares {
+    Shares { owners: Owners { keys: vec![key], signatures: 1, receiver: None }, amount }
+}
+
+/// A transfer of one simple output, without its new outputs.
+fn spend(asset: TransactionId, spent: Shares) -> Posting {
+    let at = Reference { transaction_id: asset, output_index: 0 };
+    let inputs = vec![(at, spent.owners.keys.clone())];
+    Posting { asset, inputs, simple_inputs: vec![Some(spent)], ..Posting::default() }
+}
+
 fn issue(asset: TransactionId, outputs: u32) -> Posting {
-    let owners = Owners { keys: vec![OWNER], signatures: 1, receiver: None };
-    let outputs = (0..outputs).map(|index| (index, Shares { owners: owners.clone(), amount: 1 }));
+    let outputs = (0..outputs).map(|index| (index, shares(OWNER, 1)));
     Posting { asset, outputs: outputs.collect(), ..Posting::default() }
 }
 
@@ -43,19 +53,18 @@ fn the_rows_that_a_read_needs_do_not_grow_with_the_history() {
         add(&mut now, issue(id(1), 1));
         let asset = id(now.height.0 + 1);
         add(&mut now, issue(asset, 1));
-        let inputs = vec![(Reference { transaction_id: asset, output_index: 0 }, vec![OWNER])];
-        add(&mut now, Posting { asset, inputs, retired: 1, ..Posting::default() });
+        add(&mut now, Posting { retired: 1, ..spend(asset, shares(OWNER, 1)) });
     }
     let rows = || now.table.reads.swap(0, Ordering::Relaxed);
     for height in (2..3000).step_by(3) {
         let then = now.earlier(Height(height));
         rows();
         assert_eq!(then.balance(&OWNER, &id(1)).unwrap().own, i128::from(height / 3 + 1));
-        assert!(rows() <= 2);
+        assert!(rows() <= 4);
         let balances = then.balances(&OWNER, 0, 100).unwrap().items;
         assert_eq!(balances.iter().map(|it| it.asset_id).collect::<Vec<_>>(), [id(1), id(height)]);
-        // Each of the two also reads its home.
-        assert!(rows() <= 14 + 2 * 2);
+        // Each of the two also reads its id and its home.
+        assert!(rows() <= 15 + 2 * 3);
         then.movements(&MovementRange {
             asset: Some(id(1)),
             opening: Height(height / 2),
@@ -63,8 +72,46 @@ fn the_rows_that_a_read_needs_do_not_grow_with_the_history() {
             ..all_of(OWNER)
         })
         .unwrap();
-        assert!(rows() <= 8);
+        assert!(rows() <= 2 + 4 * 5);
     }
+}
+
+#[test]
+fn a_payment_among_known_keys_writes_few_bytes_and_does_not_read_the_tree() {
+    const KEYS: u64 = 300;
+    let (chain, asset, owner) = (Chain::new(), id(1), |number: u64| PublicKey(id(1000 + number).0));
+    let table = Arc::new(Table::open(Some(&chain.directory)).unwrap());
+    let mut now = AccountsAt { table, height: Height(0) };
+    let outputs = (0..).zip((0..KEYS).map(|it| shares(owner(it), 1_000_000))).collect();
+    add(&mut now, Posting { asset, outputs, ..Posting::default() });
+    now.table.flush().unwrap();
+    for payer in 0..KEYS {
+        let (payer, payee) = (owner(payer), owner((payer + 1) % KEYS));
+        let outputs = vec![(0, shares(payee, 700)), (1, shares(payer, 300))];
+        add(&mut now, Posting { outputs, ..spend(asset, shares(payer, 1000)) });
+    }
+    assert_eq!(now.table.tree_reads.load(Ordering::Relaxed), 0);
+    let rows = now.table.new_rows();
+    let bytes: usize = rows.iter().map(|(key, value)| key.len() + value.len()).sum();
+    assert_eq!(rows.len(), 6 * KEYS as usize, "five for each payment, and one for each key");
+    assert!(bytes <= 200 * KEYS as usize, "{bytes}");
+    assert_eq!(now.earlier(Height(2)).balance(&owner(1), &asset).unwrap().own, 1_000_700);
+}
+
+#[test]
+fn a_condition_that_repeats_one_key_is_a_holder_of_its_own() {
+    let mut now = AccountsAt { table: Arc::default(), height: Height(0) };
+    add(&mut now, issue(id(1), 3));
+    let mut twice = shares(OWNER, 1);
+    twice.owners.signatures = 2;
+    let (outputs, complex_outputs) = (vec![(0, twice)], vec![0]);
+    add(&mut now, Posting { outputs, complex_outputs, ..spend(id(1), shares(OWNER, 1)) });
+    let holders = |height| -> Vec<_> {
+        let listed = now.earlier(Height(height)).holders(&id(1), 0, 10).unwrap();
+        listed.items.iter().map(|it| (it.signatures, it.amount)).collect()
+    };
+    assert_eq!(holders(1), [(1, 3)]);
+    assert_eq!(holders(2), [(1, 2), (2, 1)]);
 }
 
 #[test]
@@ -74,13 +121,13 @@ fn figures() {
     let chain = Chain::new();
     let open = || Arc::new(Table::open(Some(&chain.directory)).unwrap());
     let mut now = AccountsAt { table: open(), height: Height(0) };
-    let assets = Family::Assets.key(&OWNER);
+    let assets = Family::Assets.key(&names::assign(&now.table, &OWNER.0).unwrap());
     for block in 1..=MILLION / 10 {
         add(&mut now, issue(id(1), 10));
         // Of a former asset, a list of balances reads only the roster.
         for former in 0..10 {
             let roster = || Roster(&now.table, assets.clone());
-            let number = roster().enter(id(MILLION + 10 * block + former), now.height).unwrap();
+            let number = roster().enter(MILLION + 10 * block + former, now.height).unwrap();
             roster().leave(number, now.height).unwrap();
         }
         if block % 1010 == 0 {
