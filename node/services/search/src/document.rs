@@ -14,7 +14,7 @@ use cairn_query::{
     origin::{origin_of, terms_in},
 };
 
-use super::{Collection, text::Wanted};
+use super::{Collection, skim::skim, text::Wanted};
 
 /// The first part of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -41,7 +41,16 @@ impl<'a> Transaction<'a> {
     /// Parses a committed transaction. `None` if it is not a transaction, which cannot happen in a
     /// valid block. Such bytes have no words and no fields.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
-        let mut value = json::parse(bytes, Strictness::Lenient).ok()?;
+        Self::of(json::parse(bytes, Strictness::Lenient).ok()?, bytes)
+    }
+
+    /// Like [`Self::read`], but faster, because a document needs neither the outputs nor the inputs of a transfer.
+    /// [`Self::outputs`] and [`Self::is_owner`] must not be used.
+    pub(super) fn read_to_index(bytes: &'a [u8]) -> Option<Self> {
+        skim(bytes).map_or_else(|| Self::read(bytes), |value| Self::of(value, bytes))
+    }
+
+    fn of(mut value: Value<'a>, bytes: &'a [u8]) -> Option<Self> {
         if let Some(metadata) = member_mut(&mut value, "metadata") {
             remove_salt(metadata);
             empty_envelopes(metadata);

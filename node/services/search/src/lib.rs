@@ -26,6 +26,7 @@ mod label;
 mod naive;
 mod order;
 mod select;
+mod skim;
 mod text;
 mod walk;
 mod words;

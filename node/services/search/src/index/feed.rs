@@ -1,10 +1,11 @@
 //! The indexing thread. It opens the index, adds the stored blocks, and rebuilds the index when it
 //! is damaged. Commits of blocks never wait for it.
 
+mod assets;
 mod purge;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashSet,
     io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
@@ -12,22 +13,20 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::AssetOrigin;
 use cairn_base::{backoff::Backoff, clock::Stopwatch, files::is_full};
 use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
-    ids::{Height, TransactionId},
+    ids::Height,
     json::{self, Strictness},
 };
-use cairn_query::origin::first_transaction;
 use cairn_store::{StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 use tantivy::{TantivyError, directory::error::OpenWriteError};
 use tokio::runtime::Runtime;
 
-use self::purge::PURGE_POLL;
 pub(super) use self::purge::PurgeRequests;
+use self::{assets::KeptAssets, purge::PURGE_POLL};
 use super::{
     Asked, IndexState, Snapshot,
     columns::Columns,
@@ -47,8 +46,6 @@ const STORE_PAUSE: Duration = Duration::from_millis(250);
 /// While the index is rebuilt, this much disk space stays free for blocks, or a tenth of a small
 /// disk.
 const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
-/// Maximum number of cached assets. Their data is needed for their transfers.
-const ASSETS_KEPT: usize = 512;
 
 /// The greatest nice value of merges. An erasure waits for them; other merges only follow the indexing.
 const MERGE_NICE: i32 = 3;
@@ -121,14 +118,6 @@ impl FeedError {
     }
 }
 
-/// What the later transactions of an asset need of its CREATE.
-#[derive(Clone)]
-struct KeptAsset {
-    /// The data as JSON text. A voucher has none.
-    data: Option<Arc<[u8]>>,
-    origin: AssetOrigin,
-}
-
 pub(super) struct Feed {
     state: Arc<IndexState>,
     store: Arc<dyn StoreReader>,
@@ -143,8 +132,7 @@ pub(super) struct Feed {
     useless: Option<String>,
     /// The errors that were logged since the last recovery. Each is logged once.
     logged: HashSet<String>,
-    /// Cache: the assets that were transferred recently.
-    assets: HashMap<TransactionId, KeptAsset>,
+    assets: KeptAssets,
     /// The last block of the last commit; documents and bytes that were added since.
     committed: Height,
     documents: usize,
@@ -173,7 +161,7 @@ impl Feed {
             failures: 0,
             useless: None,
             logged: HashSet::new(),
-            assets: HashMap::new(),
+            assets: KeptAssets::default(),
             committed: Height(0),
             documents: 0,
             bytes: 0,
@@ -424,29 +412,12 @@ impl Feed {
         bytes: &[u8],
         known: (&mut Paths, &mut Columns),
     ) -> Result<Option<FieldValues>, StoreError> {
-        let Some(transaction) = Transaction::read(bytes) else { return Ok(None) };
-        let kept = if transaction.makes() { None } else { self.asset_of(&transaction)? };
+        let Some(transaction) = Transaction::read_to_index(bytes) else { return Ok(None) };
+        let kept =
+            if transaction.makes() { None } else { self.assets.of(&transaction, &*self.store)? };
         let (data, origin) = kept.map_or((None, None), |kept| (kept.data, Some(kept.origin)));
         let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
         Ok(Some(self.state.fields.document(place, &transaction, (data, origin), known)))
-    }
-
-    /// The asset of a transfer or a further issue. Its whole CREATE is not cached, because that may have
-    /// hundreds of outputs.
-    fn asset_of(&mut self, transfer: &Transaction<'_>) -> Result<Option<KeptAsset>, StoreError> {
-        let Some(asset) = transfer.asset() else { return Ok(None) };
-        if let Some(kept) = self.assets.get(&asset) {
-            return Ok(Some(kept.clone()));
-        }
-        let Some(place) = first_transaction(&*self.store, &asset)? else { return Ok(None) };
-        let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
-        let Some(made) = Transaction::read(&bytes) else { return Ok(None) };
-        if self.assets.len() >= ASSETS_KEPT {
-            self.assets.clear();
-        }
-        let kept = KeptAsset { data: made.data_text(), origin: made.origin(None) };
-        self.assets.insert(asset, kept.clone());
-        Ok(Some(kept))
     }
 
     /// Commits the added documents together with the watermark, and makes them searchable.
