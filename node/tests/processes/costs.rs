@@ -1,11 +1,16 @@
-//! Disk writes of a block. They are counted, because times depend on the machine.
+//! Disk writes of a block, and the bytes of a transfer. They are counted, because times depend on the machine.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
-use cairn_ledger::signature::SigningKey;
+use cairn_base::clock::random;
+use cairn_ledger::{
+    ids::OutputReference,
+    signature::SigningKey,
+    transaction::build::{self, Share, Spend},
+};
 
 use super::{
-    client::{Client, asset},
+    client::{Client, asset, id_of},
     federation::{Federation, Node, until},
 };
 
@@ -17,9 +22,13 @@ const CLASSES: [&str; 3] = ["raft", "journal", "blocks"];
 
 /// The number of fdatasync calls for a class of files since the start.
 fn syncs(node: &Node, class: &str) -> u64 {
+    metric(node, &format!("cairn_fsync_seconds_count{{class=\"{class}\"}}"))
+}
+
+fn metric(node: &Node, series: &str) -> u64 {
     let (_, page) = node.asks(node.admin, "/metrics").unwrap();
-    let name = format!("cairn_fsync_seconds_count{{class=\"{class}\"}} ");
-    page.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
+    let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    value.unwrap().parse().unwrap()
 }
 
 /// Bytes that the process passed to the kernel, read once it is idle: log files are preallocated.
@@ -72,4 +81,100 @@ fn a_block_is_synced_three_times_and_written_twice() {
     // The measured value is 2.52; the limits are a tenth around it.
     assert!((2.3..2.8).contains(&times), "each byte was written {times:.2} times");
     assert!(node.stop().success());
+}
+
+/// As in the workload W3 of `cairn-bench`: 200 outputs to a CREATE, 1,000 keys, and each output moves twice.
+const CREATES: usize = 10;
+const OUTPUTS_EACH: usize = 200;
+const KEYS: usize = 1000;
+const MOVES: usize = 2;
+/// Transfers in a request, so that each validator gets as many.
+const TRANSFERS_EACH: usize = 250;
+
+/// The CREATEs, and then the transfers of each move. A transfer has about 1,100 bytes.
+fn creates_and_moves() -> (Vec<Vec<u8>>, Vec<Vec<Vec<u8>>>) {
+    let keys: Vec<_> = (0..KEYS).map(|_| SigningKey::from_seed(random())).collect();
+    let share = |number: usize| Share::to(keys[number % KEYS].public(), 1);
+    let create = |number: usize| {
+        let shares: Vec<_> =
+            (0..OUTPUTS_EACH).map(|at| share(number * OUTPUTS_EACH + at)).collect();
+        build::create(&format!(r#"{{"number":{number}}}"#), "null", &shares, &keys[0]).unwrap()
+    };
+    let creates: Vec<_> = (0..CREATES).map(create).collect();
+    let assets: Vec<_> = creates.iter().map(|it| id_of(it)).collect();
+    let mut moves = vec![Vec::new(); MOVES];
+    for number in 0..CREATES * OUTPUTS_EACH {
+        let (created, index) = (number % CREATES, number / CREATES);
+        let asset = assets[created];
+        let mut output = OutputReference { transaction: asset, index: index as u32 };
+        for (turn, transfers) in moves.iter_mut().enumerate() {
+            let owner = created * OUTPUTS_EACH + index + turn;
+            let key = &keys[owner % KEYS];
+            let note = format!(r#"{{"note":" {}"}}"#, hex::encode(random::<119>()));
+            let spends = [Spend::of(key.public(), output)];
+            let made = build::transfer(asset, &note, &spends, &[share(owner + 1)], &[key]).unwrap();
+            output = OutputReference { transaction: id_of(&made), index: 0 };
+            transfers.push(made);
+        }
+    }
+    (creates, moves)
+}
+
+/// Commits at all validators in turn, and waits until each has the blocks in its search index.
+fn commit_and_index(federation: &Federation, transactions: &[Vec<u8>], each: usize) {
+    let (client, nodes) = (Client::new(), &federation.nodes);
+    for (many, node) in transactions.chunks(each).zip(nodes.iter().cycle()) {
+        let answer = until("a request is answered", || client.commit_many(node.api, many));
+        assert!(!answer.contains("refused"), "{answer}");
+    }
+    let last = id_of(transactions.last().unwrap());
+    for node in nodes {
+        until("the search index has all blocks", || {
+            node.has(&last).then_some(())?;
+            node.asks(node.api, "/api/v1/assets?search=nothing")?;
+            (metric(node, "cairn_search_height") == metric(node, "cairn_height")).then_some(())
+        });
+    }
+}
+
+/// The bytes of a file or a directory, without the sectors of zeros that are written in advance.
+fn kept_bytes(path: &Path) -> usize {
+    if path.is_dir() {
+        return fs::read_dir(path).unwrap().map(|it| kept_bytes(&it.unwrap().path())).sum();
+    }
+    let bytes = fs::read(path).unwrap();
+    bytes.chunks(512).filter(|it| it.iter().any(|byte| *byte != 0)).map(<[u8]>::len).sum()
+}
+
+/// Stops all validators, which writes their indexes, and returns what the first one keeps. The journal and the
+/// ordered log are left out, because they do not grow with the ledger.
+fn stop_and_count(federation: &mut Federation) -> usize {
+    for node in &mut federation.nodes {
+        assert!(node.stop().success());
+    }
+    let data = federation.nodes[0].data();
+    kept_bytes(&data) - kept_bytes(&data.join("journal")) - kept_bytes(&data.join("raft"))
+}
+
+#[test]
+fn a_validator_keeps_at_most_850_bytes_of_a_transfer_and_sends_at_most_450() {
+    let (creates, moves) = creates_and_moves();
+    assert!((1050..1150).contains(&moves[0][0].len()), "{} bytes", moves[0][0].len());
+    let mut federation = Federation::start("transfer-bytes", 4);
+    commit_and_index(&federation, &creates, CREATES);
+    let kept_before = stop_and_count(&mut federation);
+    federation.start_all();
+    federation.each_commits();
+
+    let sent_by_all = |nodes: &[Node]| -> u64 {
+        nodes.iter().map(|node| metric(node, "cairn_mesh_sent_bytes_total")).sum()
+    };
+    let sent_before = sent_by_all(&federation.nodes);
+    for transfers in &moves {
+        commit_and_index(&federation, transfers, TRANSFERS_EACH);
+    }
+    let transfers = CREATES * OUTPUTS_EACH * MOVES;
+    let sent = (sent_by_all(&federation.nodes) - sent_before) as usize / 4 / transfers;
+    let kept = (stop_and_count(&mut federation) - kept_before) / transfers;
+    assert!(kept <= 850 && sent <= 450, "{kept} bytes were kept, and {sent} sent");
 }
