@@ -64,7 +64,7 @@ pub(crate) struct Holding {
 /// A text that is part of every transaction: it makes the transactions of different runs, and of
 /// different parts of one run, different.
 #[derive(Clone)]
-pub(crate) struct Label(String);
+pub(crate) struct Label(pub(crate) String);
 
 impl Label {
     /// A label that has not been used before.
@@ -242,12 +242,13 @@ fn key(index: usize) -> &'static SigningKey {
 }
 
 fn make_keys(count: u32) -> Vec<SigningKey> {
-    let make = |index: usize| {
-        let mut seed = [3; 32];
-        seed[..8].copy_from_slice(&(index as u64).to_be_bytes());
-        SigningKey::from_seed(seed)
-    };
-    (0..count as usize).map(make).collect()
+    (0..count as usize).map(make_key).collect()
+}
+
+pub(crate) fn make_key(index: usize) -> SigningKey {
+    let mut seed = [3; 32];
+    seed[..8].copy_from_slice(&(index as u64).to_be_bytes());
+    SigningKey::from_seed(seed)
 }
 
 pub(crate) fn signed(bytes: Vec<u8>) -> Signed {

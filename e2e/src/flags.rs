@@ -16,6 +16,7 @@ Workloads:
   W1  CREATEs                    W4  W3 with 1 % spent twice and 1 % badly signed
   W2  half CREATE, half TRANSFER W5  TRANSFERs of four inputs, four signatures
   W3  TRANSFERs                  W6  one asset that is transferred again and again
+  W7  payments with change among 100000 keys; with --transactions also reads of balances
 
 Cases of --links (a MEMBER is a number from 0, leader for the leader of the log, or follower for the
 next validator; with --order direct they are 0 and 1):
@@ -35,10 +36,12 @@ Examples:
   cairn-bench --workload W3,W5 --per-request 100 --loads '' --live-outputs 1000000
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --against ./old --against-defaults --search one --order direct
+  cairn-bench --against ./old --transactions 250000 --workload W3,W7 --per-request 100 --loads ''
   cairn-bench --memory 5000,100000
   cairn-bench --shards 1,2,4 --rounds 3             as root
   cairn-bench --erase 1000000
   cairn-bench --prune 2000000 --validators 2
+  cairn-bench --prune 2000000 --validators 1 --against ./old
   cairn-bench --restore 5000000 --pd 127.0.0.1:23790
   cairn-bench --signers 1 --per-request 100         one key signs everything
   cairn-bench --grow validators,payload --workload ''
@@ -96,6 +99,11 @@ pub(crate) struct Flags {
     /// Approximate length of a window in seconds [default: 5; 1 with --smoke, 8 with --full, 10 with --shards].
     #[arg(long)]
     seconds: Option<f64>,
+    /// Measures nothing but windows of so many transactions, each in a new federation and until its indexes
+    /// have caught up: processor time, threads, bytes and receipts. Prints a line of JSON for each window.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(100..=2_000_000))]
+    #[arg(conflicts_with_all = ["seconds", "minutes", "against_defaults", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune", "shards", "restore"])]
+    pub(crate) transactions: Option<u32>,
     /// No window is started after this many minutes [default: 2 with --smoke, 30 otherwise].
     #[arg(long)]
     minutes: Option<f64>,
@@ -109,7 +117,7 @@ pub(crate) struct Flags {
     /// snapshot, and by executing all blocks.
     #[arg(long, value_name = "OUTPUTS")]
     pub(crate) join: Option<usize>,
-    /// Outputs of each CREATE of that ledger.
+    /// Outputs of each CREATE of that ledger, or of the ledger of --memory.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=200))]
     pub(crate) outputs_each: u8,
     /// Measures nothing but these cases of bad links or members, each against the same federation
@@ -127,8 +135,10 @@ pub(crate) struct Flags {
     #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "prune"])]
     pub(crate) erase: Option<usize>,
     /// Measures nothing but the disks of a pruning and a full validator after so many transfers of 10000 assets.
+    /// With --against, the first keeps its history in a backup, the second is of the other program, and the
+    /// output is JSON.
     #[arg(long, value_name = "TRANSFERS")]
-    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report"])]
+    #[arg(conflicts_with_all = ["against_defaults", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report"])]
     pub(crate) prune: Option<usize>,
     /// Measures nothing but the transfers of so many shards, without and with 5 % moves. Control groups hold each
     /// shard to the same share of the processor.
@@ -460,7 +470,7 @@ mod tests {
         #[rustfmt::skip]
         let table: [(&[&str], &str); 28] = [
             (&["--validators", "129"],        "between 1 and 128"),
-            (&["--workload", "W7"],           "W7"),
+            (&["--workload", "W8"],           "W8"),
             (&["--per-request", "0"],         "between 1 and 1000"),
             (&["--per-request", "ten"],       "invalid digit"),
             (&["--loads", "150"],             "between 1 and 100"),

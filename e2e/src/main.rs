@@ -5,16 +5,19 @@
 //! from the first block to the last.
 //!
 //! Read next: `suite` (all measurements of one federation), `window` (one measurement), `workload`
-//! (what is sent), `probe` (whether a measurement was disturbed), `links` (bad links and members).
+//! (what is sent), `probe` (whether a measurement was disturbed), `links` (bad links and members),
+//! `aims` (windows with all the work that they cause).
 
 use std::{path::Path, process::ExitCode, time::Duration};
 
 use anyhow::{Context, bail};
 use clap::{CommandFactory as _, Parser as _, error::ErrorKind};
 
+mod aims;
 mod check;
 mod clock;
 mod corpus;
+mod disk;
 mod erasing;
 mod faults;
 mod federation;
@@ -30,6 +33,7 @@ mod machine;
 mod memory;
 mod observers;
 mod pairing;
+mod payments;
 mod peers;
 mod plot;
 mod probe;
@@ -95,7 +99,16 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
             return erasing::measure(flags, &plan, &data, ledger).await.map(|()| None);
         }
         if let Some(transfers) = flags.prune {
-            return pruning::measure(flags, &plan, &data, transfers).await.map(|()| None);
+            let measured = match flags.against.as_deref() {
+                Some(other) => {
+                    pruning::measure_against(flags, &plan, &data, (transfers, other)).await
+                }
+                None => pruning::measure(flags, &plan, &data, transfers).await,
+            };
+            return measured.map(|()| None);
+        }
+        if let Some(transactions) = flags.transactions {
+            return aims::measure(flags, &plan, &data, transactions as usize).await.map(|()| None);
         }
         if !flags.shards.is_empty() {
             return shards::measure(flags, &plan, &data).await.map(|()| None);

@@ -18,7 +18,7 @@ use crate::{
 /// The idle time before a measurement, in which a validator returns free pages.
 const REST: Duration = Duration::from_secs(6);
 
-/// How many transactions are signed and held in memory at a time.
+/// How many outputs are signed and held in memory at a time.
 const SIGNED_AT_ONCE: usize = 100_000;
 
 /// The greatest figures among the validators.
@@ -40,11 +40,15 @@ pub(crate) async fn measure(flags: &Flags, plan: Plan, data: &Path) -> anyhow::R
     let federation = suite.start(&flags.cairn, &kinds).await?;
     let (mut sizes, mut committed) = (flags.memory.clone(), 0);
     sizes.sort_unstable();
+    let each = usize::from(flags.outputs_each);
     let mut rows = vec![Memory::of(&federation, 0)?];
     for size in sizes {
         while committed < size {
-            let made =
-                corpus::creates(&Label::next(), SIGNED_AT_ONCE.min(size - committed), payload);
+            let (label, count) = (Label::next(), (SIGNED_AT_ONCE / each).min(size - committed));
+            let made = match each {
+                1 => corpus::creates(&label, count, payload),
+                _ => corpus::outputs(&label, count * each, each),
+            };
             committed += made.len();
             fill(&federation.addresses(), made, per_request).await?;
         }
@@ -53,7 +57,7 @@ pub(crate) async fn measure(flags: &Flags, plan: Plan, data: &Path) -> anyhow::R
         rows.push(Memory::of(&federation, size)?);
     }
     if flags.output == Output::Json {
-        println!("{}", serde_json::json!({ "memory": rows }));
+        println!("{}", serde_json::json!({ "memory": rows, "outputs_each": each }));
     } else {
         println!("transactions  resident  anonymous  peak  (MiB, the largest validator)");
         for Memory { transactions, resident_mib, anonymous_mib, peak_mib } in rows {

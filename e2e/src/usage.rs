@@ -119,6 +119,74 @@ impl ThreadUsage {
     }
 }
 
+/// What processes have used since a start. It keeps the last counters of threads and processes that have ended.
+pub(crate) struct Meter {
+    processes: Vec<Pid>,
+    /// The ticks and the written bytes of each process.
+    first: Vec<[u64; 2]>,
+    last: Vec<[u64; 2]>,
+    first_threads: ThreadUsage,
+    last_threads: ThreadUsage,
+}
+
+impl Meter {
+    pub(crate) fn start(processes: &[Pid]) -> Self {
+        let first: Vec<_> = processes.iter().map(Self::counters).collect();
+        Self {
+            processes: processes.to_vec(),
+            last: first.clone(),
+            first,
+            first_threads: ThreadUsage::now(processes),
+            last_threads: ThreadUsage::now(processes),
+        }
+    }
+
+    /// Reads the counters of what still runs.
+    pub(crate) fn update(&mut self) {
+        for (last, process) in self.last.iter_mut().zip(&self.processes) {
+            let [ticks, written] = Self::counters(process);
+            *last = [last[0].max(ticks), last[1].max(written)];
+        }
+        self.last_threads.0.extend(ThreadUsage::now(&self.processes).0);
+    }
+
+    /// The CPU seconds of all processes.
+    pub(crate) fn seconds(&self) -> f64 {
+        self.growth(0) as f64 / TICKS_PER_SECOND
+    }
+
+    /// The bytes that all processes have written to the disk.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.growth(1)
+    }
+
+    /// For each name, the CPU seconds of its busiest thread.
+    pub(crate) fn busiest_threads(&self) -> BTreeMap<String, f64> {
+        self.last_threads.busiest_since(&self.first_threads)
+    }
+
+    fn growth(&self, counter: usize) -> u64 {
+        self.last.iter().zip(&self.first).map(|(last, first)| last[counter] - first[counter]).sum()
+    }
+
+    fn counters(process: &Pid) -> [u64; 2] {
+        let ticks = ticks_of(&format!("/proc/{}/stat", process.as_raw_nonzero()));
+        [ticks, written_bytes(process).unwrap_or(0)]
+    }
+}
+
+/// The bytes that a process has written to the disk.
+pub(crate) fn written_bytes(process: &Pid) -> Option<u64> {
+    number_after(&format!("/proc/{}/io", process.as_raw_nonzero()), "write_bytes:")
+}
+
+/// The number that follows a name at the start of a line of a file.
+pub(crate) fn number_after(file: &str, name: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(file).ok()?;
+    let rest = text.lines().find_map(|line| line.trim_start().strip_prefix(name))?;
+    rest.split_whitespace().next()?.parse().ok()
+}
+
 fn ticks_of(path: &str) -> u64 {
     process_ticks(&std::fs::read_to_string(path).unwrap_or_default()).unwrap_or(0)
 }
@@ -170,6 +238,17 @@ mod tests {
             [("chain".into(), 3.0), ("new".into(), 2.0)].into()
         );
         assert!(!ThreadUsage::now(&[rustix::process::getpid()]).0.is_empty());
+    }
+
+    #[test]
+    fn a_meter_remembers_a_thread_that_has_ended() {
+        let mut meter = Meter::start(&[rustix::process::getpid()]);
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("short-lived".to_owned());
+            thread.spawn_scoped(scope, || meter.update()).unwrap();
+        });
+        meter.update();
+        assert!(meter.busiest_threads().contains_key("short-lived"));
     }
 
     #[test]

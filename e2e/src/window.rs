@@ -3,17 +3,19 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use rustix::process::Pid;
 use serde::Serialize;
 
 use crate::{
-    check::Sample,
+    check::{Sample, same_height},
+    clock::now,
     faults::metric,
     federation::Federation,
     http::Connection,
     latency::Percentiles,
     load::{self, Measured, Schedule},
+    payments::read_balances,
     probe::{Probe, Stolen},
     progress::say,
     usage::{Shares, ThreadUsage, Usage},
@@ -48,7 +50,7 @@ pub(crate) enum Offered {
 /// The result of a window.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Window {
-    /// W1 to W6.
+    /// W1 to W7.
     pub(crate) workload: String,
     /// Description of the workload.
     pub(crate) what: &'static str,
@@ -129,7 +131,7 @@ const OTHERS_MAX: f64 = 0.1;
 const YARDSTICK_DRIFT_MAX: f64 = 0.15;
 
 /// Connections that send the preparing transactions.
-const PREPARING: usize = 16;
+pub(crate) const PREPARING: usize = 16;
 
 /// Measures a window, again if the machine was disturbed, and adds what was sent to the sample.
 pub(crate) async fn measure(
@@ -232,19 +234,52 @@ const CHECKS_MAX: usize = 50;
 pub(crate) async fn settled(addresses: &[String], validators: &[Pid]) -> anyhow::Result<f64> {
     let start = Usage::now(validators);
     for address in addresses {
-        // The search index is written at the next search, or some seconds later.
-        Connection::open(address).await?.get("/api/v1/assets?search=settled").await?;
+        search(address).await?;
     }
     let mut before = Usage::now(validators);
     for _ in 0..CHECKS_MAX {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let now = Usage::now(validators);
-        if now.since(&before).validators_s < IDLE * CHECK_INTERVAL.as_secs_f64() {
+        let after = Usage::now(validators);
+        if after.since(&before).validators_s < IDLE * CHECK_INTERVAL.as_secs_f64() {
             break;
         }
-        before = now;
+        before = after;
     }
     Ok(Usage::now(validators).since(&start).validators_s)
+}
+
+/// The longest wait for indexes.
+const CATCHES_UP_IN: Duration = Duration::from_secs(300);
+
+/// Waits until the search indexes have all blocks, and if asked the indexes of accounts; then until the
+/// validators are idle.
+pub(crate) async fn caught_up(federation: &Federation, with_accounts: bool) -> anyhow::Result<()> {
+    let (addresses, start) = (federation.addresses(), now());
+    same_height(&addresses).await?;
+    loop {
+        let mut is_behind = false;
+        for (address, admin) in addresses.iter().zip(federation.admin_addresses()) {
+            let height = metric(&admin, "cairn_height").await?;
+            if metric(&admin, "cairn_search_off").await? == 0 {
+                search(address).await?;
+                is_behind |= metric(&admin, "cairn_search_height").await? < height;
+            }
+            if with_accounts {
+                read_balances(address, 0).await?;
+                is_behind |= metric(&admin, "cairn_accounts_height").await? < height;
+            }
+        }
+        if !is_behind {
+            return settled(&addresses, &federation.processes()).await.map(drop);
+        }
+        ensure!(start.elapsed() < CATCHES_UP_IN, "the indexes do not catch up");
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// The search index is written at the next search, or some seconds later.
+async fn search(address: &str) -> anyhow::Result<()> {
+    Connection::open(address).await?.get("/api/v1/assets?search=settled").await.map(drop)
 }
 
 /// Commits the requests that prepare a window, and returns the number of their transactions.

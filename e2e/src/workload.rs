@@ -7,7 +7,7 @@ use cairn_ledger::ids::TransactionId;
 
 use crate::{
     corpus::{self, Holding, Label, OUTPUTS_EACH, Signed},
-    http,
+    http, payments,
 };
 
 /// A workload.
@@ -25,13 +25,16 @@ pub(crate) enum Workload {
     FourInputs,
     /// W6: one asset that is transferred again and again.
     HotAsset,
+    /// W7: payments with change among 100,000 keys.
+    Payments,
 }
 
-use Workload::{Attacked, Creates, FourInputs, HotAsset, Mixed, Transfers};
+use Workload::{Attacked, Creates, FourInputs, HotAsset, Mixed, Payments, Transfers};
 
 impl Workload {
     /// All workloads, in order.
-    pub(crate) const ALL: [Self; 6] = [Creates, Mixed, Transfers, Attacked, FourInputs, HotAsset];
+    pub(crate) const ALL: [Self; 7] =
+        [Creates, Mixed, Transfers, Attacked, FourInputs, HotAsset, Payments];
 
     /// Description for reports.
     pub(crate) fn what(self) -> &'static str {
@@ -42,6 +45,7 @@ impl Workload {
             Attacked => "TRANSFER, 1 % spent twice, 1 % badly signed",
             FourInputs => "TRANSFER of four inputs, four signatures",
             HotAsset => "one asset, transferred again and again",
+            Payments => "payment with change",
         }
     }
 
@@ -80,7 +84,7 @@ impl FromStr for Workload {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let known = Self::ALL.iter().find(|one| one.to_string().eq_ignore_ascii_case(text));
-        known.copied().ok_or_else(|| format!("{text:?} is none of W1, W2, W3, W4, W5, W6"))
+        known.copied().ok_or_else(|| format!("{text:?} is none of W1, W2, W3, W4, W5, W6, W7"))
     }
 }
 
@@ -179,6 +183,14 @@ pub(crate) fn script(workload: Workload, size: Size) -> Script {
             rounds_of(prepare, rounds, size)
         }
         HotAsset => hot(&label, size),
+        Payments => {
+            let payers = transactions.div_ceil(MOVES);
+            let funds = payments::funds(&label, payers);
+            let chains = corpus::on_all_cores("signing payments", payers, |number| {
+                payments::of_payer(&funds, number, MOVES).into_iter().map(good).collect::<Vec<_>>()
+            });
+            rounds_of(funds, by_round(chains, MOVES), size)
+        }
     }
 }
 
@@ -208,13 +220,18 @@ fn chains(workload: Workload, label: &Label, count: usize, moves: usize, size: S
     let chains = corpus::on_all_cores("signing TRANSFERs", count, |number| {
         chain(workload, holdings[number].clone(), number, moves, bytes)
     });
-    let mut rounds: Vec<Vec<Item>> = (0..moves).map(|_| Vec::with_capacity(count)).collect();
+    Chains { prepare, rounds: by_round(chains, moves) }
+}
+
+/// The first transfer of every chain, then the second, and so on.
+fn by_round(chains: Vec<Vec<Item>>, moves: usize) -> Vec<Vec<Item>> {
+    let mut rounds: Vec<Vec<Item>> = (0..moves).map(|_| Vec::with_capacity(chains.len())).collect();
     for chain in chains {
         for (round, item) in rounds.iter_mut().zip(chain) {
             round.push(item);
         }
     }
-    Chains { prepare, rounds }
+    rounds
 }
 
 /// The transfers of one holding. Attacks replace the last transfer, whose outputs nothing spends.
@@ -369,6 +386,7 @@ mod tests {
             (Attacked,   10, 1000, 100, 10, 10),
             (FourInputs, 10,  400, 40, 0, 0),
             (HotAsset,    1,   20, 20, 0, 0),
+            (Payments,   10,  500, 50, 0, 0),
         ];
         for (workload, per_request, transactions, requests, twice, badly) in table {
             let (payload, transfer_bytes) = (64, 800);
@@ -394,6 +412,6 @@ mod tests {
             assert_eq!(workload.to_string().parse(), Ok(workload));
             assert_eq!(workload.to_string().to_lowercase().parse(), Ok(workload));
         }
-        assert!("W7".parse::<Workload>().is_err());
+        assert!("W8".parse::<Workload>().is_err());
     }
 }

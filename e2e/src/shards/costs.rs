@@ -1,11 +1,11 @@
 //! What a transaction costs one validator: processor time, and bytes on the wire and to the disk.
 
-use std::{collections::BTreeMap, fmt, fs};
+use std::{collections::BTreeMap, fmt};
 
 use rustix::process::Pid;
 use serde::Serialize;
 
-use crate::usage::{ThreadUsage, Usage};
+use crate::usage::{ThreadUsage, Usage, number_after, written_bytes};
 
 /// The counters at the start of a window.
 pub(super) struct Counters {
@@ -32,10 +32,7 @@ pub(super) struct Costs {
 impl Counters {
     pub(super) fn now(processes: Vec<Pid>) -> Self {
         let (usage, threads) = (Usage::now(&processes), ThreadUsage::now(&processes));
-        let written = |process: &Pid| {
-            number_after(&format!("/proc/{}/io", process.as_raw_nonzero()), "write_bytes:")
-        };
-        let written = processes.iter().filter_map(written).sum();
+        let written = processes.iter().filter_map(written_bytes).sum();
         let wire = number_after("/proc/net/dev", "lo:").unwrap_or(0);
         Self { processes, usage, threads, wire, written }
     }
@@ -66,10 +63,4 @@ impl fmt::Display for Costs {
             others * 100.0
         )
     }
-}
-
-fn number_after(file: &str, name: &str) -> Option<u64> {
-    let text = fs::read_to_string(file).ok()?;
-    let rest = text.lines().find_map(|line| line.trim_start().strip_prefix(name))?;
-    rest.split_whitespace().next()?.parse().ok()
 }
