@@ -363,8 +363,8 @@ impl EpochRuntime {
     }
 }
 
-/// Fails unless this program supports the protocol of the next block, and records it in the store.
-pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(), Failure> {
+/// Fails unless this program supports the protocol of the next block.
+pub(crate) fn require_protocol(history: &History) -> Result<(), Failure> {
     let protocol = history.rules();
     if !protocol.is_supported() {
         let (from, newest) = (history.epoch().made.next(), Protocol::NEWEST);
@@ -373,5 +373,5 @@ pub(crate) fn require_protocol(history: &History, store: &dyn Store) -> Result<(
         );
         return Err(Failure::new(ExitCode::FormatTooNew, why));
     }
-    block_in_place(|| store.require(protocol)).map_err(store_failure)
+    Ok(())
 }

@@ -199,7 +199,7 @@ impl ChangingStore {
             return Err(Setback::Restart("the node has joined from a snapshot".to_owned()));
         }
         self.check_can_copy(&*source).map_err(Setback::Wait)?;
-        let copier = Copier { source: &*source, copy: &*copy, kind: self.plan.wanted };
+        let copier = Copier { source: &*source, copy: &*copy };
         self.report(&copier.progress());
         if !copier.advance()? {
             MutexGuard::unlock_fair(slot);

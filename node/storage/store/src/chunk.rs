@@ -1,5 +1,4 @@
-//! The bytes of a chunk of a snapshot, which are the same from both stores. [`crate::embedded::outputs`] has
-//! those of a step.
+//! The bytes of a chunk of a snapshot, which are the same at all validators. [`steps`] has those of a step.
 //!
 //! ```text
 //! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
@@ -7,22 +6,54 @@
 //!       ‖ steps                             their unspent outputs; each part is sorted
 //! ```
 
+pub(crate) mod steps;
+
 use cairn_ledger::{
+    block::Place,
     encoding::{DecodeError, Reader, Writer},
     ids::{Hash, Height, OutputReference, TransactionId},
     state::{RowSum, StateHash},
 };
 
-use crate::{BlockTree, StoreError, embedded::outputs::PARTITIONS, pending::TransactionStatus};
+use crate::{BlockTree, StoreError};
+
+/// A snapshot has one partition for each first byte of an id.
+pub(super) const PARTITIONS: usize = 256;
 
 /// The size of a committed transaction in a chunk.
-pub(super) const COMMITTED_BYTES: usize = 32 + TransactionStatus::BYTES;
+pub(super) const COMMITTED_BYTES: usize = 32 + 1 + 8 + 4;
 /// The size of a spent output in a chunk.
 pub(super) const SPENT_BYTES: usize = 32 + 4 + 32;
 
+/// Where a transaction was committed, and whether it created an asset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Status {
+    pub(super) place: Place,
+    pub(super) created: bool,
+}
+
+impl Status {
+    const TRANSFERRED: u8 = 1;
+    const CREATED: u8 = 2;
+
+    fn write(&self, writer: &mut Writer) {
+        writer.u8(if self.created { Self::CREATED } else { Self::TRANSFERRED });
+        writer.u64(self.place.height.0).u32(self.place.index);
+    }
+
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let created = match reader.u8()? {
+            Self::TRANSFERRED => false,
+            Self::CREATED => true,
+            _ => return Err(reader.malformed()),
+        };
+        Ok(Self { place: Place { height: Height(reader.u64()?), index: reader.u32()? }, created })
+    }
+}
+
 /// Transactions with their statuses, and spent outputs with their spenders, each sorted.
 pub(super) type RuleRows =
-    (Vec<(TransactionId, TransactionStatus)>, Vec<(OutputReference, TransactionId)>);
+    (Vec<(TransactionId, Status)>, Vec<(OutputReference, TransactionId)>);
 
 pub(super) fn encode<'a>(
     (committed, spent): &RuleRows,
@@ -32,7 +63,7 @@ pub(super) fn encode<'a>(
     let mut writer = Writer::default();
     writer.u32(count(committed.len()));
     for (id, status) in committed {
-        writer.raw(&id.0).raw(&status.encode());
+        status.write(writer.raw(&id.0));
     }
     writer.u32(count(spent.len()));
     for (at, spender) in spent {
@@ -65,7 +96,7 @@ impl ChunkReader {
             (Reader::new("chunk of a snapshot", chunk), RuleRows::default());
         for _ in 0..reader.u32()? {
             let id = TransactionId(reader.array()?);
-            committed.push((id, TransactionStatus::decode(reader.raw(TransactionStatus::BYTES)?)?));
+            committed.push((id, Status::read(&mut reader)?));
         }
         for _ in 0..reader.u32()? {
             let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
@@ -81,12 +112,7 @@ impl ChunkReader {
             return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
         }
         self.last = ids.max().or(self.last);
-        for (id, status) in &committed {
-            let TransactionStatus::Committed { place, created } = *status else {
-                return Err(reader.malformed());
-            };
-            self.rows.add_committed(id, place, created);
-        }
+        committed.iter().for_each(|(id, it)| self.rows.add_committed(id, it.place, it.created));
         spent.iter().for_each(|it| self.rows.add_spender(it));
         Ok(((committed, spent), reader.rest()))
     }

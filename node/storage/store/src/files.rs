@@ -9,15 +9,14 @@ use std::{
 };
 
 use cairn_base::files::{advise, is_full};
-use cairn_ledger::{block::Header, genesis::Genesis, ids::ChainId, protocol::Protocol};
-use parking_lot::Mutex;
+use cairn_ledger::ids::ChainId;
 use rustix::fs::{FlockOperation, flock};
 
 use super::{BlockTree, Findings, Problem, StoreError, block_tree};
 
-/// The newest format that this version reads. A directory has format 1 until its chain is upgraded,
-/// and then the number of the protocol.
-const FORMAT: u32 = Protocol::NEWEST.number() as u32;
+/// The format that this version writes. A directory with an earlier one gets it before anything else is written, so
+/// that earlier versions refuse the directory, and do not take its files for damaged.
+const FORMAT: u32 = 4;
 
 /// Whether an error means that a file is damaged: it is missing or too short, or the disk cannot
 /// read it.
@@ -97,6 +96,14 @@ pub(super) fn remove_if_there(path: &Path) -> Result<(), StoreError> {
     }
 }
 
+/// Removes a directory with all its files, unless it is gone.
+pub(super) fn remove_tree(path: &Path) -> Result<(), StoreError> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(io_error("removing", path)),
+    }
+}
+
 /// Renames a damaged file, so that it can be examined. Only the last one with the same name is
 /// kept.
 pub(super) fn set_aside(path: &Path) -> Result<PathBuf, StoreError> {
@@ -111,8 +118,6 @@ pub(super) fn set_aside(path: &Path) -> Result<PathBuf, StoreError> {
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// The format in the label. It is locked while the label is written.
-    format: Mutex<u32>,
     /// Both stores of a directory share it.
     pub(super) block_tree: Arc<BlockTree>,
     /// The file stays locked while it is open.
@@ -160,7 +165,7 @@ impl Directory {
             }
         })?;
         let block_tree = Arc::new(BlockTree::in_file(path.join(block_tree::FILE)));
-        Ok(Self { path: path.to_owned(), format: Mutex::new(1), block_tree, _lock: lock })
+        Ok(Self { path: path.to_owned(), block_tree, _lock: lock })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -206,8 +211,7 @@ impl Directory {
         if let Some(Ok(label)) = &label
             && label.chain == Some(chain)
         {
-            *self.format.lock() = label.format;
-            return Ok(());
+            return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
         }
         match (is_of_chain(&self.path)?, &label) {
             (Some(true), _) | (None, None | Some(Err(_)) | Some(Ok(Label { chain: None, .. }))) => {
@@ -230,58 +234,24 @@ impl Directory {
             tracing::warn!(target: "cairn_node::store::files", path = %aside.display(), "a damaged label was renamed and written again");
             findings.add(Problem::DamagedLabel, aside, "");
         }
-        self.write_label(1, chain)?;
+        self.write_label(chain)?;
         findings.mark_repaired(Problem::DamagedLabel);
         Ok(())
     }
 
-    fn write_label(&self, format: u32, chain: ChainId) -> Result<(), StoreError> {
-        let label = serde_json::to_string(&Label { format, chain: Some(chain) });
+    fn write_label(&self, chain: ChainId) -> Result<(), StoreError> {
+        let label = serde_json::to_string(&Label { format: FORMAT, chain: Some(chain) });
         let line = label.expect("a label is JSON") + "\n";
         replace(&self.join("store.json"), |file| file.write_all(line.as_bytes()))
     }
 
-    /// Raises the format before a block of an upgraded chain is stored. Programs that know only
-    /// protocol 1 then refuse the directory, and do not take the block for damage.
-    pub(super) fn prepare_for(&self, header: &Header, genesis: &Genesis) -> Result<(), StoreError> {
-        header.federation.as_ref().map_or(Ok(()), |_| self.require(Protocol::V2, genesis))
-    }
-
-    /// Raises the format, if the chain was upgraded to this protocol.
-    pub(super) fn require(&self, protocol: Protocol, genesis: &Genesis) -> Result<(), StoreError> {
-        if genesis.rules().includes(protocol) {
-            return Ok(());
-        }
-        self.raise_format(protocol, genesis.chain())
-    }
-
-    /// Raises the format before blocks are pruned. Programs that know no pruning would take them for
-    /// lost, and remove the index.
-    pub(super) fn require_pruning(&self, chain: ChainId) -> Result<(), StoreError> {
-        self.raise_format(Protocol::V3, chain)
-    }
-
-    /// Whether programs without this protocol refuse the directory.
-    pub(super) fn requires(&self, protocol: Protocol, genesis: &Genesis) -> bool {
-        genesis.rules().includes(protocol) || *self.format.lock() >= u32::from(protocol.number())
-    }
-
-    fn raise_format(&self, protocol: Protocol, chain: ChainId) -> Result<(), StoreError> {
-        let (mut format, required) = (self.format.lock(), u32::from(protocol.number()));
-        if *format < required {
-            self.write_label(required, chain)?;
-            *format = required;
-        }
-        Ok(())
-    }
-
     /// Writes the label again if it is not that of this chain. Returns its path then.
     pub(super) fn restore_label(&self, chain: ChainId) -> Result<Option<PathBuf>, StoreError> {
-        let (path, format) = (self.join("store.json"), self.format.lock());
+        let path = self.join("store.json");
         let label = fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok());
-        if label.is_some_and(|it: Label| it.format == *format && it.chain == Some(chain)) {
+        if label.is_some_and(|it: Label| it.format == FORMAT && it.chain == Some(chain)) {
             return Ok(None);
         }
-        self.write_label(*format, chain).map(|()| Some(path))
+        self.write_label(chain).map(|()| Some(path))
     }
 }

@@ -31,19 +31,9 @@ pub enum Problem {
     DamagedSmallFile,
     /// The scrub could not read or replace a file.
     UncheckedFile,
-    /// The snapshot could not be used at the start.
-    UnusableSnapshot,
-    /// The scrub found a damaged file of the snapshot.
-    DamagedSnapshotFile,
-    /// A snapshot could not be written.
-    SnapshotNotWritten,
-    /// The changes since the snapshot could not be written.
-    DeltaNotWritten,
-    /// The changes since the snapshot could not be synced.
-    DeltaNotSynced,
     /// The query index could not be opened.
     UnusableIndex,
-    /// The scrub found a damaged file of the query index.
+    /// The scrub or a read found a damaged file of the query index.
     DamagedIndexFile,
     /// The query index that replaces a damaged one could not be made.
     IndexNotReplaced,
@@ -53,7 +43,7 @@ pub enum Problem {
     IndexWriteFailed,
     /// Writes to the query index failed repeatedly, and have ended.
     IndexStopped,
-    /// The snapshot or the query index of a pruned store is unusable, and has to come from peers.
+    /// The query index of a pruned store is unusable, and has to come from peers.
     IrreplaceableFile,
     /// TiKV has keys of an earlier volume of this validator.
     KeysOfEarlierVolume,
@@ -68,10 +58,6 @@ pub enum Problem {
     MissingBlockOfTip(Height),
     /// TiKV lacks blocks of every tip.
     NoUsableTip,
-    /// The index of the store in TiKV could not be opened.
-    UnusableRows,
-    /// The rows of a block cannot be computed, because TiKV lacks the block.
-    UnknownRows(Height),
     /// An earlier process has left a note of damage in TiKV.
     NotedDamage,
     /// That note could not be written.
@@ -80,10 +66,6 @@ pub enum Problem {
     WrongRow,
     /// A block in TiKV is unreadable, or does not follow from the blocks before it.
     WrongBlock,
-    /// A write of rows failed, and is repeated.
-    RowsWriteFailed(&'static str),
-    /// A write of rows failed, and writes have ended.
-    RowsStopped(&'static str),
 }
 
 /// One problem: what it was, where, and whether it is gone.

@@ -66,6 +66,8 @@ pub(crate) struct Home {
     pub(crate) label: [u8; 32],
     /// What to do when the index is lost and blocks are pruned.
     pub(crate) remedy: &'static str,
+    /// The key with which an earlier version has hashed the ids of refused transactions, if it has.
+    pub(crate) earlier_key: Option<[u8; 32]>,
 }
 
 impl Home {

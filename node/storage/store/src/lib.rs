@@ -1,7 +1,7 @@
 //! Stores decided blocks and the state after them. One block is one atomic write.
 //!
-//! [`embedded`] stores blocks in files on the validator's volume and unspent outputs in memory;
-//! [`tikv`] stores blocks in TiKV, for ledgers that outgrow one machine; [`memory`] is
+//! [`embedded`] stores blocks in files on the validator's volume, and [`tikv`] in TiKV, for ledgers that outgrow one
+//! machine. Both keep the state in one `index` on the volume. [`memory`] is
 //! for tests and simulation. [`retrying`] wraps a store and waits while its backend does not answer.
 //! Each is a [`Store`]; code that only reads takes a [`StoreReader`]. [`change`] moves a running node from one
 //! store to the other.
@@ -19,17 +19,18 @@ mod block_tree;
 mod certified;
 pub mod change;
 mod chunk;
+mod compact;
 mod copied;
 pub mod embedded;
 mod erased;
 mod error;
 mod files;
 mod findings;
+mod index;
 mod lookup;
 pub mod memory;
 mod packed_block;
 mod past;
-mod pending;
 pub mod pool;
 mod pruned;
 mod recent;
@@ -54,6 +55,7 @@ pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
 pub use lookup::{AssetRange, Located, Spent, Stretch};
 pub use past::add_past;
+pub use rows::{Committed, Created, Rows};
 pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};
 pub use traits::{Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter};
 
@@ -64,6 +66,11 @@ pub type Chain = Arc<Genesis>;
 fn owners(row: &OutputRow) -> impl Iterator<Item = &PublicKey> {
     let owners = row.owners.iter().enumerate();
     owners.filter(|(at, owner)| !row.owners[..*at].contains(owner)).map(|(_, owner)| owner)
+}
+
+/// Why a store that began with a snapshot cannot answer yet.
+fn lacks_history(blocks: u64) -> String {
+    format!("it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks")
 }
 
 /// Takes outputs up to the end of the block that makes them `least` or more.

@@ -1,19 +1,16 @@
 //! Decides whether the answer of a pruned store is whole. If that is not certain, the answer is
-//! [`StoreError::Pruned`], also while the index still has the old rows.
+//! [`StoreError::Pruned`].
 
 use std::ops::RangeInclusive;
 
 use cairn_ledger::{
     block::Place,
-    ids::{Height, OutputReference, TransactionId},
-    link,
-    rules::{OutputState, Reads},
+    ids::{Height, OutputReference},
 };
 
-use crate::{AssetRange, Located, Spent, StoreError, StoreReader};
+use crate::{AssetRange, Spent, StoreError};
 
-/// The last pruned block; 0 if there is none. It is taken after the rows were read, because it may
-/// rise meanwhile.
+/// The last pruned block; 0 if there is none.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Horizon(pub(super) Height);
 
@@ -30,7 +27,7 @@ impl Horizon {
         self.require(height == Height(0) || height > self.0)
     }
 
-    /// Checks the selected transactions of an asset whose CREATE or [`first_arrival`] is at `created`.
+    /// Checks the selected transactions of an asset whose CREATE or first arrival is at `created`.
     pub(super) fn along(
         self,
         created: Option<Place>,
@@ -68,15 +65,4 @@ impl Horizon {
             newest_first && found.len() >= least && found.iter().all(|(at, _)| *at > self.0);
         self.require(ends_above || heights.is_empty() || *heights.start() > self.0).map(|()| found)
     }
-}
-
-/// The first transaction of a voucher, which has no CREATE. The registry names it also after it is pruned.
-pub(super) fn first_arrival(
-    store: &dyn StoreReader,
-    asset: &TransactionId,
-) -> Result<Option<Place>, StoreError> {
-    let key = link::first_arrival_key(*asset);
-    let view = store.view(&Reads { transactions: Vec::new(), outputs: vec![key] })?;
-    let Some(OutputState::Spent(arrival)) = view.outputs.get(&key) else { return Ok(None) };
-    Ok(store.locate(arrival)?.map(|(Located::Committed(place) | Located::Refused(place))| place))
 }

@@ -7,15 +7,14 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     ids::{Height, OutputReference, PublicKey, TransactionId},
-    protocol::Protocol,
-    rules::{Reads, View},
+    rules::{OutputRow, Reads, View},
     state::{Changes, StateHash},
 };
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 
 use super::{
-    AssetRange, DamageCounts, Located, Maintenance, Spent, Store, StoreError, StoreReader,
+    AssetRange, DamageCounts, Located, Maintenance, Rows, Spent, Store, StoreError, StoreReader,
     StoreWriter,
 };
 
@@ -111,6 +110,14 @@ impl StoreReader for RetryingStore {
         self.wait("reading an index", || self.store.locate(id))
     }
 
+    fn rows(&self, height: Height) -> Result<Rows, StoreError> {
+        self.wait("reading an index", || self.store.rows(height))
+    }
+
+    fn output_rows(&self, outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError> {
+        self.wait("reading an index", || self.store.output_rows(outputs))
+    }
+
     fn transactions_along(
         &self,
         asset: &TransactionId,
@@ -160,10 +167,6 @@ impl StoreWriter for RetryingStore {
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.wait("storing a block", || self.store.commit(block, changes))
-    }
-
-    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
-        self.store.require(protocol)
     }
 }
 

@@ -4,11 +4,10 @@
 //! replayed. All tables of all stores are written from them, so that both ways lead to the same
 //! rows.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Place},
-    encoding::{DecodeError, Reader, Writer},
     erasure,
     execution::{self, Outcome},
     ids::{Height, OutputReference, TransactionId},
@@ -17,41 +16,45 @@ use cairn_ledger::{
     transaction,
 };
 
+use crate::{StoreError, StoreReader};
+
 /// A committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Committed {
-    pub(super) id: TransactionId,
+pub struct Committed {
+    /// Its id.
+    pub id: TransactionId,
     /// Its index in the block.
-    pub(super) index: u32,
-    pub(super) asset: TransactionId,
+    pub index: u32,
+    /// The asset of its outputs.
+    pub asset: TransactionId,
 }
 
 /// An output that the block created.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Created {
-    pub(super) at: OutputReference,
+pub struct Created {
+    /// Its transaction and number.
+    pub at: OutputReference,
     /// The index of the transaction in the block.
-    pub(super) index: u32,
-    pub(super) row: OutputRow,
+    pub index: u32,
+    /// Its asset, amount and owners.
+    pub row: OutputRow,
 }
 
 /// The rows of one block.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Rows {
-    pub(super) height: Height,
-    /// The end of each transaction in the body of the block, including length prefixes. It is used
-    /// to read single transactions.
-    pub(super) ends: Vec<u32>,
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rows {
+    /// Its height.
+    pub height: Height,
     /// In the order of the block.
-    pub(super) committed: Vec<Committed>,
+    pub committed: Vec<Committed>,
     /// Refused transactions with a readable id, and their index.
-    pub(super) refused: Vec<(TransactionId, u32)>,
+    pub refused: Vec<(TransactionId, u32)>,
     /// In the order of the block, including outputs that the same block spends.
-    pub(super) created: Vec<Created>,
+    pub created: Vec<Created>,
     /// All spent outputs with the spending transaction, including outputs of the same block.
-    pub(super) spent: Vec<(OutputReference, TransactionId)>,
+    pub spent: Vec<(OutputReference, TransactionId)>,
     /// The entries of the registry.
-    pub(super) entries: Vec<(OutputReference, TransactionId)>,
+    pub entries: Vec<(OutputReference, TransactionId)>,
 }
 
 impl Rows {
@@ -76,7 +79,6 @@ impl Rows {
         assert!(outputs.next().is_none(), "only committed transactions make outputs");
         Self {
             height: block.header.height,
-            ends: ends(block),
             committed,
             refused: refused(block),
             created,
@@ -89,7 +91,6 @@ impl Rows {
     pub(super) fn replayed(block: &Block) -> Result<Self, &'static str> {
         let mut rows = Self {
             height: block.header.height,
-            ends: ends(block),
             committed: Vec::new(),
             refused: refused(block),
             created: Vec::new(),
@@ -116,6 +117,18 @@ impl Rows {
         Ok(rows)
     }
 
+    /// The rows of a block that a store has.
+    pub(super) fn of_stored(store: &(impl StoreReader + ?Sized), height: Height) -> Result<Self, StoreError> {
+        Self::replayed(&*store.block_to_follow(height)?).map_err(|_| StoreError::Damaged { height })
+    }
+
+    /// Whether both have the same rows. An execution and a replay may list the spenders in different orders.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        let spenders = |it: &Self| it.spenders().copied().collect::<BTreeSet<_>>();
+        (&self.committed, &self.refused, &self.created) == (&other.committed, &other.refused, &other.created)
+            && spenders(self) == spenders(other)
+    }
+
     /// The number of rows.
     pub(super) fn len(&self) -> usize {
         self.committed.len() + self.refused.len() + self.created.len() + self.spenders().count()
@@ -136,42 +149,10 @@ impl Rows {
         sum
     }
 
-    /// The range of a transaction in the body of the block.
-    pub(super) fn body(&self, index: u32) -> Option<Range<usize>> {
-        let index = index as usize;
-        let end = *self.ends.get(index)? as usize;
-        let before = index.checked_sub(1).map_or(0, |before| self.ends[before]) as usize;
-        // The length prefix comes first.
-        Some(before + 4..end)
-    }
-
     /// The place of a transaction of this block.
     pub(super) fn place(&self, index: u32) -> Place {
         Place { height: self.height, index }
     }
-}
-
-/// Writes a place so that the bytes sort in the order of the chain.
-pub(super) fn put_place(writer: &mut Writer, place: Place) {
-    writer.u64(place.height.0).u32(place.index);
-}
-
-/// Reads a place.
-pub(super) fn take_place(reader: &mut Reader<'_>) -> Result<Place, DecodeError> {
-    Ok(Place { height: Height(reader.u64()?), index: reader.u32()? })
-}
-
-/// The end of each transaction in the body of the block.
-pub(super) fn ends(block: &Block) -> Vec<u32> {
-    let lengths = block.body.iter().map(|bytes| {
-        4 + u32::try_from(bytes.len()).expect("limits keep transactions far below 4 GiB")
-    });
-    lengths
-        .scan(0, |end, length| {
-            *end += length;
-            Some(*end)
-        })
-        .collect()
 }
 
 /// The refused transactions of a block that have a readable id.

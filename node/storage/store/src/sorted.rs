@@ -1,4 +1,4 @@
-//! The LSM trees of the indexes: their settings, their errors, and writes of rows as sorted files,
+//! The LSM trees of the index of accounts and of an audit: their settings, their errors, and writes of rows as sorted files,
 //! without a journal and without inserting each row by itself.
 
 use std::{
@@ -68,23 +68,14 @@ const PIECE_BYTES: usize = 256 * 1024;
 
 /// A file of a tree that is never changed, only removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct FixedFile {
-    pub(super) path: PathBuf,
-    /// The number of bytes that the checksum covers, if the file is that long.
-    bytes: u64,
+struct FixedFile {
+    path: PathBuf,
     checksum: u128,
 }
 
 impl FixedFile {
-    /// A file as it is now. Only its beginning is covered, because journals are holes after that.
-    pub(super) fn beginning(path: PathBuf) -> io::Result<Self> {
-        let mut file = Self { path, bytes: 64 * 1024, checksum: 0 };
-        file.checksum = file.read(&Pace::at_once())?;
-        Ok(file)
-    }
-
     /// Reads the file and compares it with its checksum.
-    pub(super) fn check(&self, pace: &Pace<'_>) -> io::Result<()> {
+    fn check(&self, pace: &Pace<'_>) -> io::Result<()> {
         if self.read(pace)? == self.checksum {
             return Ok(());
         }
@@ -92,7 +83,7 @@ impl FixedFile {
     }
 
     fn read(&self, pace: &Pace<'_>) -> io::Result<u128> {
-        let mut file = open_uncached(&self.path)?.take(self.bytes);
+        let mut file = open_uncached(&self.path)?;
         let (mut hasher, mut piece) = (Xxh3::new(), vec![0; PIECE_BYTES]);
         loop {
             match file.read(&mut piece)? {
@@ -109,11 +100,10 @@ impl FixedFile {
 ///
 /// # Errors
 /// When the file that names the list is missing or damaged.
-pub(super) fn files(tree: &Keyspace) -> io::Result<Vec<FixedFile>> {
+fn files(tree: &Keyspace) -> io::Result<Vec<FixedFile>> {
     let tables = tree.tree.current_version();
     let tables = tables.iter_tables().map(|table| FixedFile {
         path: table.path.to_path_buf(),
-        bytes: u64::MAX,
         checksum: table.checksum().into_u128(),
     });
     // Number and checksum of the list, and a zero.
@@ -124,12 +114,12 @@ pub(super) fn files(tree: &Keyspace) -> io::Result<Vec<FixedFile>> {
     };
     let checksum = u128::from_le_bytes(rest[..16].try_into().expect("there are 17 bytes"));
     let list = tree.path().join(format!("v{}", u64::from_le_bytes(*number)));
-    let list = FixedFile { path: list, bytes: u64::MAX, checksum };
+    let list = FixedFile { path: list, checksum };
     Ok(tables.chain([list]).collect())
 }
 
 /// The error of the operating system that caused an error of the tree, if any.
-pub(super) fn io_cause(error: &fjall::Error) -> Option<&io::Error> {
+fn io_cause(error: &fjall::Error) -> Option<&io::Error> {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(error) = cause {
         if let Some(error) = error.downcast_ref() {

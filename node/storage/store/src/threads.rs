@@ -10,6 +10,13 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::{StoreError, files::io_error};
 
+/// Lowers the priority of this thread. Sorting and merging use much CPU, on all validators at the same time. The thread
+/// of the search index has an even lower priority, because no commit waits for it.
+pub(super) fn lower_priority() {
+    // Without permission, the priority stays as it is.
+    let _ = rustix::process::setpriority_process(None, 5);
+}
+
 /// The threads that a store has started.
 #[derive(Debug, Default)]
 pub(super) struct Workers(Mutex<Vec<JoinHandle<()>>>);
@@ -47,10 +54,6 @@ pub(super) struct Monitor<W> {
 }
 
 impl<W> Monitor<W> {
-    pub(super) fn new(work: W) -> Self {
-        Self { work: Mutex::new(work), changed: Condvar::new() }
-    }
-
     pub(super) fn lock(&self) -> MutexGuard<'_, W> {
         self.work.lock()
     }

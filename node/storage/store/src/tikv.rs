@@ -1,4 +1,4 @@
-//! The store in TiKV: one validator, one key prefix. Its memory does not grow with the ledger.
+//! The store in TiKV: one validator, one key prefix.
 //!
 //! | part | holds |
 //! |---|---|
@@ -6,35 +6,29 @@
 //! | [`BlockKeys`] | the blocks among them, in pieces; a cache; the damaged blocks |
 //! | [`keyring`] | the key that encrypts each block, on the volume; [`removal`] destroys it to erase or prune |
 //! | [`Committer`] | the tip: one key in TiKV ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
-//! | [`Index`] | the rows for transactions, spent outputs, owners and assets, on the volume |
-//! | [`State`] | the tip, and the rows that the index does not have yet ([`overlay`]) |
-//! | [`RowReader`], [`RowWriter`] | the reads of rows; the thread that writes them behind the commits |
-//! | [`Scrub`] | the thread that compares every row with the blocks, and writes wrong ones again |
+//! | [`Indexer`] | the tip that reads see, and the [index](crate::index) on the volume; [`indexing`] gives it the blocks |
+//! | [`Scrub`] | the thread that compares all keys and the index with the blocks |
 //!
 //! The pieces of a block are written, and the tip is moved to it, at the same time; then the validator
 //! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
 //! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
-//! and [`fault_injection`] the faults for the simulation. [`chunks`] serves a snapshot, [`install`] begins with one,
+//! and [`fault_injection`] the faults for the simulation. [`install`] begins with a snapshot,
 //! and [`backfill`] is the history before it.
 //!
-//! A thread that holds several locks takes them in this order: [`TikvStore::fetched`], [`Committer::commits`],
-//! [`BlockKeys::rewriting`], [`TikvStore::reader`], [`Signals`], [`State`].
+//! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
+//! [`BlockKeys::rewriting`], those of the [`Indexer`].
 
 mod authenticated;
 mod backfill;
 mod block_keys;
-mod chunks;
 mod commit;
 mod families;
 pub mod fault_injection;
-mod index;
-mod index_reads;
+mod indexing;
 mod install;
 mod keyring;
 mod opening;
-mod overlay;
 mod pinned;
-mod reading;
 mod remote;
 mod removal;
 mod scrub;
@@ -42,46 +36,38 @@ mod signals;
 mod stored_tip;
 #[cfg(test)]
 mod tests;
-mod writer;
 
-use std::{ops::RangeInclusive, path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
-    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
-    limits::BLOCK_BYTES_MAX,
-    protocol::Protocol,
-    rules::{Reads, View},
+    ids::{Hash, Height},
     state::{Changes, StateHash},
 };
 use cairn_tikv::{CallError, Space};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 pub use scrub::ScrubReport;
-use tokio::sync::watch;
 
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
     block_keys::BlockKeys,
     commit::Committer,
-    index::Index,
     opening::Opened,
-    overlay::Overlay,
-    reading::RowReader,
     remote::{RemoteKeys, TikvKeys, remove_range},
     scrub::Scrub,
     signals::Signals,
-    writer::RowWriter,
 };
 use super::{
-    AssetRange, DamageCounts, Findings, IdRange, Located, Maintenance, SnapshotPart, Snapshots,
-    Spent, Store, StoreError, StoreReader, StoreStatus, StoreWriter,
+    DamageCounts, Findings, IdRange, Maintenance, SnapshotPart, Snapshots, Store, StoreError,
+    StoreReader, StoreStatus, StoreWriter,
     files::Directory,
-    pruned::{Horizon, first_arrival},
+    index::{Indexer, Limits, read_from_index},
     threads::Workers,
 };
 
-/// Its files in the data directory, beside the index and the pinned tip.
+/// Its files in the data directory, beside the pinned tip.
+const INDEX: &str = "rows";
 const SECRET: &str = "tikv.secret";
 const KEYS: &str = "tikv.keys";
 const NOTE: &str = "tikv.damaged";
@@ -89,11 +75,7 @@ const NOTE: &str = "tikv.damaged";
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]
 struct Options {
-    /// Commits wait while the overlay is larger.
-    pending_bytes_max: usize,
-    /// The size of the blocks whose rows are written together. Large files are more efficient than
-    /// many small ones. Opening the store replays at most this much, plus the pending blocks.
-    batch_bytes: usize,
+    index: Limits,
     /// The interval between scrubs.
     scrub_every: Duration,
 }
@@ -101,8 +83,7 @@ struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            pending_bytes_max: 48 * 1024 * 1024,
-            batch_bytes: 16 * 1024 * 1024,
+            index: Limits::default(),
             scrub_every: Duration::from_secs(24 * 60 * 60),
         }
     }
@@ -112,15 +93,9 @@ impl Default for Options {
 pub struct TikvStore {
     tikv: Arc<AuthenticatedKeys>,
     blocks: Arc<BlockKeys>,
-    index: Arc<Index>,
-    state: Arc<RwLock<State>>,
-    /// Reads share it, so that none sees the index of a snapshot with the state before it.
-    reader: RwLock<RowReader>,
+    index: Arc<Indexer>,
     /// It is locked while blocks before a snapshot are stored or pruned.
-    fetched: Mutex<backfill::FetchedBlocks>,
-    /// The last of them, for readers.
-    fetched_to: Mutex<Height>,
-    writer: Arc<RowWriter>,
+    fetching: Mutex<()>,
     committer: Committer,
     scrub: Arc<Scrub>,
     signals: Arc<Signals>,
@@ -130,13 +105,6 @@ pub struct TikvStore {
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
     directory: Arc<Directory>,
-}
-
-/// The state that reads see. It changes only by complete blocks.
-struct State {
-    tip: Tip,
-    hash: StateHash,
-    overlay: Overlay,
 }
 
 impl std::fmt::Debug for TikvStore {
@@ -239,7 +207,7 @@ impl TikvStore {
         validator: &str,
     ) -> Result<(), StoreError> {
         let path = Self::path_in_tikv(directory, validator)?;
-        let Some(path) = path.filter(|_| directory.join(index::DIRECTORY).exists()) else {
+        let Some(path) = path.filter(|_| directory.join(INDEX).exists()) else {
             return Ok(());
         };
         let keys = TikvKeys::new(space.below(&path));
@@ -261,8 +229,9 @@ impl TikvStore {
         directory.remove(&[
             KEYS,
             pinned::FILE,
-            index::DRAFT,
-            index::DIRECTORY,
+            "rows-partial",
+            "rows-new",
+            INDEX,
             "rows.damaged",
             NOTE,
         ])?;
@@ -314,19 +283,6 @@ impl TikvStore {
         self.scrub.run(true)
     }
 
-    /// Reads a list, which needs the rows of all blocks. The horizon is 0 if the index has those of the pruned ones.
-    fn list<T>(
-        &self,
-        read: impl FnOnce(&RowReader, Horizon) -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        let reader = self.reader.read();
-        self.check_complete()?;
-        read(
-            &reader,
-            Horizon(if self.index.base().has_skipped { self.pruned_to() } else { Height(0) }),
-        )
-    }
-
     fn of_trusted_block<T>(
         &self,
         height: Height,
@@ -344,11 +300,11 @@ impl TikvStore {
         height: Height,
         read: impl FnOnce() -> Result<Option<T>, StoreError>,
     ) -> Result<Option<T>, StoreError> {
-        if height == Height(0) || height > self.state.read().tip.height {
+        if height == Height(0) || height > self.index.height() {
             return Ok(None);
         }
         if self.absent().contains(&height) {
-            self.check_complete()?;
+            return Err(StoreError::Unreachable(crate::lacks_history(self.absent_count() as u64)));
         }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
@@ -368,26 +324,16 @@ fn space_of(validator: &str, chain: &Space) -> Space {
 impl Drop for TikvStore {
     fn drop(&mut self) {
         self.signals.request(|work| work.abandoned = true);
+        self.index.abandon();
         self.workers.join();
     }
 }
 
 impl StoreReader for TikvStore {
-    fn tip(&self) -> (Tip, StateHash) {
-        let state = self.state.read();
-        (state.tip.clone(), state.hash.clone())
-    }
+    read_from_index!();
 
     fn block_tree(&self) -> Arc<crate::BlockTree> {
         Arc::clone(&self.directory.block_tree)
-    }
-
-    fn tips(&self) -> watch::Receiver<Height> {
-        self.committer.tips.subscribe()
-    }
-
-    fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.reader.read().view(reads)
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -402,96 +348,35 @@ impl StoreReader for TikvStore {
         self.of_trusted_block(place.height, || self.blocks.transaction(place))
     }
 
-    fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.reader.read().locate(id)
-    }
-
-    fn transactions_along(
-        &self,
-        asset: &TransactionId,
-        range: &AssetRange,
-    ) -> Result<Vec<Place>, StoreError> {
-        let arrived = first_arrival(self, asset)?;
-        self.list(|reader, horizon| {
-            let created = reader.creation(asset)?.or(arrived);
-            horizon.along(created, range, reader.transactions_along(asset, range)?)
-        })
-    }
-
-    fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        let arrived = first_arrival(self, asset)?;
-        self.list(|reader, horizon| horizon.last(reader.last_transaction_of(asset)?.or(arrived)))
-    }
-
-    fn outputs_of(
-        &self,
-        owner: &PublicKey,
-        spent: Spent,
-        most: usize,
-    ) -> Result<Vec<OutputReference>, StoreError> {
-        self.list(|reader, horizon| {
-            horizon.spent(spent)?;
-            reader.outputs_of(owner, spent, most)
-        })
-    }
-
-    fn outputs_between(
-        &self,
-        owner: &PublicKey,
-        heights: RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.list(|reader, horizon| {
-            let found = reader.outputs_between(owner, &heights, newest_first, least)?;
-            horizon.between(&heights, newest_first, least, found)
-        })
-    }
-
     fn pruned_to(&self) -> Height {
         self.tikv.keyring.pruned_to()
     }
 
     fn unavailable_because(&self) -> Option<String> {
-        self.tikv.unavailable_because()
-    }
-
-    fn incomplete_because(&self) -> Option<String> {
-        self.backfill().map(|backfill| backfill.to_string())
-    }
-
-    fn snapshot_height(&self) -> Option<Height> {
-        Some(self.index.base().unindexed()).filter(|it| !it.is_empty()).map(|it| it.end)
+        self.tikv.unavailable_because().or_else(|| Some(self.index.whole_index().err()?.to_string()))
     }
 }
 
 impl StoreWriter for TikvStore {
+    /// The next commit stores it in the tip, and an earlier start computes it again.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
-        // The next commit stores it, and an earlier start computes it again.
-        let own = &mut *self.state.write();
-        if own.hash.blocks().is_none() {
-            (own.tip.state_root, own.hash) = (state.root(), state);
-        }
-        Ok(())
+        self.index.set_past(state)
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.committer.commit(&[(block, changes)], &self.directory)
+        self.committer.commit(&[(block, changes)])
     }
 
     fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
         let blocks: Vec<_> = blocks.iter().map(|(block, changes)| (block, changes)).collect();
-        self.committer.commit(&blocks, &self.directory)
-    }
-
-    fn require(&self, protocol: Protocol) -> Result<(), StoreError> {
-        self.directory.require(protocol, self.blocks.genesis())
+        self.committer.commit(&blocks)
     }
 }
 
 impl Maintenance for TikvStore {
     fn damage_counts(&self) -> DamageCounts {
-        *self.blocks.counts()
+        let blocks = *self.blocks.counts();
+        self.index.with_counts(blocks)
     }
 
     fn scrub(&self) -> Result<(), StoreError> {
@@ -516,6 +401,14 @@ impl Maintenance for TikvStore {
             true => self.add_earlier(block),
             false => self.scrub.repair(block),
         }
+    }
+
+    fn unindexed(&self) -> Option<Height> {
+        self.index.unindexed()
+    }
+
+    fn index_pruned(&self, block: &Block) -> Result<(), StoreError> {
+        self.index.add_earlier(block)
     }
 
     fn distrust(&self, height: Height) {
@@ -552,11 +445,11 @@ impl Maintenance for TikvStore {
 
 impl Snapshots for TikvStore {
     fn output_count(&self) -> u64 {
-        self.reader.read().output_count()
+        self.index.output_count()
     }
 
     fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
-        self.reader.read().chunk(height, range, BLOCK_BYTES_MAX)
+        self.index.chunk(height, range)
     }
 
     fn install(
@@ -589,11 +482,13 @@ impl Store for TikvStore {
 
     fn interrupt(&self) {
         self.tikv.close();
+        self.index.interrupt();
         self.signals.request(|work| work.closing = true);
     }
 
     fn stop(&self) {
         self.signals.request(|work| work.stopping = true);
+        self.index.stop();
         self.workers.join();
     }
 }

@@ -7,14 +7,15 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
-    protocol::Protocol,
-    rules::{Reads, View},
+    execution::row_of,
+    rules::{OutputRow, Reads, View},
     state::{Changes, StateHash},
+    transaction,
 };
 use tokio::sync::watch;
 
 use crate::{
-    AssetRange, BlockTree, DamageCounts, IdRange, Located, SnapshotPart, Spent, StoreError,
+    AssetRange, BlockTree, DamageCounts, IdRange, Located, Rows, SnapshotPart, Spent, StoreError,
 };
 
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
@@ -99,6 +100,24 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The outcome of a transaction. Committed has precedence over refused.
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError>;
 
+    /// The rows of a block up to the tip. An index has them without reading the block, also of a pruned one.
+    ///
+    /// # Errors
+    /// Those of [`Self::block_to_follow`].
+    fn rows(&self, height: Height) -> Result<Rows, StoreError> {
+        Rows::of_stored(self, height)
+    }
+
+    /// Committed outputs, spent or not; `None` for one that is unknown.
+    fn output_rows(&self, outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError> {
+        let read = |at: &OutputReference| {
+            let Some(Located::Committed(place)) = self.locate(&at.transaction)? else { return Ok(None) };
+            let parsed = self.transaction(place)?.and_then(|it| transaction::parse_stored(it).ok());
+            Ok(parsed.and_then(|it| Some(row_of(it.asset(), it.outputs().get(at.index as usize)?))))
+        };
+        outputs.iter().map(read).collect()
+    }
+
     /// Up to `most` committed transactions of an asset in the order of the chain, its CREATE first.
     fn transactions_of(
         &self,
@@ -137,9 +156,9 @@ pub trait StoreReader: Send + Sync + 'static {
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError>;
 
-    /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it, and lists
-    /// that may lack rows of them, fail with [`StoreError::Pruned`]. The state, outcomes and the
-    /// unspent outputs of an owner stay whole.
+    /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it fail with
+    /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::unindexed`] blocks. The state,
+    /// outcomes and the unspent outputs of an owner stay whole.
     fn pruned_to(&self) -> Height {
         Height(0)
     }
@@ -183,11 +202,6 @@ pub trait StoreWriter {
     /// Replaces the hash of the state by one with the same outputs and the past, unless it has a past already:
     /// another thread may have set that and committed since. Use [`crate::add_past`].
     fn set_past(&self, state: StateHash) -> Result<(), StoreError>;
-
-    /// Marks the data directory of an upgraded chain, so that programs without this protocol refuse it.
-    fn require(&self, _protocol: Protocol) -> Result<(), StoreError> {
-        Ok(())
-    }
 }
 
 /// Finds and repairs damage, and removes data. The defaults are those of a store that cannot be damaged,
@@ -258,13 +272,25 @@ pub trait Maintenance {
 
     /// Drops the blocks up to a height, but never the last one. Returns [`StoreReader::pruned_to`].
     /// A node that prunes calls it regularly from its start on, also with an unchanged height. A store
-    /// that began with a snapshot needs no dropped block fetched. The embedded one drops nothing until it has
-    /// the blocks that stay, which [`Snapshots::first_absent`] names first from now on.
+    /// that began with a snapshot needs no dropped block fetched.
     ///
     /// # Errors
     /// When what must outlive the blocks cannot be written now. The call may be repeated.
     fn prune(&self, _to: Height) -> Result<Height, StoreError> {
         Err(StoreError::Foreign("this store cannot prune".to_owned()))
+    }
+
+    /// The first pruned block whose rows the index lacks, because it began with a snapshot or is of an earlier version.
+    fn unindexed(&self) -> Option<Height> {
+        None
+    }
+
+    /// Adds the rows of such a block to the index. The caller has compared it with the [`BlockTree`].
+    ///
+    /// # Errors
+    /// [`StoreError::Foreign`] when a committed transaction in it cannot be read.
+    fn index_pruned(&self, _block: &Block) -> Result<(), StoreError> {
+        Ok(())
     }
 
     /// The least height up to which blocks must be pruned so that the others take at most `bytes`.
@@ -302,8 +328,7 @@ pub trait Snapshots {
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError>;
 
-    /// The first block before the installed snapshot that was not fetched yet. Blocks that wait for
-    /// [`Maintenance::prune`] come last.
+    /// The first block before the installed snapshot that was not fetched yet.
     fn first_absent(&self) -> Option<Height>;
 
     /// The number of such blocks.

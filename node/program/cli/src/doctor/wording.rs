@@ -60,18 +60,10 @@ impl<'a> Wording<'a> {
                 self.says("the block log is damaged: what is missing is fetched from peers").cause("error").with("blocks", missing),
             Store::TornBlock { sector, sectors } =>
                 self.says("drops a block that was cut short").path("path").with("sector", sector).with("sectors", sectors),
-            Store::DamagedSmallFile | Store::DamagedSnapshotFile | Store::DamagedIndexFile =>
+            Store::DamagedSmallFile | Store::DamagedIndexFile =>
                 self.says("a file is damaged or missing: it is made again").path("path").cause("why"),
             Store::UncheckedFile =>
                 self.says("a file could not be checked or repaired").cause("error"),
-            Store::UnusableSnapshot =>
-                self.says("the state is computed from the blocks again").path("path").cause("why"),
-            Store::SnapshotNotWritten =>
-                self.says("a snapshot could not be written: the next start replays more").cause("error"),
-            Store::DeltaNotWritten =>
-                self.says("changes cannot be written down: the next start replays more").path("path").cause("error"),
-            Store::DeltaNotSynced =>
-                self.says("the state is made again from the blocks it lacks").cause("error"),
             Store::UnusableIndex =>
                 self.says("rebuilds the query index from the blocks").path("path").cause("why"),
             Store::IndexNotReplaced =>
@@ -79,7 +71,7 @@ impl<'a> Wording<'a> {
             Store::IndexWithoutSpace =>
                 self.says("the query index waits for room on the disk").cause("error"),
             Store::IndexWriteFailed =>
-                self.says("the query index is opened again").cause("error"),
+                self.says("the query index could not be written: tries again").cause("error"),
             Store::IndexStopped =>
                 self.says("the index takes no more blocks").cause("error"),
             Store::IrreplaceableFile =>
@@ -92,20 +84,12 @@ impl<'a> Wording<'a> {
                 self.says("a block below the tip is not there").cause("error").with("height", height),
             Store::NoUsableTip =>
                 self.says("no tip has its blocks in TiKV: starting over from genesis, with the blocks of peers").path("prefix").with("code", "STORE_ROLLED_BACK"),
-            Store::UnusableRows =>
-                self.says("makes the index again").path("path").cause("why"),
-            Store::UnknownRows(height) =>
-                self.says("the rows of a block are not known until a peer has given it").cause("error").with("height", height),
             Store::NotedDamage =>
                 self.says("rows were damaged: compares all with the blocks").path("prefix"),
             Store::NoteNotWritten =>
                 self.says("a note of a damaged row could not be left").cause("error"),
             Store::WrongRow | Store::WrongBlock =>
                 self.says("a row is not as its block says").cause("finding").with("code", "STORE_DAMAGED"),
-            Store::RowsWriteFailed(doing) =>
-                self.says("rows cannot be written: tries again").cause("error").with("doing", doing),
-            Store::RowsStopped(doing) =>
-                self.says("no more rows are written").cause("error").with("doing", doing),
         }
     }
 

@@ -173,7 +173,7 @@ impl StoreLocation {
                 _ => error.into(),
             }
         })?;
-        opened.count_snapshots(self.metrics.snapshot.clone());
+        opened.count_flushes(self.metrics.snapshot.clone());
         Ok(opened)
     }
 }
@@ -217,7 +217,7 @@ impl Backends for LockedStores {
             return Ok(Arc::new(TikvStore::open_beside(space, directory, genesis, validator)?));
         }
         let store = Embedded::open_beside(directory, genesis)?;
-        store.count_snapshots(metrics.snapshot.clone());
+        store.count_flushes(metrics.snapshot.clone());
         Ok(Arc::new(store))
     }
 

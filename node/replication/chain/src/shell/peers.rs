@@ -356,7 +356,7 @@ pub(super) async fn fetch_body(mesh: Arc<Mesh>, inbox: Inbox, header: Header, fr
 #[cfg(test)]
 mod tests {
     use cairn_store::{
-        embedded::IdRange,
+        IdRange,
         memory::MemoryStore,
         testing::{Federation, create, key},
     };

@@ -7,7 +7,7 @@ use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
 };
-use cairn_store::{Store, StoreError, embedded::IdRange};
+use cairn_store::{Store, StoreError, IdRange};
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 

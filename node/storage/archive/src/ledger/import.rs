@@ -12,7 +12,7 @@ use cairn_ledger::{
     rules::{Reads, View},
     state::Changes,
 };
-use cairn_store::{Store, StoreError, embedded::Embedded};
+use cairn_store::{DamagedBlocks, Store, StoreError, embedded::Embedded};
 
 use super::{
     Replica,
@@ -53,7 +53,7 @@ impl Destination for EmbeddedDestination<'_> {
     }
 
     fn open(&self, draft: &Path, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Error> {
-        Ok(Arc::new(Embedded::open_to_fill(draft, Arc::clone(genesis))?))
+        Ok(Arc::new(Embedded::open(draft, Arc::clone(genesis), DamagedBlocks::Refuse)?))
     }
 }
 
@@ -101,7 +101,6 @@ impl NewStore<'_> {
     ) -> Result<Audit, Error> {
         let audit = walk(source, trusted, self.monitor, &mut self)?;
         let last = audit.tip().height;
-        self.store.require(audit.rules())?;
         self.apply_erasures(last)?;
         self.store.stop();
         // A validator that makes its keys itself finds its chain by this file.

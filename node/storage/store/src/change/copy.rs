@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cairn_ledger::{block::Block, ids::Height};
 
 use crate::{
-    Snapshots, Store, StoreError, add_past, change::StoreKind, snapshot_parts, with_changes,
+    Snapshots, Store, StoreError, add_past, snapshot_parts, with_changes,
 };
 
 /// The maximum number of blocks in a step. Commits wait for one step at the switch.
@@ -47,8 +47,6 @@ fn wait(error: StoreError) -> Setback {
 pub(crate) struct Copier<'a> {
     pub(crate) source: &'a dyn Store,
     pub(crate) copy: &'a dyn Store,
-    /// The kind of the copy.
-    pub(crate) kind: StoreKind,
 }
 
 impl Copier<'_> {
@@ -99,17 +97,7 @@ impl Copier<'_> {
 
     fn install_snapshot(&self) -> Result<(), Setback> {
         let (tip, _) = self.source.tip();
-        // An embedded source has only recent states, and an embedded copy prunes only once it has all blocks that
-        // stay. The store in TiKV has neither limit.
-        let height = match self.kind {
-            StoreKind::Tikv => tip.height,
-            StoreKind::Embedded => self.source.pruned_to().next(),
-        };
-        let state_root = if height == tip.height {
-            tip.state_root
-        } else {
-            self.block(height.next())?.header.state_root
-        };
+        let (height, state_root) = (tip.height, tip.state_root);
         self.source.block_tree().catch_up(self.source).map_err(wait)?;
         let (last, mut failure) = (self.block(height)?, None);
         let installed = {

@@ -9,14 +9,13 @@ use std::{
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
-    protocol::Protocol,
-    rules::{Reads, View},
+    rules::{OutputRow, Reads, View},
     state::{Changes, StateHash},
 };
 use tokio::sync::watch;
 
 use crate::{
-    AssetRange, DamageCounts, IdRange, Located, Maintenance, SnapshotPart, Snapshots, Spent, Store,
+    AssetRange, DamageCounts, IdRange, Located, Maintenance, Rows, SnapshotPart, Snapshots, Spent, Store,
     StoreError, StoreReader, StoreStatus, StoreWriter,
     change::{
         ChangingStore,
@@ -63,6 +62,8 @@ impl StoreReader for ChangingStore {
         fn header(height: Height) -> Result<Option<Header>, StoreError>;
         fn transaction(place: Place) -> Result<Option<Arc<[u8]>>, StoreError>;
         fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
+        fn rows(height: Height) -> Result<Rows, StoreError>;
+        fn output_rows(outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError>;
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
         fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
@@ -85,10 +86,6 @@ impl StoreWriter for ChangingStore {
         self.tips.send_replace(block.header.height);
         Ok(())
     }
-
-    forward! {
-        fn require(protocol: Protocol) -> Result<(), StoreError>;
-    }
 }
 
 impl Maintenance for ChangingStore {
@@ -98,6 +95,8 @@ impl Maintenance for ChangingStore {
         fn damaged() -> Vec<Height>;
         fn prunable_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
+        fn unindexed() -> Option<Height>;
+        fn index_pruned(block: &Block) -> Result<(), StoreError>;
     }
 
     fn damage_counts(&self) -> DamageCounts {

@@ -17,13 +17,12 @@ use cairn_ledger::{
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
-    backfill::Backfill,
     damage::Damage,
     replay::{Blocks, Decode},
     segments::{Log, pruned},
 };
 use crate::{
-    Findings, Problem, StoreError, certified, files::damaged_path, packed_block, pool,
+    Findings, Problem, Rows, StoreError, certified, files::damaged_path, index::StoredBlocks, packed_block, pool,
     recent::Recent,
 };
 
@@ -72,11 +71,6 @@ impl BlockFiles {
 
     pub(super) fn damage(&self) -> MutexGuard<'_, Damage> {
         self.damage.lock()
-    }
-
-    /// Whether a block has to come from a peer.
-    pub(super) fn lacks(&self, height: Height) -> bool {
-        self.damage.lock().lacks(height)
     }
 
     /// Writes and syncs a block above the last one.
@@ -192,7 +186,7 @@ impl BlockFiles {
         {
             let absent = &self.damage.lock().absent;
             if absent.contains(&height) {
-                return Err(StoreError::Unreachable(Backfill::Fetching(absent.len()).to_string()));
+                return Err(StoreError::Unreachable(crate::lacks_history(absent.len() as u64)));
             }
         }
         read().map_err(|error| match error {
@@ -263,5 +257,19 @@ impl BlockFiles {
         }
         let next = self.read_header(height.next()).ok()??;
         Some(next.parent)
+    }
+}
+
+impl StoredBlocks for BlockFiles {
+    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+        self.of_block(height, || self.reader().parse_one(height))
+    }
+
+    fn lacks(&self, height: Height) -> bool {
+        self.damage.lock().lacks(height)
+    }
+
+    fn pruned_to(&self) -> Height {
+        self.log.pruned_to()
     }
 }

@@ -14,8 +14,6 @@ pub(super) struct Damage {
     /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
     /// counted as damaged.
     pub(super) absent: BTreeSet<Height>,
-    /// The absent blocks up to here are fetched last, because they are about to be pruned.
-    unwanted_to: Height,
     /// Those of `heights` whose records are intact, but must not be served.
     pub(super) distrusted: BTreeSet<Height>,
     pub(super) found: u64,
@@ -29,32 +27,14 @@ pub(super) struct Damage {
 }
 
 impl Damage {
-    /// Starts with the blocks that were damaged, and absent, when the store was opened, and the number of files that
-    /// were repaired then.
-    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>, repaired: u64) -> Self {
-        Self {
-            found: heights.len() as u64 + repaired,
-            repaired,
-            heights,
-            absent,
-            ..Self::default()
-        }
+    /// Starts with the blocks that were damaged, and absent, when the store was opened.
+    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>) -> Self {
+        Self { found: heights.len() as u64, heights, absent, ..Self::default() }
     }
 
     /// Whether a block has to come from a peer.
     pub(super) fn lacks(&self, height: Height) -> bool {
         self.heights.contains(&height) || self.absent.contains(&height)
-    }
-
-    /// The absent block to fetch next.
-    pub(super) fn first_absent(&self) -> Option<Height> {
-        self.absent.range(self.unwanted_to.next()..).next().or(self.absent.first()).copied()
-    }
-
-    /// Lets the absent blocks above a height be fetched first. Returns whether there are any.
-    pub(super) fn want_above(&mut self, height: Height) -> bool {
-        self.unwanted_to = height;
-        self.absent.last().is_some_and(|last| *last > height)
     }
 
     /// Records a damaged block. Returns whether it is new and does not follow the last one found.
@@ -75,7 +55,6 @@ impl Damage {
 
     /// Forgets pruned blocks. A damaged one counts as repaired, because nothing is left to do.
     pub(super) fn forget_to(&mut self, to: Height) {
-        self.unwanted_to = to;
         self.repaired += self.heights.range(..=to).count() as u64;
         for heights in [&mut self.heights, &mut self.absent, &mut self.distrusted] {
             *heights = heights.split_off(&to.next());

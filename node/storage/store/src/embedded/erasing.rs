@@ -1,5 +1,5 @@
 //! Replaces blocks by their erased form, one segment at a time. Only the block log has free-form
-//! data: snapshot and query index have ids, keys, amounts and the text of declarations.
+//! data: the index has ids, keys, amounts and the text of declarations.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,20 +10,43 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, ids::Height};
 
-use super::Embedded;
+use super::scrub::Scrub;
 use crate::{StoreError, erased::edited, files::sync_directory, packed_block};
 
 /// The most that is packed in a second while blocks are being committed.
 const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
 
-impl Embedded {
+impl Scrub {
+    /// Packs the blocks that an earlier version has stored, so that they take less space and single transactions are
+    /// read without them. What is left, the next start tries again.
+    pub(super) fn pack_plain_blocks(&self) {
+        let (log, mut by_segment) = (self.blocks.log(), BTreeMap::<u32, Height>::new());
+        log.visit(log.kept(), |height, span| _ = by_segment.insert(span.segment, height));
+        by_segment.retain(|_, first| self.is_plain(*first));
+        if by_segment.is_empty() {
+            return;
+        }
+        let mut heights = Vec::new();
+        log.visit(log.kept(), |height, span| {
+            heights.extend(by_segment.contains_key(&span.segment).then_some(height));
+        });
+        match self.erase_blocks(&heights, &mut |_| ()) {
+            Ok(()) => tracing::info!(target: "cairn_node::store::embedded", blocks = heights.len(), "the blocks of an earlier version are packed"),
+            Err(error) => tracing::info!(target: "cairn_node::store::embedded", %error, "some blocks of an earlier version stay unpacked until the next start"),
+        }
+    }
+
+    fn is_plain(&self, height: Height) -> bool {
+        matches!(self.blocks.log().record(height), Ok(Some(it)) if it.is_plain().unwrap_or_default())
+    }
+
     /// See [`crate::Maintenance::erase`].
     pub(super) fn erase_blocks(
         &self,
         heights: &[Height],
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
-        let (log, tip) = (self.blocks.log(), self.state.read().tip.height);
+        let (log, tip) = (self.blocks.log(), self.index.height());
         // Packing would take their records for leftovers.
         if log.has_forgotten_blocks() {
             return Err(StoreError::Unreachable(
@@ -40,7 +63,7 @@ impl Embedded {
         let segments: BTreeSet<_> = usage.keys().chain(by_segment.keys()).copied().collect();
         let mut unfinished = None;
         for segment in segments {
-            self.check_running()?;
+            self.index.check_running()?;
             let (watch, before, usage) = (Stopwatch::start(), log.height(), usage.get(&segment));
             let rewriting = self.blocks.rewriting();
             let (mut payloads, mut has_pruned) = (BTreeMap::new(), false);
@@ -91,7 +114,10 @@ impl Embedded {
         }
         let read = || self.blocks.reader().read(height, Block::decode_own);
         let Some(stored) = self.blocks.of_block(height, read)? else { return Ok(None) };
-        let Some(block) = edited(&stored, edit)? else { return Ok(None) };
+        let edited = edited(&stored, edit)?;
+        let Some(block) = edited.or_else(|| self.is_plain(height).then_some(stored)) else {
+            return Ok(None);
+        };
         let validators = self.blocks.genesis().validators().len();
         Block::decode_own(&block.encode(validators), validators).map_err(|error| {
             StoreError::Foreign(format!("erasing would make block {height} unreadable: {error}"))

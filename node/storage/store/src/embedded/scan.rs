@@ -70,9 +70,10 @@ struct SegmentEnd {
 }
 
 impl Scan<'_> {
-    pub(super) fn run(&self, known: Known) -> Result<Found, StoreError> {
+    /// Finds the records after `spans`, the places of the first blocks.
+    pub(super) fn run(&self, known: Known, spans: Vec<Span>) -> Result<Found, StoreError> {
         let lengths = lengths(self.directory)?;
-        let Known { spans, committed, absent_to } = known;
+        let Known { committed, absent_to } = known;
         let (first, from) = spans.last().map_or((0, 0), |last| (last.segment, last.end()));
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
         let sectors = self.segment_bytes / SECTOR as u64;
@@ -97,7 +98,7 @@ impl Scan<'_> {
 
     /// Lists the readable blocks for an error message, by reading all records.
     pub(super) fn intact(&self) -> Result<String, StoreError> {
-        let spans = self.run(Known::default())?.spans;
+        let spans = self.run(Known::default(), Vec::new())?.spans;
         let mut ranges: Vec<(u64, u64)> = Vec::new();
         for (height, span) in (1..).zip(&spans) {
             let (path, at) = (segment_path(self.directory, span.segment), u64::from(span.sector));

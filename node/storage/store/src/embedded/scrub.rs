@@ -2,11 +2,10 @@
 //! be repaired.
 //!
 //! * A damaged block is fetched from a peer ([`BlockFiles::repair`]).
-//! * A snapshot with a damaged or missing file is replaced by one of the state in memory.
-//! * A query index with one is replaced by a new one ([`super::renewal`]), unless blocks are pruned.
+//! * An index with a damaged or missing file is replaced by a new one, unless blocks are pruned.
 //! * Small files are written again.
 
-use std::{path::Path, sync::Arc, thread, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use cairn_base::{
     clock::{self, Stopwatch},
@@ -14,27 +13,18 @@ use cairn_base::{
     pace::{Pace, pause},
 };
 use cairn_ledger::ids::Height;
-use parking_lot::RwLock;
 
-use super::{
-    Work, block_files::BlockFiles, index::Index, indexing::lower_priority, pruning::irreplaceable,
-    query_index::QueryIndex, segments::segment_path, snapshot::Part, state::State,
-    state_files::StateFiles,
-};
+use super::{block_files::BlockFiles, segments::segment_path};
 use crate::{
-    Findings, Problem, StoreError,
-    files::{Directory, io_error, is_damage},
-    threads::Monitor,
+    DamageCounts, Findings, Problem, StoreError, files::Directory, index::Indexer,
+    threads::lower_priority,
 };
 
-/// Checks the files of each part of a store. It has no state of its own.
+/// Checks and rewrites the files of a store. It has no state of its own.
 #[derive(Debug)]
 pub(super) struct Scrub {
     pub(super) blocks: Arc<BlockFiles>,
-    pub(super) index: Arc<QueryIndex>,
-    pub(super) state: Arc<RwLock<State>>,
-    pub(super) state_files: Arc<StateFiles>,
-    pub(super) work: Arc<Monitor<Work>>,
+    pub(super) index: Arc<Indexer>,
     pub(super) findings: Findings,
     pub(super) directory: Arc<Directory>,
 }
@@ -43,15 +33,13 @@ impl Scrub {
     /// The main function of the thread.
     pub(super) fn run_periodically(&self, period: Duration) {
         lower_priority();
-        let goes_on = || {
-            let work = self.work.lock();
-            !work.stopping && !work.abandoned
-        };
-        let wait = |time| pause(time, goes_on);
+        self.pack_plain_blocks();
+        let wait = |time| pause(time, || self.index.check_running().is_ok());
         loop {
-            let (watch, before) = (Stopwatch::start(), self.blocks.damage().counts());
-            self.run(&Pace::over(period, self.bytes(), &wait));
-            let now = self.blocks.damage().counts();
+            let (watch, before) = (Stopwatch::start(), self.counts());
+            let bytes = self.blocks.log().bytes() + self.index.index().bytes();
+            self.run(&Pace::over(period, bytes, &wait));
+            let now = self.counts();
             let (blocks, damaged) = (now.blocks - before.blocks, now.damaged - before.damaged);
             if !wait(Duration::ZERO) {
                 return;
@@ -64,54 +52,16 @@ impl Scrub {
         }
     }
 
-    /// The size of everything that is read.
-    fn bytes(&self) -> u64 {
-        let size = |path: &Path| path.metadata().map_or(0, |file| file.len());
-        let index = self.index.current().as_ref().and_then(|index| index.files().ok());
-        let index: u64 = index.iter().flatten().map(|file| size(&file.path)).sum();
-        let state: u64 =
-            self.state_files.writer.lock().parts().iter().map(|part| size(&part.path)).sum();
-        self.blocks.log().bytes() + index + state
+    pub(super) fn counts(&self) -> DamageCounts {
+        let blocks = self.blocks.damage().counts();
+        self.index.with_counts(blocks)
     }
 
-    /// Reads everything once. The repair of the query index continues after that.
+    /// Reads everything once. The repair of the index continues after that.
     pub(super) fn run(&self, pace: &Pace<'_>) {
         self.scrub_small_files();
         self.scrub_blocks(pace);
-        self.scrub_state(pace);
-        self.scrub_index(pace);
-    }
-
-    /// Waits until the query index is whole and complete, or lacks a block that has to come from a
-    /// peer.
-    pub(super) fn wait_for_repairs(&self) {
-        let waits = || {
-            let renewal = {
-                let work = self.work.lock();
-                if work.index_error.is_some() {
-                    return false;
-                }
-                work.renewal.filter(|_| work.renewal_error.is_none())
-            };
-            let is_behind = self.state.read().unindexed().is_some();
-            let damage = self.blocks.damage();
-            renewal.is_some_and(|next| !damage.lacks(next))
-                || is_behind && damage.heights.is_empty() && damage.absent.is_empty()
-        };
-        while waits() {
-            thread::sleep(Duration::from_millis(10));
-        }
-        if self.is_index_whole() && self.index.check_replaceable().is_ok() {
-            let solved =
-                [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed];
-            solved.into_iter().for_each(|problem| self.findings.mark_repaired(problem));
-        }
-    }
-
-    /// Whether the query index has all blocks, and is not waiting to be replaced.
-    fn is_index_whole(&self) -> bool {
-        let work = self.work.lock();
-        work.index_error.is_none() && work.renewal.is_none() && self.state.read().is_indexed()
+        self.index.scrub(pace);
     }
 
     /// Logs and counts a file that is replaced without a peer.
@@ -134,15 +84,8 @@ impl Scrub {
 
     fn scrub_small_files(&self) {
         let label = self.directory.restore_label(self.blocks.chain());
-        let header = self.state_files.writer.lock().restore_header();
-        let header = header.map_err(io_error("writing", &self.state_files.directory));
-        for restored in [
-            self.blocks.log().leave_lost_segment(),
-            self.blocks.log().restore_moved(),
-            self.blocks.restore_pruned(),
-            label,
-            header,
-        ] {
+        let log = self.blocks.log();
+        for restored in [log.leave_lost_segment(), log.restore_places(), self.blocks.restore_pruned(), label] {
             match restored {
                 Ok(None) => {}
                 Ok(Some(path)) => {
@@ -178,52 +121,6 @@ impl Scrub {
             if !pace.has_read(bytes as u64) {
                 return;
             }
-        }
-    }
-
-    fn scrub_state(&self, pace: &Pace<'_>) {
-        let (chain, parts) = (self.blocks.chain(), self.state_files.writer.lock().parts());
-        for Part { path, .. } in parts.iter().filter(|part| part.check(&chain, pace).is_err()) {
-            let mut writer = self.state_files.writer.lock();
-            // A newer snapshot may have replaced the file. With the lock, nothing is written to it.
-            let now = writer.parts().into_iter().find(|now| now.path == *path);
-            let checked = now.map_or(Ok(()), |now| now.check(&chain, &Pace::at_once()));
-            if let Err(why) = checked
-                && is_damage(&why)
-            {
-                self.replaces(Problem::DamagedSnapshotFile, path, &why);
-                if self.state_files.write_snapshot(&mut writer) {
-                    self.has_repaired(Problem::DamagedSnapshotFile);
-                }
-                return;
-            }
-        }
-    }
-
-    fn scrub_index(&self, pace: &Pace<'_>) {
-        // `None` while it is opened again.
-        let files = || self.index.current().as_ref().map(Index::files);
-        let damaged = match files() {
-            None => return,
-            Some(Err(why)) => Some((self.index.path.clone(), why)),
-            Some(Ok(all)) => all.into_iter().find_map(|file| {
-                let why = file.check(pace).err()?;
-                // Files that were merged into others are removed.
-                let is_used = files()?.map_or(true, |now| now.contains(&file));
-                is_used.then_some((file.path, why))
-            }),
-        };
-        let Some((path, why)) = damaged.filter(|(_, why)| is_damage(why)) else { return };
-        if self.blocks.log().pruned_to() > Height(0) {
-            let error = irreplaceable(&path, &why);
-            tracing::error!(target: "cairn_node::store::embedded::scrub", %error, "the query index of a pruned store is damaged");
-            self.findings.add(Problem::IrreplaceableFile, path, why);
-            self.blocks.damage().found += u64::from(!self.index.has_damage_note());
-            self.index.write_damage_note();
-        } else if self.work.lock().renewal.is_none() {
-            self.replaces(Problem::DamagedIndexFile, &path, &why);
-            self.work.lock().renewal = Some(Height(1));
-            self.work.notify();
         }
     }
 }

@@ -5,10 +5,11 @@
 //! become full in between. The next segment is allocated in the background.
 //!
 //! Nothing is overwritten. A damaged block is written again at the end of the log, and the file
-//! `moved` has its new position, because a snapshot may still refer to the old one. Erasing and
+//! [`places`] has its new position. Erasing and
 //! pruning replace or remove whole segments ([`packing`]).
 
 mod packing;
+pub(super) mod places;
 pub(super) mod pruned;
 mod reading;
 
@@ -24,12 +25,12 @@ use std::{
 
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{
-    encoding::{Reader, Writer},
     ids::{ChainId, Height},
     limits::FRAME_BYTES_MAX,
 };
 use parking_lot::{Mutex, RwLock};
 
+use self::places::Places;
 pub(super) use self::{packing::is_packed, reading::binary_form};
 use super::{
     record::{Framing, Payload, SECTOR},
@@ -74,37 +75,11 @@ impl Span {
     pub(super) fn bytes(&self) -> u64 {
         u64::from(self.sectors) * SECTOR as u64
     }
-
-    fn encode(&self, height: Height) -> [u8; MOVED_BYTES] {
-        let mut writer = Writer::default();
-        writer.u64(height.0).u32(self.segment).u32(self.sector).u32(self.sectors);
-        let mut bytes = writer.finish();
-        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
-        bytes.try_into().expect("the layout is fixed")
-    }
-
-    /// `None` if the checksum is wrong.
-    fn decode(bytes: &[u8]) -> Option<(Height, Self)> {
-        let (fields, checksum) = bytes.split_last_chunk::<4>()?;
-        let mut reader = Reader::new("place of a block", fields);
-        let height = Height(reader.u64().ok()?);
-        let (segment, sector) = (reader.u32().ok()?, reader.u32().ok()?);
-        let span = Self { segment, sector, sectors: reader.u32().ok()? };
-        (crc32fast::hash(fields).to_be_bytes() == *checksum).then_some((height, span))
-    }
 }
-
-/// An entry of the file `moved`: height, segment, sector, sectors, CRC-32.
-const MOVED_BYTES: usize = 8 + 3 * 4 + 4;
-
-/// The places of the blocks that were written again.
-pub(super) type Moved = BTreeMap<Height, Span>;
 
 /// What is known about a log before its files are read.
 #[derive(Debug, Default)]
 pub(super) struct Known {
-    /// The places of the first blocks, from height 1 on.
-    pub(super) spans: Vec<Span>,
     /// Blocks up to this height were committed.
     pub(super) committed: Height,
     /// Blocks up to this height may be absent, because the store began with a snapshot or prunes.
@@ -119,8 +94,6 @@ pub(super) struct Log {
     segment_bytes: u64,
     /// The first element is that of height 1.
     spans: RwLock<Vec<Span>>,
-    /// The content of the file `moved`.
-    moved: Mutex<Moved>,
     /// A new record is in `spans` before this lock is released.
     tail: Mutex<Tail>,
     /// Readers hold it from the look at a place until its file is open. Commits do not need it.
@@ -142,6 +115,7 @@ struct Tail {
     next: Option<JoinHandle<Result<(), StoreError>>>,
     /// A write or sync failed, so nothing more is written.
     poisoned: bool,
+    places: Places,
     /// The buffer of the last write, which is reused because allocating a new one is slower.
     buffer: Vec<[u8; SECTOR]>,
 }
@@ -174,17 +148,13 @@ impl Log {
     ) -> Result<(Self, Vec<Height>), StoreError> {
         fs::create_dir_all(directory).map_err(io_error("making", directory))?;
         let framing = Framing::new(chain);
-        let moved = read_moved(directory);
-        for (height, span) in &moved {
-            let index = height.0.checked_sub(1).and_then(|index| usize::try_from(index).ok());
-            if let Some(first) = index.and_then(|index| known.spans.get_mut(index)) {
-                *first = *span;
-            }
-        }
-        packing::relocate(directory, &framing, &mut known.spans)?;
+        let (mut places, recorded) = Places::open(directory);
+        let mut spans = recorded.spans.clone();
+        packing::relocate(directory, &framing, &mut spans)?;
+        known.committed = known.committed.max(recorded.committed);
         let absent_to = known.absent_to;
         let scan = Scan { directory, framing: &framing, segment_bytes };
-        let Found { spans, segment, sector, torn, missing, damage } = scan.run(known)?;
+        let Found { spans, segment, sector, torn, missing, damage } = scan.run(known, spans)?;
         match damage {
             Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
             Some(damage) => {
@@ -204,12 +174,16 @@ impl Log {
         }
         let path = segment_path(directory, segment);
         let file = open_segment(&path, segment_bytes)?;
+        if !places.is_open() || spans != recorded.spans {
+            // The last process may have ended before its sync. Without the file, the next start searches longer.
+            file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
+            let _ = places.rewrite(directory, &spans);
+        }
         let log = Self {
             directory: directory.to_owned(),
             framing,
             segment_bytes,
             spans: RwLock::new(spans),
-            moved: Mutex::new(moved),
             names: RwLock::default(),
             pruned_to: AtomicU64::default(),
             forgotten_to: Mutex::new(Height(0)),
@@ -220,6 +194,7 @@ impl Log {
                 sector,
                 next: None,
                 poisoned: false,
+                places,
                 buffer: Vec::new(),
             }),
         };
@@ -246,11 +221,9 @@ impl Log {
     /// them again, unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
         *self.forgotten_to.lock() = self.height();
+        let places = &mut self.tail.lock().places;
         self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
-        let forgotten = self.moved().split_off(&height.next());
-        if !forgotten.is_empty() {
-            self.forget_moved(&forgotten);
-        }
+        let _ = places.rewrite(&self.directory, &self.spans.read());
     }
 
     /// Whether the files have forgotten blocks that were not fetched again. They may be the last intact copies.
@@ -264,6 +237,7 @@ impl Log {
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
         let span = self.write(&mut tail, height, payload)?;
+        tail.places.add(height, span);
         let mut spans = self.spans.write();
         spans.resize(index_of(height), Span { sectors: 0, ..span });
         spans.push(span);
@@ -274,32 +248,21 @@ impl Log {
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
         let span = self.write(&mut tail, height, &[payload])?;
-        self.spans.write()[index_of(height)] = span;
-        drop(tail);
-        self.change_place(height, span)
+        self.change_place(&mut tail, height, span);
+        Ok(())
     }
 
     /// Forgets where a damaged block is, so that the next opening reports it as missing.
-    pub(super) fn give_up(&self, height: Height) -> Result<(), StoreError> {
-        match self.span(height) {
-            Some(span) => self.change_place(height, Span { sectors: 0, ..span }),
-            None => Ok(()),
+    pub(super) fn give_up(&self, height: Height) {
+        if let Some(span) = self.span(height) {
+            self.change_place(&mut self.tail.lock(), height, Span { sectors: 0, ..span });
         }
     }
 
-    fn change_place(&self, height: Height, span: Span) -> Result<(), StoreError> {
+    fn change_place(&self, tail: &mut Tail, height: Height, span: Span) {
         self.spans.write()[index_of(height)] = span;
         self.zeros_from.lock().clear();
-        let path = moved_path(&self.directory);
-        let mut moved = self.moved.lock();
-        moved.insert(height, span);
-        // It is not synced: without its entry, the block is found damaged again.
-        File::options()
-            .create(true)
-            .append(true)
-            .open(&path)
-            .and_then(|mut file| file.write_all(&span.encode(height)))
-            .map_err(io_error("writing", &path))
+        tail.places.add(height, span);
     }
 
     /// The size of all segments in use.
@@ -321,44 +284,6 @@ impl Log {
         }
         self.roll(&mut tail)?;
         Ok(Some(path))
-    }
-
-    /// Writes the file `moved` again if it is not as it was written. Returns its path then.
-    pub(super) fn restore_moved(&self) -> Result<Option<PathBuf>, StoreError> {
-        let moved = self.moved.lock();
-        if read_moved(&self.directory) == *moved {
-            return Ok(None);
-        }
-        self.write_moved(&moved).map(Some)
-    }
-
-    /// The content of the file `moved`.
-    pub(super) fn moved(&self) -> Moved {
-        self.moved.lock().clone()
-    }
-
-    /// Removes places from that file, after a snapshot has recorded them.
-    pub(super) fn forget_moved(&self, recorded: &Moved) {
-        let mut moved = self.moved.lock();
-        moved.retain(|height, span| recorded.get(height) != Some(span));
-        // The old file is right, too, and the scrub writes it again.
-        let _ = self.write_moved(&moved);
-    }
-
-    /// Syncs that file, before the earlier records of its blocks are removed.
-    fn sync_moved(&self) -> Result<(), StoreError> {
-        let path = moved_path(&self.directory);
-        match File::open(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            file => file.and_then(|file| file.sync_all()).map_err(io_error("syncing", &path)),
-        }
-    }
-
-    fn write_moved(&self, moved: &Moved) -> Result<PathBuf, StoreError> {
-        let path = moved_path(&self.directory);
-        let entries = moved.iter().flat_map(|(height, span)| span.encode(*height));
-        let entries: Vec<_> = entries.collect();
-        replace(&path, |file| file.write_all(&entries)).map(|()| path)
     }
 
     fn write(
@@ -586,17 +511,6 @@ pub(super) fn are_of_chain(directory: &Path, chain: &ChainId) -> Result<Option<b
         }
     }
     Ok(found)
-}
-
-fn moved_path(directory: &Path) -> PathBuf {
-    directory.join("moved")
-}
-
-/// Reads the places of the blocks that were written again; of several places of a block, the last.
-fn read_moved(directory: &Path) -> Moved {
-    // Without the file, such a block is found damaged again.
-    let entries = fs::read(moved_path(directory)).unwrap_or_default();
-    entries.chunks(MOVED_BYTES).filter_map(Span::decode).collect()
 }
 
 /// Reads bytes of a record. Missing files and unreadable sectors count as damage.

@@ -349,10 +349,13 @@ impl Indexer {
         self.work.notify();
     }
 
-    /// Whether long work may continue.
-    pub(crate) fn is_running(&self) -> bool {
+    /// Ends long work when the process is about to end.
+    pub(crate) fn check_running(&self) -> Result<(), StoreError> {
         let work = self.work.lock();
-        !work.stopping && !work.abandoned && !work.interrupted
+        match work.stopping || work.abandoned || work.interrupted {
+            true => Err(StoreError::Unreachable("the process is about to end".to_owned())),
+            false => Ok(()),
+        }
     }
 
     /// Lets commits fail instead of waiting for the index.

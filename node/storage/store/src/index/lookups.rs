@@ -14,6 +14,7 @@ use cairn_ledger::{
 
 use super::{
     Index, ROWS, Tables,
+    conversion::hashed_id,
     entry::{Entry, Family, id_key, mix, output_key},
     row::{Row, TransactionRow},
     unreadable,
@@ -154,12 +155,21 @@ impl Lookup<'_> {
         if let Some((place, _)) = self.transaction(id)? {
             return Ok(Some(Located::Committed(place)));
         }
+        let hashed = self.index.home.earlier_key.map(|key| hashed_id(&key, id));
+        let latest = match (self.refusal(id)?, hashed) {
+            (None, Some(hashed)) => self.refusal(&hashed)?,
+            (found, _) => found,
+        };
+        Ok(latest.map(Located::Refused))
+    }
+
+    fn refusal(&self, id: &TransactionId) -> Result<Option<Place>, StoreError> {
         let mut refusals = self.entries(Family::Refusals, id_key(id))?;
         refusals.sort_unstable();
         for entry in refusals.into_iter().rev() {
             let row = self.row(Family::Refusals, entry.key, entry.row)?;
             if matches!(row, Row::Refusal(refused, _) if refused == *id) {
-                return Ok(Some(Located::Refused(entry.place())));
+                return Ok(Some(entry.place()));
             }
         }
         Ok(None)

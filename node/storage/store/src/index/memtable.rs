@@ -98,10 +98,6 @@ impl Encoded {
     pub(super) fn spent(&self) -> impl Iterator<Item = u64> {
         self.entries.iter().filter(|it| it.0 == Family::Spenders).map(|it| it.1.key)
     }
-
-    pub(super) fn len(&self) -> usize {
-        self.entries.len() + self.created.len()
-    }
 }
 
 /// The asset in the row of a transfer without unspent outputs, which a snapshot does not name.

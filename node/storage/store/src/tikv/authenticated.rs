@@ -61,7 +61,7 @@ impl Secret {
 
 /// Binds the index to a volume, a chain and a key prefix in TiKV.
 pub(super) struct IndexBinding {
-    /// The key of the hash in the names of rows.
+    /// The key with which an earlier version has hashed ids in it.
     pub(super) key: [u8; 32],
     /// Identifies the index.
     pub(super) label: [u8; 32],

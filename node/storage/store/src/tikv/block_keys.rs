@@ -242,6 +242,10 @@ impl BlockKeys {
         }
     }
 
+    pub(super) fn is_damaged(&self, height: Height) -> bool {
+        self.damaged.lock().contains(&height)
+    }
+
     pub(super) fn damaged(&self) -> Vec<Height> {
         let all = &*self.damaged.lock() | &*self.distrusted.lock();
         all.range(self.tikv.keyring.pruned_to().next()..).copied().collect()

@@ -5,18 +5,20 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::{Block, Tip},
-    ids::Height,
     state::Changes,
 };
 use cairn_tikv::Pair;
-use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use parking_lot::Mutex;
 
 use super::{
-    State, authenticated::AuthenticatedKeys, block_keys::BlockKeys, families::TIP, pinned::Pinned,
-    signals::Signals, stored_tip::StoredTip, writer::RowWriter,
+    authenticated::AuthenticatedKeys, block_keys::BlockKeys, families::TIP, pinned::Pinned,
+    stored_tip::StoredTip,
 };
-use crate::{StoreError, files::Directory, rows::Rows};
+use crate::{
+    Rows, StoreError,
+    index::{Encoded, Indexer},
+    pool,
+};
 
 /// The only part that moves the tip.
 pub(super) struct Committer {
@@ -24,12 +26,9 @@ pub(super) struct Committer {
     pub(super) me: [u8; 16],
     /// Locked for a whole commit, before all other locks.
     pub(super) commits: Mutex<Commits>,
-    pub(super) tips: watch::Sender<Height>,
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<BlockKeys>,
-    pub(super) state: Arc<RwLock<State>>,
-    pub(super) writer: Arc<RowWriter>,
-    pub(super) signals: Arc<Signals>,
+    pub(super) index: Arc<Indexer>,
 }
 
 /// The state of commits.
@@ -40,50 +39,30 @@ pub(super) struct Commits {
 }
 
 impl Committer {
-    pub(super) fn commit(
-        &self,
-        blocks: &[(&Arc<Block>, &Changes)],
-        directory: &Directory,
-    ) -> Result<(), StoreError> {
-        let rows: Vec<_> = blocks.iter().map(|(block, changes)| Rows::of(block, changes)).collect();
+    pub(super) fn commit(&self, blocks: &[(&Arc<Block>, &Changes)]) -> Result<(), StoreError> {
+        let Some((_, last)) = blocks.last() else { return Ok(()) };
         let mut commits = self.commits.lock();
-        let mut stored = {
-            let state = self.state.read();
-            StoredTip { tip: state.tip.clone(), state: state.hash.clone(), writer: self.me }
-        };
-        let mut pieces = Vec::new();
-        for ((block, changes), rows) in blocks.iter().zip(&rows) {
-            // Detects errors of the caller before anything is written.
-            crate::assert_next(&stored.tip, block);
-            let after = stored.state.rows() + rows.created.len() as u64;
-            assert_eq!(
-                after.checked_sub(rows.spent.len() as u64),
-                Some(changes.state.rows()),
-                "changes and their state hash count the same outputs"
-            );
-            directory.prepare_for(&block.header, self.blocks.genesis())?;
-            pieces.extend(self.blocks.pairs(block)?);
-            stored.tip = Tip::after(&block.header, changes.state.root());
-            stored.state = changes.state.clone();
-        }
-        self.writer.wait_for_rows()?;
-        if blocks.len() > 1 {
-            // The next start takes missing pieces for damage, unless they are of the one block after the pinned tip.
-            self.tikv.put_each(std::mem::take(&mut pieces))?;
-        }
-        self.move_tip(&mut commits, &stored, pieces)?;
-        blocks.iter().for_each(|(block, _)| self.blocks.cache(block));
-        let height = stored.tip.height;
-        {
-            let mut state = self.state.write();
-            for ((block, _), rows) in blocks.iter().zip(rows) {
-                state.overlay.push(block.header.id(), Arc::new(rows));
+        let tip = self.index.assert_next(blocks);
+        let stored = StoredTip { tip, state: last.state.clone(), writer: self.me };
+        self.index.wait_for_room()?;
+        let mut write = || {
+            let mut pieces = Vec::new();
+            for (block, _) in blocks {
+                pieces.extend(self.blocks.pairs(block)?);
             }
-            state.tip = stored.tip;
-            state.hash = stored.state;
+            if blocks.len() > 1 {
+                // The next start takes missing pieces for damage, unless they are of the one block after the pinned tip.
+                self.tikv.put_each(std::mem::take(&mut pieces))?;
+            }
+            self.move_tip(&mut commits, &stored, pieces)
+        };
+        let encode = || Vec::from_iter(blocks.iter().map(|it| Encoded::of(&Rows::of(it.0, it.1))));
+        let (rows, written) = pool::join(blocks.iter().map(|it| it.0.body.len()).sum(), encode, &mut write);
+        written?;
+        for ((block, changes), rows) in blocks.iter().zip(rows) {
+            self.blocks.cache(block);
+            self.index.commit(&block.header, rows, &changes.state);
         }
-        self.signals.work.notify();
-        self.tips.send_replace(height);
         Ok(())
     }
 
@@ -97,7 +76,7 @@ impl Committer {
         if let Some(why) = &commits.over {
             return Err(StoreError::Foreign(why.clone()));
         }
-        let before = self.state.read().tip.clone();
+        let before = self.index.tip().0;
         let written = self.write(before, stored, pieces).and_then(|()| commits.pinned.pin(stored));
         if let Err(error) = written {
             // An unreachable store may have stored the block, so the caller repeats the commit.

@@ -1,15 +1,8 @@
-//! The families of keys, one module each: blocks and the positions in them are in TiKV, the others
-//! in the index. A block always has the same rows, so writing them again is harmless. They replace
-//! the rows from a snapshot; otherwise only the tip and the mark change.
+//! The keys in TiKV: the tip, the watermark, and two families for blocks. A block always has the same content, so
+//! writing it again is harmless.
 
-pub(super) mod assets;
 pub(super) mod blocks;
-mod compact;
 pub(super) mod ends;
-pub(super) mod owners;
-pub(super) mod refusals;
-pub(super) mod spenders;
-pub(super) mod transactions;
 
 use std::ops::Range;
 
@@ -21,11 +14,10 @@ use cairn_ledger::{
 use cairn_tikv::Pair;
 
 use self::ends::Ends;
-use crate::rows::Rows;
 
 /// The last block. Blocks above it are ignored.
 pub(super) const TIP: &[u8] = b"0tip";
-/// The watermark: the rows of all blocks up to there are written.
+/// The watermark: the index has had the blocks up to there, so a start does not need them.
 pub(super) const WATERMARK: &[u8] = b"0mark";
 
 /// The families in TiKV.
@@ -42,16 +34,6 @@ pub(super) fn keys_at(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
     key(heights.start)..key(heights.end)
 }
 
-/// The length of the part of a key that identifies its subject. In lists, the rest is the position
-/// in the list.
-pub(super) fn subject_bytes(key: &[u8]) -> usize {
-    match key.first() {
-        // The letter of the family, and the 32-byte id of an owner, an asset or a transaction.
-        Some(&(assets::LETTER | owners::LETTER | refusals::LETTER)) => key.len().min(1 + 32),
-        _ => key.len(),
-    }
-}
-
 /// The rows that are written to TiKV when a block is committed: its pieces and `ends`.
 pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
     let (chain, certificate) = block.encode_apart(validators);
@@ -59,16 +41,6 @@ pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
     let ends = Ends::new(block, &chain);
     let mut pairs = blocks::rows(height, &chain, &ends.offsets(), certificate);
     pairs.push((ends::key(height), ends.encode()));
-    pairs
-}
-
-/// The rows of a block in the index.
-pub(super) fn rows_of(rows: &Rows) -> Vec<Pair> {
-    let mut pairs = transactions::rows(rows);
-    pairs.extend(refusals::rows(rows));
-    pairs.extend(spenders::rows(rows));
-    pairs.extend(owners::rows(rows));
-    pairs.extend(assets::rows(rows));
     pairs
 }
 

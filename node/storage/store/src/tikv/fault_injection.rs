@@ -3,7 +3,7 @@
 
 use std::{collections::HashMap, ops::Range, path::Path, sync::Arc};
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, limits::BLOCK_BYTES_MAX};
 use cairn_tikv::{Pair, Space};
 
 use super::{
@@ -11,7 +11,7 @@ use super::{
     families::{TIP, blocks},
     remote::{RemoteKeys, TikvKeys, Update},
 };
-use crate::{Findings, StoreError};
+use crate::{Findings, StoreError, index::Limits};
 
 /// The kind of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +53,7 @@ pub trait FaultInjector: Send + Sync + 'static {
 
 /// Small limits, so that all code paths run within a few blocks.
 const SMALL: Options = Options {
-    pending_bytes_max: 64 << 10,
-    batch_bytes: 32 << 10,
+    index: Limits { flush_weight: 256, weight_max: 512, chunk_bytes: BLOCK_BYTES_MAX },
     scrub_every: std::time::Duration::from_secs(3600),
 };
 

@@ -1,5 +1,5 @@
-//! Opens the store: determines the tip from which to continue, then reads the blocks whose rows may
-//! be missing.
+//! Opens the store: determines the tip from which to continue, then reads the blocks that the
+//! index lacks.
 //!
 //! There is one tip in TiKV and one on the validator's own volume, the pinned one. After a crash
 //! during the write of a block, the tip in TiKV is one block ahead, and that block may be
@@ -8,40 +8,34 @@
 //! both cases the chain fetches the missing blocks from peers: certificates prove them, and the
 //! journal prevents a second signature.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fs, sync::Arc};
 
 use cairn_ledger::{genesis::Genesis, ids::Height};
-use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use parking_lot::Mutex;
 
 use super::{
-    KEYS, NOTE, Options, State, TikvStore,
+    KEYS, NOTE, Options, TikvStore,
     authenticated::{AuthenticatedKeys, Secret},
     block_keys::BlockKeys,
     commit::{Commits, Committer},
-    families::{TIP, WATERMARK, Watermark, blocks, rows_of},
-    index::{self, Index, ROWS_TOGETHER},
+    families::{TIP, WATERMARK, Watermark, blocks},
+    indexing::{IndexedBlocks, open_index},
     keyring::{ENCRYPTED, Keyring, START_ANEW},
-    overlay::Overlay,
     pinned::{self, Pinned},
-    reading::RowReader,
     remote::{RemoteKeys, TikvKeys},
     scrub::Scrub,
     signals::Signals,
     stored_tip::StoredTip,
-    writer::RowWriter,
 };
 use crate::{
     Findings, Problem, StoreError,
     files::{Directory, io_error},
+    index::{Head, Indexer},
     threads::Workers,
 };
-use cairn_base::clock::Stopwatch;
 
 /// The number of attempts to select a tip while another process changes it.
 const CLAIMS: usize = 3;
-/// The interval between log messages about progress.
-const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 /// Logs keys that an earlier volume of the same validator left in TiKV. They are unused.
 pub(super) fn log_other_volumes(
@@ -70,11 +64,8 @@ pub(super) fn log_other_volumes(
 pub(super) struct Opened {
     genesis: Arc<Genesis>,
     tikv: Arc<AuthenticatedKeys>,
-    index: Index,
-    state: State,
+    stored: StoredTip,
     pinned: Pinned,
-    /// The id of this process in the tip.
-    me: [u8; 16],
     directory: Arc<Directory>,
 }
 
@@ -112,151 +103,62 @@ impl Opened {
         }
         let settled = watermark.height.min(stored.tip.height);
         if settled < watermark.height {
-            // The rows above the tip are written again before they are used.
             let lower = Watermark { height: settled, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lower.encode())))?;
         }
-        let (path, binding) = (directory.join(index::DIRECTORY), tikv.binding());
-        Index::resolve_draft(&path, &binding, stored.tip.height)?;
-        let open_index = || Index::open(&path, &binding, stored.tip.height, findings);
-        let mut index = match pruned {
-            Height(0) => open_index()?,
-            _ => Index::open_pruned(
-                &path,
-                &binding,
-                pruned..=stored.tip.height,
-                findings.are_recorded(),
-            )?,
-        };
-        if findings.are_recorded() && pruned == Height(0) && index.check_files().is_err() {
-            drop(index);
-            index = open_index()?;
-        }
-        let state =
-            State { tip: stored.tip.clone(), hash: stored.state, overlay: Overlay::new(settled) };
-        Ok(Self { genesis, tikv, index, state, pinned, me: stored.writer, directory })
+        Ok(Self { genesis, tikv, stored, pinned, directory })
     }
 }
 
 impl TikvStore {
-    /// Brings the rows up to the tip, and starts the threads.
+    /// Brings the index up to the tip, and starts the threads.
     pub(super) fn start(
         opened: Opened,
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         crate::pool::start();
-        let store = Self::connect(opened, options, findings);
-        let (writer, scrub) = (Arc::clone(&store.writer), Arc::clone(&store.scrub));
-        store.fill_index(findings)?;
-        store.workers.spawn("rows", store.directory.path(), move || writer.run())?;
-        store.replay()?;
-        store.resume_backfill(&mut store.fetched.lock())?;
-        if store.index.gap().is_none() {
-            findings.mark_repaired(Problem::UnusableRows);
+        let store = Self::connect(opened, options, findings)?;
+        let (index, scrub) = (Arc::clone(&store.index), Arc::clone(&store.scrub));
+        match store.signals.retry(|| index.catch_up(u64::MAX)) {
+            // The thread continues after the repair.
+            Ok(()) | Err(StoreError::Damaged { .. }) => {}
+            Err(error @ StoreError::Corrupt { .. }) => index.found_damaged(&index.index(), &error),
+            Err(error) => return Err(error),
         }
+        store.index_stored_blocks()?;
+        store.workers.spawn("index", store.directory.path(), move || index.run())?;
+        store.index.wait_for_repairs()?;
         store.scrub_after_damage(findings)?;
         let work = move || scrub.run_periodically(options.scrub_every);
         store.workers.spawn("scrub", store.directory.path(), work)?;
         Ok(store)
     }
 
-    /// Makes the parts. Each refers only to those before it.
-    fn connect(opened: Opened, options: Options, findings: &Findings) -> Self {
-        let Opened { genesis, tikv, index, state, pinned, me, directory } = opened;
-        let (tips, signals) = (watch::Sender::new(state.tip.height), Arc::<Signals>::default());
-        let (index, state) = (Arc::new(index), Arc::new(RwLock::new(state)));
-        let blocks = Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv)));
-        let reader = RowReader { state: Arc::clone(&state), index: Arc::clone(&index) };
-        let writer = Arc::new(RowWriter {
-            options,
-            state: Arc::clone(&state),
-            index: Arc::clone(&index),
-            tikv: Arc::clone(&tikv),
-            signals: Arc::clone(&signals),
-            findings: findings.clone(),
-        });
+    /// Opens the index, and makes the parts. Each refers only to those before it.
+    fn connect(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
+        let Opened { genesis, tikv, stored: StoredTip { tip, state, writer: me }, pinned, directory } = opened;
+        let index = open_index((&tikv, &genesis, &tip), &directory, options.index, findings)?;
+        let head = Head { tip, header: None, state, index: Arc::new(index) };
+        let (blocks, signals) = (Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv))), Arc::<Signals>::default());
+        let indexed = IndexedBlocks { tikv: Arc::clone(&tikv), blocks: Arc::clone(&blocks), findings: findings.clone() };
+        let index = Arc::new(Indexer::new(head, Arc::new(indexed), options.index, findings));
         let committer = Committer {
             me,
             commits: Mutex::new(Commits { pinned, over: None }),
-            tips,
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
-            state: Arc::clone(&state),
-            writer: Arc::clone(&writer),
-            signals: Arc::clone(&signals),
+            index: Arc::clone(&index),
         };
         let scrub = Arc::new(Scrub {
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
             index: Arc::clone(&index),
-            state: Arc::clone(&state),
-            writer: Arc::clone(&writer),
             signals: Arc::clone(&signals),
             findings: findings.clone(),
         });
-        let workers = Workers::default();
-        Self {
-            tikv,
-            blocks,
-            index,
-            state,
-            reader: RwLock::new(reader),
-            fetched: Mutex::default(),
-            fetched_to: Mutex::default(),
-            writer,
-            committer,
-            scrub,
-            signals,
-            all_volumes: None,
-            pruning: Mutex::default(),
-            workers,
-            directory,
-        }
-    }
-
-    /// Writes the rows that the index lacks for blocks up to the watermark. Normally there are
-    /// none.
-    fn fill_index(&self, findings: &Findings) -> Result<(), StoreError> {
-        let (from, to) = (self.index.height().0 + 1, self.state.read().overlay.settled().0);
-        let mut said = Stopwatch::start();
-        let mut rows = Vec::new();
-        for height in (from..=to).map(Height) {
-            match self.signals.retry(|| self.blocks.read(height)) {
-                Ok(block) => rows.extend(rows_of(&self.blocks.rows(&block)?)),
-                Err(error @ StoreError::Corrupt { .. }) => {
-                    tracing::error!(target: "cairn_node::store::tikv::opening", %error, height = height.0, "the rows of a block are not known until a peer has given it");
-                    findings.add(Problem::UnknownRows(height), self.tikv.name(), error);
-                    self.blocks.add_damaged(height);
-                    self.index.add_gap(height)?;
-                }
-                Err(error) => return Err(error),
-            }
-            if rows.len() >= ROWS_TOGETHER || height.0 == to {
-                self.index.write(&std::mem::take(&mut rows), height)?;
-            }
-            if said.elapsed() >= PROGRESS_EVERY {
-                said = Stopwatch::start();
-                tracing::info!(target: "cairn_node::store::tikv::opening", height = height.0, to, "makes the index again");
-            }
-        }
-        Ok(())
-    }
-
-    /// Replays the blocks after the watermark, whose rows may be missing.
-    fn replay(&self) -> Result<(), StoreError> {
-        let (from, to) = {
-            let state = self.state.read();
-            (state.overlay.settled().0 + 1, state.tip.height.0)
-        };
-        for height in (from..=to).map(Height) {
-            self.writer.wait_for_rows()?;
-            let block = self.blocks.read(height)?;
-            let rows = self.blocks.rows(&block)?;
-            self.state.write().overlay.push(block.header.id(), Arc::new(rows));
-            self.signals.work.notify();
-        }
-        Ok(())
+        let (fetching, all_volumes, pruning, workers): (_, _, _, Workers) = Default::default();
+        Ok(Self { tikv, blocks, index, fetching, committer, scrub, signals, all_volumes, pruning, workers, directory })
     }
 
     /// If damage was found earlier, verifies all rows before they are served.

@@ -95,19 +95,13 @@ impl TikvStore {
 
     /// The index keeps its rows.
     pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
-        let to = to.min(Height(self.state.read().tip.height.0.saturating_sub(1)));
-        if self.index.height() < to {
-            self.writer.settle();
-        }
-        let to = to.min(self.state.read().overlay.settled());
-        let mut fetched = self.fetched.lock();
-        if to > self.pruned_to() && self.index.gap().is_none() {
-            self.write_fetched(&mut fetched)?;
+        let to = to.min(Height(self.index.height().0.saturating_sub(1)));
+        if to > self.pruned_to() {
+            let _fetching = self.fetching.lock();
+            self.index.prepare_pruning(to)?;
             let _rewriting = self.blocks.rewriting.lock();
             self.blocks.forget_through(to)?;
         }
-        self.skip_pruned()?;
-        drop(fetched);
         self.delete_pruned().map(|()| self.pruned_to())
     }
 
@@ -122,7 +116,7 @@ impl TikvStore {
 
     /// Reads the sizes of the kept blocks. The newest are missing while TiKV is unreachable.
     pub(super) fn with_sizes<T>(&self, read: impl FnOnce(&BTreeMap<Height, u64>) -> T) -> T {
-        let (pruned, tip) = (self.pruned_to(), self.state.read().tip.height);
+        let (pruned, tip) = (self.pruned_to(), self.index.height());
         let has_absent = !self.absent().is_empty();
         let sizes = &mut self.pruning.lock().sizes;
         *sizes = sizes.split_off(&pruned.next());

@@ -1,34 +1,26 @@
-//! Checks every block against its certificate, its parent and the state that it names, and every
-//! row of the index against the blocks.
+//! Checks every block against its certificate, its parent and the state that it names, and the index against the blocks.
 //!
-//! A missing or wrong row is written again, because it follows from a certified block; an unknown
-//! row is removed. A missing block is fetched from a peer ([`Scrub::repair`]).
+//! A missing or wrong key is written again, because it follows from a certified block; an unknown key is removed. A
+//! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use cairn_base::clock;
+use cairn_base::{clock, pace::Pace};
 use cairn_ledger::{
     block::Block,
-    ids::{BlockId, Height, OutputReference, TransactionId},
-    rules::OutputRow,
+    ids::{BlockId, Height},
     state::StateHash,
 };
-use parking_lot::RwLock;
 
 use super::{
-    State,
     authenticated::AuthenticatedKeys,
     block_keys::BlockKeys,
-    families::{self, blocks, transactions},
-    index::Index,
+    families::{self, blocks},
     signals::Signals,
-    writer::RowWriter,
 };
-use crate::{DamageCounts, Findings, Problem, StoreError, certified, rows::Rows};
+use crate::{
+    DamageCounts, Findings, Problem, Rows, StoreError, certified, files::corrupt, index::Indexer,
+};
 
 /// The pause after each block, and for each MiB of it, so that the scrub does not slow other work
 /// down.
@@ -76,9 +68,7 @@ struct ChainState {
 pub(super) struct Scrub {
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<BlockKeys>,
-    pub(super) index: Arc<Index>,
-    pub(super) state: Arc<RwLock<State>>,
-    pub(super) writer: Arc<RowWriter>,
+    pub(super) index: Arc<Indexer>,
     pub(super) signals: Arc<Signals>,
     pub(super) findings: Findings,
 }
@@ -125,11 +115,11 @@ impl Scrub {
         let start = ChainState { parent: BlockId(chain.0), state };
         let pruned = self.tikv.keyring.pruned_to();
         let mut chained = (pruned == Height(0)).then_some(start);
-        self.writer.settle();
-        let settled = self.state.read().overlay.settled();
-        for height in (pruned.0 + 1..=settled.0).map(Height) {
+        self.check_index_files(at_once)?;
+        let index = self.index.index();
+        for height in (pruned.0 + 1..=index.height().0).map(Height) {
             let (mut bytes, rewriting) = (0, self.blocks.rewriting.lock());
-            if self.index.base().unindexed().contains(&height) {
+            if index.progress(|it| it.is_unread(height) && height < it.snapshot) {
                 chained = None;
                 continue;
             }
@@ -157,7 +147,20 @@ impl Scrub {
         let swept = self.sweep(at_once, &mut report);
         self.count(&report, &mut counted);
         self.blocks.counts().read_ms = Some(clock::unix_ms());
-        swept.map(|()| report)
+        swept?;
+        if at_once {
+            self.index.wait_for_repairs()?;
+        }
+        Ok(report)
+    }
+
+    fn check_index_files(&self, at_once: bool) -> Result<(), StoreError> {
+        if at_once {
+            self.index.scrub(&Pace::at_once());
+            return self.index.wait_for_repairs();
+        }
+        self.index.scrub(&Pace::over(Duration::ZERO, 0, &|time| self.signals.wait(time)));
+        Ok(())
     }
 
     /// Logs a finding, and adds it to the report.
@@ -187,10 +190,7 @@ impl Scrub {
     ) -> Result<Option<ChainState>, StoreError> {
         let height = block.header.height;
         let rows = self.blocks.rows(block)?;
-        let mut expected = self.blocks.pairs(block, &rows)?;
-        let keys: Vec<_> = expected.iter().map(|(key, _)| key.clone()).collect();
-        let found = self.signals.retry(|| self.tikv.get_authentic(keys.clone()))?;
-        expected.retain(|(key, value)| found.get(key) != Some(value));
+        let expected = self.signals.retry(|| self.blocks.wrong_pairs(block))?;
         for (key, _) in &expected {
             self.note(
                 report,
@@ -201,7 +201,9 @@ impl Scrub {
         report.rewritten += expected.len() as u64;
         self.signals.retry(|| self.tikv.put_each(expected.clone()))?;
         self.findings.mark_repaired(Problem::WrongRow);
-        self.compare_index(&rows, report)?;
+        if !self.compare_index(&rows, report)? {
+            return Ok(None);
+        }
 
         let Some(ChainState { parent, mut state }) = chained else { return Ok(None) };
         if block.header.parent != parent {
@@ -222,64 +224,26 @@ impl Scrub {
             );
             return Ok(None);
         }
-        self.advance(&mut state, &rows)?;
-        state.add_past_rows(|_| rows.sum());
+        if !self.index.read(|index| index.advance(&mut state, &rows))? {
+            return Ok(None);
+        }
         state.end_block(block.header.id());
         Ok(Some(ChainState { parent: block.header.id(), state }))
     }
 
-    /// Checks the rows of a block in the index, and writes missing ones.
-    fn compare_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<(), StoreError> {
-        let mut wrong = Vec::new();
-        for (key, value) in families::rows_of(rows) {
-            if self.index.get(&key)?.as_ref() != Some(&value) {
-                let (height, family) = (rows.height, char::from(key[0]));
-                let row = format!("a row ({family}) of block {height} in the index");
-                self.note(report, Problem::WrongRow, format!("{row} was gone or wrong"));
-                wrong.push((key, value));
-            }
-        }
-        if wrong.is_empty() {
-            return Ok(());
-        }
-        report.rewritten += wrong.len() as u64;
-        self.index.write(&wrong, rows.height)?;
-        self.findings.mark_repaired(Problem::WrongRow);
-        Ok(())
-    }
-
-    /// Updates the hash of the state with the rows of a block.
-    fn advance(&self, state: &mut StateHash, rows: &Rows) -> Result<(), StoreError> {
-        let here: HashSet<TransactionId> = rows.committed.iter().map(|made| made.id).collect();
-        let (own, earlier): (Vec<_>, Vec<_>) =
-            rows.spent.iter().map(|(at, _)| *at).partition(|at| here.contains(&at.transaction));
-        let own: HashSet<OutputReference> = own.into_iter().collect();
-        for (at, row) in self.created_earlier(&earlier)? {
-            state.remove(&at, &row);
-        }
-        for made in rows.created.iter().filter(|made| !own.contains(&made.at)) {
-            state.add(&made.at, &made.row);
-        }
-        Ok(())
-    }
-
-    fn created_earlier(
-        &self,
-        outputs: &[OutputReference],
-    ) -> Result<HashMap<OutputReference, OutputRow>, StoreError> {
-        let keys = outputs.iter().map(|at| transactions::key(&at.transaction));
-        let keys: HashSet<_> = keys.collect();
-        let found = self.index.get_many(keys.into_iter().collect())?;
-        let row = |at: &OutputReference| {
-            let key = transactions::key(&at.transaction);
-            let gone = || self.index.damaged("an output that was spent is not there");
-            let value = found.get(&key).ok_or_else(gone)?;
-            let entry = transactions::TransactionRow::decode(&key, value);
-            let entry = entry.map_err(|error| self.index.malformed(error))?;
-            let row = entry.output(at.index).ok_or_else(gone)?;
-            Ok((*at, row.clone()))
+    /// Whether the index has the rows of a block. If it has others, it is rebuilt.
+    fn compare_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<bool, StoreError> {
+        let (Ok(index), height) = (self.index.whole_index(), rows.height) else { return Ok(false) };
+        let error = match index.rows(height) {
+            Ok(Some(found)) if found.is_same(rows) => return Ok(true),
+            Ok(None) if index.progress(|it| it.is_unread(height)) => return Ok(false),
+            Ok(_) => corrupt(&self.index.home.path, 0, format!("its rows of block {height} are wrong")),
+            Err(error @ StoreError::Corrupt { .. }) => error,
+            Err(error) => return Err(error),
         };
-        outputs.iter().map(row).collect()
+        self.index.found_damaged(&index, &error);
+        report.named.extend((report.named.len() < NAMED_MAX).then(|| error.to_string()));
+        Ok(false)
     }
 
     /// Removes foreign rows.
@@ -323,7 +287,7 @@ impl Scrub {
         if self.blocks.add_damaged(height) {
             tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
             self.findings.add(Problem::DamagedBlock(height), self.tikv.name(), error);
-            self.signals.request_scrub();
+            self.signals.request(|work| work.suspicious = true);
         }
     }
 
@@ -331,21 +295,16 @@ impl Scrub {
     pub(super) fn repair(&self, block: &Block) -> Result<(), StoreError> {
         let header = &block.header;
         let foreign = |why: &str| StoreError::Foreign(format!("block {}: {why}", header.height));
-        if header.height > self.state.read().tip.height {
+        if header.height > self.index.height() {
             return Err(foreign("is not part of this store"));
         }
         certified::check(block, self.blocks.genesis())?;
-        let rows = Rows::replayed(block).map_err(foreign)?;
         let _rewriting = self.blocks.rewriting.lock();
         if header.height <= self.tikv.keyring.pruned_to() {
             return Ok(());
         }
-        self.blocks.write_copy(block, &rows)?;
-        if !self.index.base().unindexed().contains(&header.height) {
-            self.index.write(&families::rows_of(&rows), Height(0))?;
-        }
-        self.index.found(header.height);
+        self.blocks.write_copy(block)?;
         self.blocks.remove_damaged(header.height);
-        Ok(())
+        self.index.add_earlier(block)
     }
 }

@@ -1,10 +1,8 @@
-//! How the threads of the store wait for each other, and learn that it ends.
+//! How the scrub and repeated calls pause, and learn that the store ends.
 
 use std::time::Duration;
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::ids::Height;
-use parking_lot::{Condvar, MutexGuard};
 
 use crate::{StoreError, threads::Monitor};
 
@@ -15,20 +13,16 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Requests to the background threads, and their state.
 #[derive(Debug, Default)]
 pub(super) struct Work {
-    /// Write the rows of all blocks, then end.
+    /// The store is being stopped.
     pub(super) stopping: bool,
     /// Do not wait for TiKV.
     pub(super) closing: bool,
     /// End immediately.
     pub(super) abandoned: bool,
-    /// Why no more rows are written.
-    pub(super) error: Option<String>,
     /// A damaged block was found, so the scrub begins immediately.
     pub(super) suspicious: bool,
     /// The interval between scrubs, if it is not the usual one.
     pub(super) scrub_every: Option<Duration>,
-    /// A thread waits for the rows of all blocks up to this height.
-    pub(super) awaited: Height,
 }
 
 impl Work {
@@ -38,37 +32,23 @@ impl Work {
     }
 }
 
-/// The requests, with two signals, so that a commit does not wake a thread that pauses.
+/// The requests to the scrub.
 #[derive(Debug, Default)]
 pub(super) struct Signals {
     pub(super) work: Monitor<Work>,
-    /// Signals the end of the store, or a reason to scrub.
-    ending: Condvar,
 }
 
 impl Signals {
-    /// Changes the requests, and wakes all threads, including those that pause.
+    /// Changes the requests, and wakes the threads that pause.
     pub(super) fn request(&self, change: impl FnOnce(&mut Work)) {
         self.work.update(change);
-        self.ending.notify_all();
-    }
-
-    /// Begins a scrub early.
-    pub(super) fn request_scrub(&self) {
-        self.work.lock().suspicious = true;
-        self.ending.notify_all();
-    }
-
-    /// Waits for some time, or until the next request.
-    pub(super) fn pause(&self, work: &mut MutexGuard<'_, Work>, time: Duration) {
-        self.ending.wait_for(work, time);
     }
 
     /// Waits. Returns whether to continue.
     pub(super) fn wait(&self, time: Duration) -> bool {
         let mut work = self.work.lock();
         if !work.ends() {
-            self.pause(&mut work, time);
+            self.work.wait_for(&mut work, time);
         }
         !work.ends()
     }
@@ -82,7 +62,7 @@ impl Signals {
             if left.is_zero() {
                 break;
             }
-            self.pause(&mut work, left);
+            self.work.wait_for(&mut work, left);
         }
         work.suspicious = false;
         !work.ends()

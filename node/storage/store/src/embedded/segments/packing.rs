@@ -6,7 +6,7 @@
 //! packed segment = records ‖ hash of their heights and places (16 bytes)
 //! ```
 //!
-//! So its length tells it from other segments, and the hash tells whether the places in a snapshot
+//! So its length tells it from other segments, and the hash tells whether the recorded places
 //! are still right. Nothing is appended to it.
 
 use std::{
@@ -170,7 +170,6 @@ impl Log {
             });
         }
         records.sort_by_key(|(_, span)| span.sector);
-        self.sync_moved()?;
         self.zeros_from.lock().remove(&segment);
         let (path, draft) = (segment_path(&self.directory, segment), self.directory.join(DRAFT));
         if records.is_empty() {
@@ -248,7 +247,7 @@ fn hash_of(height: Height, span: &Span) -> u128 {
     xxh3_128(&span.encode(height))
 }
 
-/// Corrects the places in segments that were packed after a snapshot had recorded them. A block that
+/// Corrects the places in segments that were packed after these were recorded. A block that
 /// is not found there has no record.
 pub(super) fn relocate(
     directory: &Path,

@@ -69,6 +69,11 @@ impl Log {
 }
 
 impl Record {
+    /// Whether an earlier version has written it.
+    pub(in crate::embedded) fn is_plain(&self) -> Result<bool, StoreError> {
+        Ok(Layout::of(&self.part(0..packed_block::HEAD_BYTES)?).is_none())
+    }
+
     pub(in crate::embedded) fn header(&self) -> Result<Header, StoreError> {
         let head = self.part(0..packed_block::HEAD_BYTES)?;
         let header = match (Layout::of(&head), block_at(&head)) {

@@ -123,7 +123,7 @@ impl Indexer {
     fn flush_if_due(&self) -> bool {
         let is_due = self.is_due(Task::Flush, &self.work.lock());
         // The flush is repeated, and its error reported, after the merge has ended.
-        (!is_due || self.flush(&self.index()).is_ok()) && self.is_running()
+        (!is_due || self.flush(&self.index()).is_ok()) && self.check_running().is_ok()
     }
 
     fn report(

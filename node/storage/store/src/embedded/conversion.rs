@@ -1,0 +1,91 @@
+//! The first start on the directory of an earlier version, which had the state in `snapshot/`, another index, and the
+//! places of repaired blocks in `blocks/moved`.
+//!
+//! If all blocks are intact, those files are removed, and the index is rebuilt. Otherwise they are
+//! [converted](crate::index::conversion), and removed after that. A start after a crash repeats what is not done.
+
+use std::fs;
+
+use cairn_ledger::ids::Height;
+
+use super::{
+    opening::Opening,
+    replay::Blocks,
+    segments::{Span, places, pruned},
+};
+use crate::{
+    StoreError,
+    files::{corrupt, io_error, is_damage, remove_if_there, remove_tree},
+    index::{
+        Progress,
+        conversion::{EmbeddedTree, guarded, is_earlier, saved_state::SavedState},
+    },
+};
+
+/// The name of the earlier directory with the state.
+pub(super) const SNAPSHOT: &str = "snapshot";
+const MOVED: &str = "moved";
+
+/// Does nothing if the directory is of this version. Raises `pruned_to` if the earlier index knows of more pruned blocks.
+pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
+    let home = &opening.home;
+    if is_earlier(home) {
+        tracing::info!(target: "cairn_node::store::embedded", "converts the store of an earlier version, which cannot open it afterwards");
+        match guarded(home, || convert_files(opening, pruned_to)) {
+            Ok(()) => {}
+            Err(error @ StoreError::Corrupt { .. }) if *pruned_to > Height(0) => {
+                return Err(home.irreplaceable(&error));
+            }
+            Err(StoreError::Corrupt { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        if is_earlier(home) {
+            home.remove()?;
+        }
+    }
+    // The earlier index of a pruned store may be missing now, and be put back.
+    if *pruned_to == Height(0) || home.path.exists() { remove_earlier_files(opening) } else { Ok(()) }
+}
+
+/// Removes all but the earlier index.
+pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreError> {
+    remove_tree(&opening.home.path.with_file_name(SNAPSHOT))?;
+    remove_if_there(&opening.blocks.join(MOVED))
+}
+
+fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
+    let tree = EmbeddedTree::open(&opening.home)?;
+    *pruned_to = tree.pruned_to.max(*pruned_to);
+    pruned::write(opening.blocks, *pruned_to)?;
+    let path = opening.home.path.with_file_name(SNAPSHOT);
+    let saved = SavedState::read(&path, opening.genesis.chain()).map_err(|it| match is_damage(&it) {
+        true => corrupt(&path, 0, it.to_string()),
+        false => io_error("reading", &path)(it),
+    })?;
+    let first = tree.height.min(saved.height);
+    if first < *pruned_to || saved.height == Height(0) {
+        return Err(corrupt(&path, 0, "it or the index is too old"));
+    }
+    write_places(opening, &saved)?;
+    let unread = Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
+    let known = Progress { height: tree.height.max(saved.height), unread, ..Progress::default() };
+    let (log, _) = opening.open_log(&known, *pruned_to)?;
+    log.set_pruned(*pruned_to);
+    if (1..=log.height().0).all(|height| log.read(Height(height)).is_ok()) {
+        return Ok(());
+    }
+    let blocks = Blocks { genesis: &opening.genesis, directory: opening.blocks, log: &log };
+    let later = (first.0 + 1..=log.height().0).map(|it| Ok(blocks.parse_one(Height(it))?.1));
+    tree.convert(&saved, later, (opening.options.index, *pruned_to))
+}
+
+fn write_places(opening: &Opening<'_>, saved: &SavedState) -> Result<(), StoreError> {
+    let span = |[segment, sector, sectors]: [u32; 3]| Span { segment, sector, sectors };
+    let mut spans: Vec<_> = saved.places.iter().copied().map(span).collect();
+    // Without the file, such a block is found damaged again.
+    let moved = fs::read(opening.blocks.join(MOVED)).unwrap_or_default();
+    for (height, span) in places::entries(&moved).flatten() {
+        spans.get_mut(height.0 as usize - 1).into_iter().for_each(|it| *it = span);
+    }
+    places::write(opening.blocks, &spans).map(drop)
+}

@@ -1,0 +1,93 @@
+//! Converts the indexes of versions up to 0.1, which were LSM trees. It is needed only where the blocks cannot rebuild
+//! the index: they are pruned, damaged, or not fetched yet.
+//!
+//! The new index is built as a [`Draft`], and the old files are not changed before it is complete.
+
+mod embedded;
+pub(crate) mod saved_state;
+mod tikv;
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::Path,
+};
+
+use cairn_ledger::{encoding::DecodeError, ids::Height};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+
+pub(super) use self::tikv::hashed_id;
+pub(crate) use self::{embedded::EmbeddedTree, tikv::TikvTree};
+use super::{Draft, Home};
+use crate::{StoreError, files::corrupt, sorted};
+
+/// Whether an earlier version has made the index.
+pub(crate) fn is_earlier(home: &Home) -> bool {
+    ["version", "keyspaces"].iter().any(|name| home.path.join(name).exists())
+}
+
+/// Puts a draft in the place of the earlier index.
+fn complete(draft: Draft, home: &Home) -> Result<(), StoreError> {
+    draft.finish()?;
+    home.resolve_drafts(Height(u64::MAX))?;
+    tracing::info!(target: "cairn_node::store::index", path = %home.path.display(), "the index of an earlier version is converted");
+    Ok(())
+}
+
+/// Runs a conversion. The tree is a library, which may panic on damaged files.
+pub(crate) fn guarded<T>(
+    home: &Home,
+    convert: impl FnOnce() -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
+    let damaged = || Err(corrupt(&home.path, 0, "it cannot be read"));
+    catch_unwind(AssertUnwindSafe(convert)).unwrap_or_else(|_| damaged())
+}
+
+/// An open tree.
+struct Tree<'a> {
+    path: &'a Path,
+    database: Database,
+}
+
+impl<'a> Tree<'a> {
+    fn open(home: &'a Home) -> Result<Self, StoreError> {
+        let path = &home.path;
+        if !is_earlier(home) || home.damage_note().exists() {
+            return Err(corrupt(path, 0, "it is missing or damaged"));
+        }
+        let database = sorted::open(path, 8 * 1024 * 1024);
+        Ok(Self { path, database: database.map_err(|error| failed(path, error))? })
+    }
+
+    fn family(&self, name: &str) -> Result<Keyspace, StoreError> {
+        let family = self.database.keyspace(name, KeyspaceCreateOptions::default);
+        family.map_err(|error| failed(self.path, error))
+    }
+
+    fn get(&self, family: &Keyspace, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        Ok(family.get(key).map_err(|error| failed(self.path, error))?.map(|it| it.to_vec()))
+    }
+
+    /// Decodes the rows whose keys begin with a prefix, in order.
+    fn visit(
+        &self,
+        (family, prefix): (&Keyspace, &[u8]),
+        mut take: impl FnMut(&[u8], &[u8]) -> Result<(), DecodeError>,
+    ) -> Result<(), StoreError> {
+        for guard in family.prefix(prefix) {
+            let (key, value) = guard.into_inner().map_err(|error| failed(self.path, error))?;
+            take(&key, &value).map_err(|error| self.malformed(&error))?;
+        }
+        Ok(())
+    }
+
+    fn malformed(&self, why: &dyn std::fmt::Display) -> StoreError {
+        corrupt(self.path, 0, why.to_string())
+    }
+}
+
+fn failed(path: &Path, error: fjall::Error) -> StoreError {
+    match sorted::is_damaged(&error) {
+        true => corrupt(path, 0, error.to_string()),
+        false => sorted::failed("reading", path, error),
+    }
+}

@@ -1,0 +1,202 @@
+//! Reads the directory `snapshot/` of an earlier embedded store: its unspent outputs, and the places of its blocks.
+//!
+//! Each partition of a snapshot is as of its own height. The deltas since then bring all to the same height.
+//!
+//! ```text
+//! outputs.snapshot = head ‖ 256 partitions ‖ a delta without steps      each a section
+//! HEIGHT.delta     = head ‖ deltas, of the blocks after that height
+//! partition = height (u64) ‖ steps
+//! delta     = height ‖ block ‖ state's hash ‖ blocks (u32) ‖ (segment ‖ sector ‖ sectors)* ‖ steps
+//! section   = length (u32) ‖ CRC-32 over chain, section's number and bytes (u32) ‖ bytes
+//! ```
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io,
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+};
+
+use cairn_ledger::{
+    encoding::{DecodeError, Reader},
+    ids::{BlockId, ChainId, Height, OutputReference},
+    rules::OutputRow,
+    state::StateHash,
+};
+
+use crate::chunk::{PARTITIONS, steps};
+
+const HEAD: &[u8] = b"cairn/snapshot/2";
+
+/// The state at the last height for which the files are consistent.
+pub(crate) struct SavedState {
+    pub(crate) height: Height,
+    pub(crate) block: BlockId,
+    pub(crate) state: StateHash,
+    /// Segment, first sector and number of sectors of each block.
+    pub(crate) places: Vec<[u32; 3]>,
+    /// The snapshot, and the section of each partition.
+    snapshot: Option<(Sections, Vec<Section>)>,
+    /// For each partition, the steps after its height.
+    since: Vec<Vec<u8>>,
+}
+
+fn invalid(why: impl ToString) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.to_string())
+}
+
+impl SavedState {
+    pub(crate) fn read(directory: &Path, chain: ChainId) -> io::Result<Self> {
+        let (height, block, state, places, snapshot) = Default::default();
+        let mut saved = Self { height, block, state, places, snapshot, since: vec![vec![]; PARTITIONS] };
+        let heights = match Sections::open(&directory.join("outputs.snapshot"), chain) {
+            Ok(sections) => saved.find_partitions(sections.ok_or_else(|| invalid("another layout"))?)?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => vec![Height(0); PARTITIONS],
+            Err(error) => return Err(error),
+        };
+        let mut paths: Vec<PathBuf> =
+            fs::read_dir(directory)?.map(|it| Ok(it?.path())).collect::<io::Result<_>>()?;
+        paths.retain(|path| path.extension().is_some_and(|end| end == "delta"));
+        paths.sort();
+        let mut reached = heights[0];
+        for path in paths {
+            let Some(mut sections) = Sections::open(&path, chain)? else { continue };
+            // An incomplete or damaged delta is the last one that counts.
+            while let Some(bytes) = sections.next()? {
+                let delta = Delta::decode(&bytes).map_err(invalid)?;
+                if delta.height <= reached {
+                    continue;
+                }
+                if delta.height.0 != reached.0 + delta.places.len() as u64 {
+                    break;
+                }
+                reached = delta.height;
+                saved.add(delta, &heights).map_err(invalid)?;
+            }
+        }
+        if reached < saved.height || saved.places.len() as u64 != reached.0 {
+            return Err(invalid("deltas are missing"));
+        }
+        Ok(saved)
+    }
+
+    /// Returns the height of each partition.
+    fn find_partitions(&mut self, mut sections: Sections) -> io::Result<Vec<Height>> {
+        let (mut heights, mut partitions) = (Vec::new(), Vec::new());
+        for _ in 0..PARTITIONS {
+            let (section, mut height) = (sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?, [0; 8]);
+            // Its checksum is verified together with the outputs.
+            sections.file.read_exact_at(&mut height, section.at)?;
+            heights.push(Height(u64::from_be_bytes(height)));
+            partitions.push(section);
+        }
+        let end = sections.next()?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        self.add(Delta::decode(&end).map_err(invalid)?, &heights).map_err(invalid)?;
+        self.snapshot = Some((sections, partitions));
+        Ok(heights)
+    }
+
+    fn add(&mut self, delta: Delta<'_>, partitions: &[Height]) -> Result<(), DecodeError> {
+        let mut reader = Reader::new("changes of unspent outputs", delta.steps);
+        while !reader.is_done() {
+            let start = reader.at();
+            let partition = usize::from(steps::take(&mut reader)?.0.transaction.0[0]);
+            if partitions[partition] < delta.height {
+                self.since[partition].extend(&delta.steps[start..reader.at()]);
+            }
+        }
+        if self.height < delta.height {
+            self.places.extend(delta.places);
+            (self.height, self.block, self.state) = (delta.height, delta.block, delta.state);
+        }
+        Ok(())
+    }
+
+    /// The unspent outputs of the transactions whose ids begin with a byte, in order.
+    pub(super) fn outputs(&self, partition: u8) -> io::Result<Vec<(OutputReference, OutputRow)>> {
+        let section = match &self.snapshot {
+            Some((file, all)) => file.read(&all[usize::from(partition)])?,
+            None => Some(vec![0; 8]),
+        };
+        let section = section.ok_or_else(|| invalid("a checksum does not match"))?;
+        let mut outputs = BTreeMap::new();
+        for bytes in [section.get(8..).unwrap_or_default(), &self.since[usize::from(partition)]] {
+            let mut reader = Reader::new("unspent outputs", bytes);
+            while !reader.is_done() {
+                match steps::take(&mut reader).map_err(invalid)? {
+                    (at, Some(row)) => outputs.insert(at, row),
+                    (at, None) => outputs.remove(&at),
+                };
+            }
+        }
+        Ok(Vec::from_iter(outputs))
+    }
+}
+
+/// The changes by some blocks.
+struct Delta<'a> {
+    height: Height,
+    block: BlockId,
+    state: StateHash,
+    places: Vec<[u32; 3]>,
+    steps: &'a [u8],
+}
+
+impl<'a> Delta<'a> {
+    fn decode(bytes: &'a [u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("delta of the state", bytes);
+        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let state = StateHash::read(&mut reader)?;
+        let places = (0..reader.u32()?).map(|_| Ok([reader.u32()?, reader.u32()?, reader.u32()?]));
+        let places = places.collect::<Result<_, DecodeError>>()?;
+        Ok(Self { height, block, state, places, steps: reader.rest() })
+    }
+}
+
+/// Iterates over the sections of a file.
+struct Sections {
+    chain: ChainId,
+    file: File,
+    number: u32,
+    at: u64,
+}
+
+struct Section {
+    number: u32,
+    at: u64,
+    length: u32,
+    checksum: u32,
+}
+
+impl Sections {
+    /// `None` if the file does not begin with the head.
+    fn open(path: &Path, chain: ChainId) -> io::Result<Option<Self>> {
+        let mut sections = Self { chain, file: File::open(path)?, number: 0, at: 0 };
+        Ok(sections.next()?.is_some_and(|it| it == HEAD).then_some(sections))
+    }
+
+    /// Skips a section; `None` if the file ends before it does.
+    fn skip(&mut self) -> io::Result<Option<Section>> {
+        let Some(rest) = self.file.metadata()?.len().checked_sub(self.at + 8) else { return Ok(None) };
+        let mut front = [[0; 4]; 2];
+        self.file.read_exact_at(front.as_flattened_mut(), self.at)?;
+        let [length, checksum] = front.map(u32::from_be_bytes);
+        let section = Section { number: self.number, at: self.at + 8, length, checksum };
+        (self.number, self.at) = (self.number + 1, section.at + u64::from(length));
+        Ok((u64::from(length) <= rest).then_some(section))
+    }
+
+    /// Reads the next section; `None` if there is no intact one.
+    fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
+        self.skip()?.map_or(Ok(None), |section| self.read(&section))
+    }
+
+    /// `None` if its checksum is wrong.
+    fn read(&self, section: &Section) -> io::Result<Option<Vec<u8>>> {
+        let (mut bytes, mut hasher) = (vec![0; section.length as usize], crc32fast::Hasher::new());
+        self.file.read_exact_at(&mut bytes, section.at)?;
+        [&self.chain.0[..], &section.number.to_be_bytes(), &bytes].iter().for_each(|it| hasher.update(it));
+        Ok((hasher.finalize() == section.checksum).then_some(bytes))
+    }
+}

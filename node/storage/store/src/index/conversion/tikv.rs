@@ -1,0 +1,116 @@
+//! Reads the earlier index of the store in TiKV. The lists follow from the rows of its transactions.
+//!
+//! ```text
+//! "born"  → 3 ‖ label                      t ‖ id → height ‖ index ‖ (0 | 1 ‖ asset) ‖ outputs
+//! "reach" → height (u64) ‖ …               s ‖ transaction ‖ output → spender ‖ height
+//! "base"  → height ‖ filled to ‖ skipped   r ‖ keyed hash of the id (16 bytes) ‖ length ‖ height → index
+//! ```
+
+use cairn_ledger::{
+    block::Place,
+    encoding::{DecodeError, Reader},
+    ids::{BlockId, Height, TransactionId},
+};
+use fjall::Keyspace;
+
+use super::{Tree, complete};
+use crate::{
+    StoreError,
+    compact::{take, take_u32},
+    index::{
+        Draft, Encoded, Home, Limits, Progress,
+        row::{Output, take_reference},
+    },
+};
+
+const LAYOUT: u8 = 3;
+const HASH_BYTES: usize = 16;
+
+/// What stands for the id of a transaction that a pruned block has refused, because the earlier index had no more.
+pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> TransactionId {
+    let mut hash = [0; 32];
+    blake3::Hasher::new_keyed(key).update(b"r").update(&id.0).finalize_xof().fill(&mut hash[..HASH_BYTES]);
+    TransactionId(hash)
+}
+
+pub(crate) struct TikvTree<'a> {
+    home: &'a Home,
+    rows: Keyspace,
+    tree: Tree<'a>,
+    /// The last block whose rows it has.
+    pub(crate) height: Height,
+    /// The height of the snapshot with which it began, if it lacks rows of the blocks before that.
+    pub(crate) snapshot: Height,
+}
+
+impl<'a> TikvTree<'a> {
+    pub(crate) fn open(home: &'a Home) -> Result<Self, StoreError> {
+        let tree = Tree::open(home)?;
+        let rows = tree.family("rows")?;
+        if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &home.label].concat()) {
+            return Err(tree.malformed(&"it is another volume's, or lost what it had"));
+        }
+        let [reach, base] = [&b"reach"[..], b"base"].map(|key| tree.get(&rows, key));
+        let [reach, base] = [reach?, base?].map(|it| it.unwrap_or_else(|| vec![0; 17]));
+        let read = || {
+            let mut base = Reader::new("snapshot of the index", &base);
+            let (snapshot, filled_to, has_skipped) = (base.u64()?, base.u64()?, base.flag()?);
+            let snapshot = if has_skipped || filled_to + 1 < snapshot { snapshot } else { 0 };
+            Ok((Height(Reader::new("reach of the index", &reach).u64()?), Height(snapshot)))
+        };
+        let (height, snapshot) = read().map_err(|it: DecodeError| tree.malformed(&it))?;
+        Ok(Self { home, rows, tree, height, snapshot })
+    }
+
+    /// Replaces it by a new index. `block` is the one at its height.
+    pub(crate) fn convert(self, block: BlockId, limits: Limits, pruned_to: Height) -> Result<(), StoreError> {
+        let (home, height, snapshot) = (self.home, self.height, self.snapshot);
+        let draft = Draft::create(home, limits)?;
+        for prefix in [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte])) {
+            let mut rows = Encoded::default();
+            self.tree.visit((&self.rows, &prefix), |key, value| match key {
+                b"reach" => Ok(()),
+                _ => self.add_row(&mut rows, Reader::new("key", key), Reader::new("row", value)),
+            })?;
+            draft.add(rows)?;
+        }
+        let (header, state, unread) = (None, None, Vec::from_iter(Some(Height(1)..height.next())));
+        draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
+        drop(self);
+        complete(draft, home)
+    }
+
+    fn add_row(&self, rows: &mut Encoded, mut key: Reader<'_>, mut value: Reader<'_>) -> Result<(), DecodeError> {
+        match key.u8()? {
+            b't' => {
+                let id = TransactionId(key.array()?);
+                let place = Place { height: Height(take(&mut value)?), index: take_u32(&mut value)? };
+                let asset = if value.flag()? { TransactionId(value.array()?) } else { id };
+                let outputs = Output::read_all(&mut value, asset)?;
+                let outputs: Vec<_> = outputs.iter().map(|it| it.row(asset)).collect();
+                if place.height <= self.height {
+                    let outputs: Vec<_> = outputs.iter().map(Option::as_ref).collect();
+                    rows.add_transaction(place, (&id, &asset), &[], &outputs);
+                }
+            }
+            b's' => {
+                let (at, spender) = (take_reference(&mut key)?, TransactionId(value.array()?));
+                let height = Height(take(&mut value)?);
+                if height <= self.height {
+                    rows.add_spender(height, &at, &spender);
+                }
+            }
+            _ => {
+                let mut hash = [0; 32];
+                hash[..HASH_BYTES].copy_from_slice(key.raw(HASH_BYTES)?);
+                key.u8()?;
+                let height = Height(key.rest().iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)));
+                let place = Place { height, index: take_u32(&mut value)? };
+                if height <= self.height {
+                    rows.add_refusal(place, &TransactionId(hash));
+                }
+            }
+        }
+        value.finish()
+    }
+}

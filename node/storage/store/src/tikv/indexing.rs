@@ -1,0 +1,115 @@
+//! What the [index](crate::index) needs of the store in TiKV, and how it is opened.
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    block::{Header, Tip},
+    genesis::Genesis,
+    ids::{BlockId, Height},
+};
+
+use super::{
+    INDEX,
+    authenticated::AuthenticatedKeys,
+    block_keys::BlockKeys,
+    families::{WATERMARK, Watermark},
+    keyring::START_ANEW,
+};
+use crate::{
+    Findings, Problem, Rows, StoreError,
+    files::Directory,
+    index::{
+        Home, Index, Limits, StoredBlocks,
+        conversion::{TikvTree, guarded, is_earlier},
+    },
+};
+
+pub(super) struct IndexedBlocks {
+    pub(super) tikv: Arc<AuthenticatedKeys>,
+    pub(super) blocks: Arc<BlockKeys>,
+    pub(super) findings: Findings,
+}
+
+impl StoredBlocks for IndexedBlocks {
+    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+        let read = self.blocks.read(height).and_then(|it| Ok((self.blocks.rows(&it)?, it.header)));
+        let Err(error @ StoreError::Corrupt { .. }) = read else {
+            return read.map(|(rows, header)| (header, rows));
+        };
+        if self.blocks.add_damaged(height) {
+            tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
+            self.findings.add(Problem::DamagedBlock(height), self.tikv.name(), error);
+        }
+        Err(StoreError::Damaged { height })
+    }
+
+    fn lacks(&self, height: Height) -> bool {
+        self.blocks.is_damaged(height)
+    }
+
+    fn pruned_to(&self) -> Height {
+        self.tikv.keyring.pruned_to()
+    }
+
+    /// After an error the next start only checks more blocks.
+    fn index_is_saved(&self, height: Height, block: BlockId) {
+        if height > Height(0) {
+            let _ = self.tikv.raise_watermark(Watermark { height, block });
+        }
+    }
+}
+
+impl AuthenticatedKeys {
+    /// Records that a start does not need the blocks up to here.
+    pub(super) fn raise_watermark(&self, watermark: Watermark) -> Result<(), StoreError> {
+        self.update(WATERMARK, move |value| {
+            let there = value.and_then(|value| Watermark::decode(value).ok());
+            let ahead = there.is_some_and(|there| there.height >= watermark.height);
+            Ok((!ahead).then(|| watermark.encode()))
+        })
+    }
+}
+
+/// Opens the index of a store with this tip. It is an empty one if the stored one is unusable, or ahead of the tip because
+/// the store was rolled back.
+pub(super) fn open_index(
+    (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
+    directory: &Directory,
+    limits: Limits,
+    findings: &Findings,
+) -> Result<Index, StoreError> {
+    let (binding, pruned_to) = (tikv.binding(), tikv.keyring.pruned_to());
+    let (path, earlier_key) = (directory.join(INDEX), Some(binding.key));
+    let home = Home { path, label: binding.label, remedy: START_ANEW, earlier_key };
+    home.resolve_drafts(tip.height)?;
+    if is_earlier(&home) {
+        tracing::info!(target: "cairn_node::store::tikv", "converts the store of an earlier version, which cannot open it afterwards");
+        let convert = || {
+            let tree = TikvTree::open(&home)?;
+            let is_needed = pruned_to > Height(0) || tree.snapshot > Height(0);
+            if !is_needed || !(pruned_to..=tip.height).contains(&tree.height) {
+                return Ok(());
+            }
+            let is_last = tree.height == tip.height;
+            let block = if is_last { tip.block } else { tikv.block(tree.height.next(), genesis)?.header.parent };
+            tree.convert(block, limits, pruned_to)
+        };
+        let why = match guarded(&home, convert) {
+            Ok(()) => "it is of another block".to_owned(),
+            Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
+            Err(error) => return Err(error),
+        };
+        match is_earlier(&home) {
+            true if pruned_to > Height(0) => return Err(home.irreplaceable(&why)),
+            true => home.remove()?,
+            false => {}
+        }
+    }
+    let index = Index::open(&home, pruned_to, findings)?;
+    let (height, block) = index.progress(|it| (it.height, it.block));
+    if height < tip.height || height == Height(0) || (height, block) == (tip.height, tip.block) {
+        return Ok(index);
+    }
+    let why = format!("it is of another block {height} than the store has");
+    Index::replace_unusable(&home, &why, pruned_to, findings)
+}
