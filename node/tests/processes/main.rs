@@ -32,6 +32,7 @@ mod founding;
 mod full_disk;
 mod governance;
 mod heal;
+mod history;
 mod idle;
 mod joining;
 mod library;

@@ -335,6 +335,13 @@ cairn_metrics::metrics! {
     pruning_held_blocks: Gauge = gauge("cairn_pruning_held_blocks", "blocks");
     /// 1 while this node lacks blocks and knows of no safe copy, or cannot fetch them, else 0.
     history_at_risk: Gauge = gauge("cairn_history_at_risk", "boolean");
+    /// Reads of dropped blocks from the backup, or from its files in memory.
+    history_reads: Counters = counters(
+        "cairn_history_reads_total", "blocks",
+        &[("outcome", Values::Of(&["ok", "unavailable", "damaged"]))]
+    );
+    /// Size of the files that were downloaded from the backup for these reads.
+    history_read_bytes: Counter = counter("cairn_history_read_bytes_total", "bytes");
 
     // Erasure
     /// Committed erasures that were read since the start, earlier ones included.

@@ -348,6 +348,11 @@ struct WrittenJoin {
 const STREAMS_MAX: usize = 100_000;
 
 impl Config {
+    /// The backup from which the node reads the blocks that it has dropped.
+    pub(crate) fn history_backup(&self) -> Option<&Path> {
+        self.retention.as_ref()?.history_backup.as_deref()
+    }
+
     /// Reads and checks the file. Paths in it are relative to its directory.
     ///
     /// # Errors
@@ -829,6 +834,9 @@ mod tests {
             ("retention.age = '30'",                 "retention.age",       "no unit"),
             ("retention.backup = 'b'",               "age, size",           "no limit"),
             ("retention.age = '1d'\nsearch = true",  "search index",        "it needs all blocks"),
+            ("retention = { age = '1d', history = 'all' }",    "retention.history", "no such value"),
+            ("retention = { age = '1d', history = 'backup' }", "needs retention.backup", "no backup"),
+            ("retention = { age = '1d', history = 'backup', backup_result = 'r' }", "needs retention.backup", "no blocks"),
             ("name = 'again'",                       "line 5",              "a key twice"),
         ];
         for (line, named, why) in table {

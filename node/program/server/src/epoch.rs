@@ -74,7 +74,10 @@ pub(crate) struct Node {
     pub(crate) member_key: MemberKey,
     /// Signs handshakes and batches.
     pub(crate) credential: SharedCredential,
+    /// The node's own blocks. No read of it waits for a backup.
     pub(crate) store: Arc<dyn Store>,
+    /// Set if `query` and the services read dropped blocks from the backup.
+    pub(crate) tiered: Option<Arc<cairn_archive::backup::TieredStore>>,
     /// Set if the log or the store is in TiKV.
     pub(crate) tikv: Option<Tikv>,
     pub(crate) query: Arc<Query>,

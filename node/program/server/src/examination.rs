@@ -153,7 +153,10 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         search.stop();
     }
     let directory = config.data.join(cairn_accounts::DIRECTORY);
-    if let Some(why) = cairn_accounts::remove_if_unusable(&directory, &**store)? {
+    // The last block of the index may be pruned. A node that reads it from the backup checks the index when it runs.
+    if store.pruned_to().0 == 0
+        && let Some(why) = cairn_accounts::remove_if_unusable(&directory, &**store)?
+    {
         found.others.add(Problem::UnusableAccounts, directory, why);
         found.others.mark_repaired(Problem::UnusableAccounts);
     }

@@ -128,6 +128,8 @@ fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
     let mut holds = vec![(scanned, format!("erasures are known only up to block {scanned}"))];
     let indexed = node.linker.prunable_to();
     holds.extend(indexed.map(|to| (to, format!("open moves are recorded only up to block {to}"))));
+    let listed = node.tiered.as_ref().map(|it| it.prunable_to(wanted));
+    holds.extend(listed.map(|to| (to, format!("erasures are listed only up to block {to}"))));
     if node.config.sinks.runs_here() && sinks.is_empty() {
         holds.push((Height(0), "its sinks have not started".to_owned()));
     }
@@ -136,7 +138,9 @@ fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
             "sink {name} needs the class or the issuers of assets of any age: run it on a node without `retention`"
         )
     };
-    holds.extend(node.config.sinks.needing_history().map(|name| (Height(0), why(name))));
+    if node.tiered.is_none() {
+        holds.extend(node.config.sinks.needing_history().map(|name| (Height(0), why(name))));
+    }
     // The resolver has no position. Every other sink compares its last block with the node's.
     let reading = sinks.iter().filter(|it| it.name != "resolve" || it.state != SinkState::Running);
     holds.extend(

@@ -95,7 +95,7 @@ impl Purger {
     }
 
     fn purge_search(&self, places: impl Iterator<Item = Place>) -> Result<(), PurgeError> {
-        if self.search.off().is_some() || self.node.store.pruned_to() > Height(0) {
+        if self.search.off().is_some() || self.node.query.pruned_to() > Height(0) {
             // The index may have been on before, or may wait for blocks that no validator has.
             self.search.stop();
             return Ok(cairn_search::remove_index(&self.node.config.data.join("search"))?);

@@ -82,6 +82,12 @@ impl Catalog {
         self.cover(names, it).is_some()
     }
 
+    /// The committed targets in a block.
+    pub(crate) fn committed_in(&self, height: Height) -> Vec<(TransactionId, Place)> {
+        let committed = self.committed.range((height, 0)..=(height, u32::MAX));
+        committed.map(|(&(height, index), id)| (*id, Place { height, index })).collect()
+    }
+
     /// Erases all that is covered, and adds it to `copies`. Returns how many transactions still had data.
     pub(crate) fn erase_in(
         &self,

@@ -32,6 +32,9 @@ pub(crate) struct Notes {
     pub(crate) scanned: Height,
     /// The last block that was pruned without being read.
     pub(crate) skipped: Height,
+    /// Whether pruning has taken nothing from these notes.
+    #[serde(default)]
+    pub(crate) is_whole: bool,
     /// The last block that could be read.
     pub(crate) last: Option<(Height, BlockId)>,
     /// The blocks with erasures or marks, and those that could not be read.
@@ -136,16 +139,24 @@ impl Files {
     /// The notes, if they are intact and of the blocks in the store. New ones name only what `expiring/` has.
     pub(crate) fn notes(&self, store: &dyn Store) -> Notes {
         let is_stored = |(height, id)| {
-            height <= store.pruned_to()
+            height <= store.dropped_to()
                 || matches!(store.header(height), Ok(Some(it)) if it.id() == id)
         };
-        let fits =
-            |it: &Notes| it.scanned <= store.tip().0.height && it.last.is_some_and(is_stored);
-        self.read(NOTES).filter(fits).unwrap_or_else(|| {
+        // A node that has begun to read from its backup must know what the dropped blocks have.
+        let reads_backup = store.dropped_to() > store.pruned_to();
+        let fits = |it: &Notes| {
+            it.scanned <= store.tip().0.height
+                && it.last.is_some_and(is_stored)
+                && (it.is_whole || !reads_backup)
+        };
+        let mut notes = self.read(NOTES).filter(fits).unwrap_or_else(|| {
             // They would fit again after blocks that a peer sends, and hide the marks in these.
             let _ = fs::remove_file(self.directory.join(NOTES));
-            Notes { expiring: self.kept_heights(), ..Notes::default() }
-        })
+            Notes { expiring: self.kept_heights(), is_whole: true, ..Notes::default() }
+        });
+        // Earlier versions do not write the field.
+        notes.is_whole |= store.dropped_to() == Height(0);
+        notes
     }
 
     /// By a period, the blocks in `expiring/`. They may be of an abandoned branch.
@@ -186,7 +197,8 @@ impl Files {
             let KeptErasure { id, height, index, time_ms, signers, data } =
                 self.read(file.file_name().to_str()?)?;
             let place = Located::Committed(Place { height, index });
-            (height <= store.pruned_to() && store.locate(&id).ok()? == Some(place)).then_some(())?;
+            (height <= store.dropped_to() && store.locate(&id).ok()? == Some(place))
+                .then_some(())?;
             let (mark, erasure) =
                 (Mark { erasure: id, height, time_ms }, Erasure::parse(data.as_bytes()).ok()?);
             Some(CommittedErasure { mark, index, signers, erasure })

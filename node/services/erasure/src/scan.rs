@@ -172,9 +172,9 @@ impl Eraser {
         }
     }
 
-    /// A damaged block does not hold up the others.
+    /// Neither a damaged block nor a backup that is away holds up the other blocks.
     fn read_blocks(&self) -> Result<bool, StoreError> {
-        let (watch, tip) = (Stopwatch::start(), self.query.height());
+        let (mut watch, tip) = (Stopwatch::start(), self.query.height());
         let (mut damaged, mut height, mut result) = (None, Height(0), Ok(false));
         loop {
             let (files, pruned_to) = (self.files.lock(), self.store.pruned_to());
@@ -184,6 +184,7 @@ impl Eraser {
                     // Their classes are unknown too.
                     (scan.notes.scanned, scan.notes.skipped, scan.notes.has_periods) =
                         (pruned_to, pruned_to, true);
+                    scan.notes.is_whole = false;
                     self.queue_leftovers();
                 }
                 scan.unread.after(height).unwrap_or(scan.notes.scanned.next())
@@ -204,6 +205,7 @@ impl Eraser {
                 Ok(block) => self.examine(&block, &files)?,
                 Err(StoreError::Pruned { .. }) => {
                     let Scan { notes, unread, unchecked, .. } = &mut *self.scan.lock();
+                    notes.is_whole = false;
                     [&mut notes.notable, &mut notes.refusals, unread, unchecked]
                         .into_iter()
                         .for_each(|it| it.remove(height));
@@ -219,12 +221,30 @@ impl Eraser {
                     result = Err(error);
                     continue;
                 }
-                Err(error) => return Err(error),
+                Err(error) => {
+                    let Some(last) = self.postpone_dropped(height) else { return Err(error) };
+                    (height, watch, result) = (last, Stopwatch::start(), Err(error));
+                }
             }
             if watch.elapsed() > ROUND {
                 return Ok(true);
             }
         }
+    }
+
+    /// Leaves the blocks that must be read again from the backup to a later round, if this block is one of them.
+    /// Returns the last such height.
+    fn postpone_dropped(&self, height: Height) -> Option<Height> {
+        let dropped_to = self.store.dropped_to();
+        // The store serves no block of the backup with a false mark, but it serves those with an abandoned one.
+        let are_marks_proven = self.query.history().recoveries().is_empty();
+        let scan = &mut *self.scan.lock();
+        let last = Some(dropped_to.min(scan.notes.scanned)).filter(|it| height <= *it)?;
+        while let Some(first) = scan.unchecked.first().filter(|it| are_marks_proven && *it <= last)
+        {
+            scan.unchecked.remove(first);
+        }
+        Some(last)
     }
 
     fn examine(&self, block: &Block, files: &Files) -> Result<(), StoreError> {

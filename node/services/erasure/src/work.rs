@@ -162,6 +162,11 @@ impl Eraser {
             Err(StoreError::Damaged { height }) if self.store.damaged().contains(&height) => {}
             other => other?,
         }
+        // The store erases blocks of the backup as it reads them, but the search index has their words.
+        let in_backup = self.store.pruned_to().next()..=self.store.dropped_to();
+        for &height in heights.iter().filter(|it| in_backup.contains(*it)) {
+            job.copies.extend(self.catalog.read().committed_in(height));
+        }
         self.query.forget_blocks(job.copies.iter().map(|(_, place)| *place));
         if erased > 0 {
             self.metrics.erased_transactions.inc_by(erased);

@@ -97,8 +97,10 @@ impl Index {
         let index: Self =
             serde_json::from_slice(text).ok().filter(|_| Sha256::digest(text)[..] == *checksum)?;
         let (height, id) = index.last?;
-        let is_of_store = height <= store.pruned_to() || store.header(height).ok()??.id() == id;
-        (is_of_store && index.scanned <= store.tip().0.height).then_some(index)
+        let is_of_store = height <= store.dropped_to() || store.header(height).ok()??.id() == id;
+        // A node that has begun to read from its backup has the lost blocks again.
+        let is_best = index.lost_to <= store.pruned_to();
+        (is_of_store && is_best && index.scanned <= store.tip().0.height).then_some(index)
     }
 
     pub(crate) fn write(data: &Path, text: &[u8]) -> Result<(), StoreError> {

@@ -28,6 +28,8 @@ pub struct Retention {
     pub bytes: Option<u64>,
     /// The backup on which it may rely.
     pub backup: Option<BackupSource>,
+    /// With `history = "backup"`, the directory or URL of that backup, from which the node reads dropped blocks.
+    pub history_backup: Option<PathBuf>,
     /// The API that it names to clients that ask for pruned history.
     pub history_url: Option<String>,
 }
@@ -51,6 +53,7 @@ pub struct RetentionSection {
     size: Option<String>,
     backup: Option<String>,
     backup_result: Option<PathBuf>,
+    history: Option<String>,
     history_url: Option<String>,
 }
 
@@ -81,7 +84,18 @@ impl RetentionSection {
             (Some(directory), None) => Some(BackupSource::Directory(base.join(directory))),
             (None, file) => file.map(|it| BackupSource::ResultFile(base.join(it))),
         };
-        Ok(Retention { age, bytes, backup, history_url: self.history_url })
+        let history_backup = match (self.history.as_deref(), &backup) {
+            (None | Some("none"), _) => None,
+            (Some("backup"), Some(BackupSource::Directory(directory))) => Some(directory.clone()),
+            (Some("backup"), Some(BackupSource::Bucket(url))) => Some(PathBuf::from(url)),
+            (Some("backup"), _) => {
+                return Err("retention.history: \"backup\" needs retention.backup, the directory or URL from which the node reads old blocks".to_owned());
+            }
+            (Some(other), _) => {
+                return Err(format!("retention.history: {other:?} must be \"none\" or \"backup\""));
+            }
+        };
+        Ok(Retention { age, bytes, backup, history_backup, history_url: self.history_url })
     }
 }
 

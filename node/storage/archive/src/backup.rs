@@ -1,7 +1,8 @@
 //! Copies the blocks of a running validator to a directory or a bucket, and reads them back.
 //!
 //! [`create`], [`list`], [`delete`] and [`Rebuild`] maintain the backup in a [`Place`]. [`Backup`] selects
-//! [`Blocks`], to verify, restore or copy them. Several processes may use one place at a time.
+//! [`Blocks`], to verify, restore or copy them. Several processes may use one place at a time. A [`TieredStore`] reads
+//! the blocks that a node has dropped.
 
 mod abandoned;
 mod certified;
@@ -24,6 +25,7 @@ mod rehearse;
 mod replace;
 mod source;
 mod survey;
+mod tiered;
 mod upstream;
 mod verify;
 
@@ -41,6 +43,7 @@ pub use self::{
     rebuild::{Rebuild, Rebuilt},
     source::{Backup, Blocks, Until},
     survey::{Exclusion, LeftOut},
+    tiered::{BackupAccess, BackupEvent, TieredParts, TieredStore},
     upstream::{AdminPort, Upstream},
     verify::Verified,
 };

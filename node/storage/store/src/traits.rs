@@ -163,6 +163,12 @@ pub trait StoreReader: Send + Sync + 'static {
         Height(0)
     }
 
+    /// The last block that the node itself no longer keeps. A store that reads such blocks from a backup has pruned
+    /// none, but these reads are slow, and fail while the backup is away. A start must not wait for one.
+    fn dropped_to(&self) -> Height {
+        self.pruned_to()
+    }
+
     /// Why the store is unavailable, if it is.
     fn unavailable_because(&self) -> Option<String> {
         None

@@ -17,8 +17,9 @@ pub(super) fn off(
     let flagged = flagged.filter(|names| !names.is_empty());
     let is_in = |names: &Option<Vec<String>>| names.as_ref().map(|it| it.contains(&file.name));
     let is_on = flags.search.or(is_in(&flagged)).or(file.search).or(is_in(&file.search_on));
-    if retention.is_some() && is_on == Some(true) {
-        return Err("retention: a node that prunes keeps no search index, but `search` or `search_on` asks for one here".to_owned());
+    let lacks_history = retention.is_some_and(|it| it.history_backup.is_none());
+    if lacks_history && is_on == Some(true) {
+        return Err("retention: a node that prunes keeps no search index, but `search` or `search_on` asks for one here; with history = \"backup\" it keeps one".to_owned());
     }
     let mut nodes = flagged.or_else(|| file.search_on.clone()).unwrap_or_default();
     nodes.iter().try_for_each(|name| check_name("search_on", name))?;
@@ -30,7 +31,7 @@ pub(super) fn off(
         .map(|it| checked_url("search_url", it))
         .transpose()?;
     let url = url.or_else(|| retention?.history_url.clone());
-    Ok((is_on == Some(false) || retention.is_some()).then_some(SearchOff { url, nodes }))
+    Ok((is_on == Some(false) || lacks_history).then_some(SearchOff { url, nodes }))
 }
 
 /// Every client sees the URL, so it must not contain a secret. The error does not repeat it.
@@ -61,6 +62,8 @@ mod tests {
             ("search_on = ['alice']",                  None,       "",           "is on"),
             ("search_on = ['bob', 'carol']",           None,       "",           "ask bob or carol."),
             ("search_on = ['bob']\nsearch = true",     None,       "",           "is on"),
+            ("retention.age = '1d'",                   None,       "",           "ask a node without"),
+            ("retention = { age = '1d', backup = 'b', history = 'backup' }", None, "", "is on"),
             ("search_on = ['Alice']",                  None,       "",           "search_on: "),
             ("search_url = 'http://b.example/api/v2/'", None,      "bob",        "ask http://b.example."),
             ("search_url = 'http://u:p@b.example'",    None,       "",           "without a password"),

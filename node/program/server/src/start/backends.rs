@@ -23,13 +23,15 @@ use crate::{
     tikv_keys::Presence,
 };
 
-/// Opens the store of a validator that does not run. During a change of the store it is the active one.
+/// Opens the store of a validator that does not run. During a change of the store it is the active one. With
+/// `history = "backup"` it reads dropped blocks from there.
 ///
 /// # Errors
 /// One sentence, and the exit code for it.
 pub fn open_store(config: &Config, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Failure> {
     let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
-    Ok(location.open(DamagedBlocks::Refuse, &Findings::ignored())?.0)
+    let (store, _) = location.open(DamagedBlocks::Refuse, &Findings::ignored())?;
+    crate::tiered::open_for_command(config, genesis, store)
 }
 
 /// Creates the configured store in an empty directory, whose files may be moved afterwards. In TiKV it has keys of

@@ -9,7 +9,6 @@ use cairn_erasure::{Eraser, EraserParts};
 use cairn_ledger::genesis::Genesis;
 use cairn_links::{LinkSettings, Linker, LinkerParts};
 use cairn_mempool::Mempool;
-use cairn_query::Query;
 use cairn_search::Search;
 use cairn_sink::SinkHost;
 use cairn_store::{Located, Store};
@@ -32,6 +31,7 @@ use crate::{
     failures::store_failure,
     purge::Purger,
     status::volume,
+    tiered::{Readers, keep_filling},
 };
 
 /// A running validator.
@@ -74,10 +74,11 @@ impl Running {
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
         let sinks_status = status_sender.clone();
-        let query = Arc::new(Query::new(Arc::clone(&store) as _, Arc::clone(&genesis)));
+        let Readers { store: readable, query, tiered } =
+            tokio::task::block_in_place(|| Readers::open(&config, &genesis, &store, &metrics));
         let eraser = tokio::task::block_in_place(|| {
             Eraser::open(EraserParts {
-                store: Arc::clone(&store),
+                store: Arc::clone(&readable),
                 query: Arc::clone(&query),
                 metrics: Arc::clone(&metrics),
                 data: config.data.clone(),
@@ -88,7 +89,7 @@ impl Running {
             Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
         let pruner = Arc::new(crate::pruning::open(&config, &genesis, &store, &metrics)?);
         let linker = Linker::open(LinkerParts {
-            store: Arc::clone(&store) as _,
+            store: Arc::clone(&readable) as _,
             query: Arc::clone(&query),
             mempool: Arc::clone(&mempool),
             metrics: Arc::clone(&metrics),
@@ -103,6 +104,7 @@ impl Running {
             member_key,
             credential,
             store,
+            tiered,
             tikv,
             query,
             mempool,
@@ -123,8 +125,8 @@ impl Running {
             query: Some(Arc::clone(query)),
             recovery: participation.recovery(),
         };
-        let search = open_search(config, store, query, metrics)?;
-        let accounts = open_accounts(config, store, metrics)?;
+        let search = open_search(config, &readable, query, metrics)?;
+        let accounts = open_accounts(config, &readable, metrics)?;
         store.scrub_every(config.scrub_every).map_err(store_failure)?;
         search.scrub_every(config.scrub_every).map_err(store_failure)?;
         if traces.are_on() {
@@ -155,6 +157,7 @@ impl Running {
         let mut servers = Vec::from(http.map(|(listener, router, serving)| {
             tokio::spawn(serve(listener, router, serving, stop.clone()))
         }));
+        servers.extend(node.tiered.clone().map(|it| tokio::spawn(keep_filling(it, stop.clone()))));
         let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
         servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));

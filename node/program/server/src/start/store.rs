@@ -28,8 +28,8 @@ pub(crate) fn read_history(
 }
 
 /// Such a node keeps no index of searches or accounts, because both need all blocks.
-fn prunes(config: &Config, store: &dyn Store) -> bool {
-    config.retention.is_some() || store.pruned_to() > Height(0)
+fn lacks_history(config: &Config, store: &dyn Store) -> bool {
+    config.retention.is_some() && config.history_backup().is_none() || store.pruned_to() > Height(0)
 }
 
 pub(super) fn open_accounts(
@@ -38,7 +38,7 @@ pub(super) fn open_accounts(
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Accounts>, Failure> {
     let directory = config.data.join(cairn_accounts::DIRECTORY);
-    if prunes(config, &**store) {
+    if lacks_history(config, &**store) {
         return Accounts::pruned(&directory).map(Arc::new).map_err(store_failure);
     }
     let directory = Some(directory);
@@ -55,7 +55,7 @@ pub(super) fn open_search(
 ) -> Result<Arc<Search>, Failure> {
     let (store, metrics) = (Arc::clone(store), Arc::clone(metrics));
     let (directory, mut off) = (config.data.join("search"), config.search_off.clone());
-    if prunes(config, &*store) {
+    if lacks_history(config, &*store) {
         cairn_search::remove_index(&directory).map_err(Failure::general)?;
         off.get_or_insert_default();
     }

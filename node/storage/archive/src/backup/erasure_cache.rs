@@ -44,8 +44,13 @@ pub(super) fn prefix(id: TransactionId) -> IdPrefix {
 pub(super) fn read_erasures(place: &Place, manifest: &Manifest) -> Option<(u64, Erasures)> {
     let (hash, done) = (manifest.erasures.as_ref()?, Height(manifest.erased_to?));
     let text = read(place, hash).filter(|it| hex::encode(Sha256::digest(it)) == *hash)?;
+    Some((done.0, decode(&text, done)?))
+}
+
+/// The erasures of a list, up to a height.
+pub(super) fn decode(text: &[u8], done: Height) -> Option<Erasures> {
     let (cached, mut recoveries): (Vec<CachedErasure>, Vec<Height>) =
-        serde_json::from_slice(&text).ok()?;
+        serde_json::from_slice(text).ok()?;
     recoveries.retain(|it| *it <= done);
     let mut erasures = Erasures { recoveries, ..Erasures::default() };
     for CachedErasure { id, height, time_ms, index, signers, data } in cached {
@@ -58,20 +63,23 @@ pub(super) fn read_erasures(place: &Place, manifest: &Manifest) -> Option<(u64, 
             erasure,
         }));
     }
-    Some((done.0, erasures))
+    Some(erasures)
 }
 
 /// Returns the hash of the list.
 pub(super) fn write_erasures(place: &Place, erasures: &Erasures) -> Result<String, Error> {
+    let text = encode(erasures);
+    let hash = hex::encode(Sha256::digest(&text));
+    write(place, &hash, &text).map(|()| hash)
+}
+
+pub(super) fn encode(erasures: &Erasures) -> Vec<u8> {
     let cached = erasures.set.all().iter().map(|it| {
         let Mark { erasure: id, height, time_ms } = it.mark;
         let (index, signers, data) = (it.index, it.signers.clone(), it.erasure.to_json());
         CachedErasure { id, height, time_ms, index, signers, data }
     });
-    let text = serde_json::to_vec(&(Vec::from_iter(cached), &erasures.recoveries))
-        .expect("it has no maps");
-    let hash = hex::encode(Sha256::digest(&text));
-    write(place, &hash, &text).map(|()| hash)
+    serde_json::to_vec(&(Vec::from_iter(cached), &erasures.recoveries)).expect("it has no maps")
 }
 
 /// Whether a file may have the data of a target.

@@ -1,0 +1,141 @@
+//! With `history = "backup"`, gives the readers of a node a store that reads dropped blocks from the backup.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use cairn_archive::backup::{BackupAccess, BackupEvent, TieredParts, TieredStore};
+use cairn_base::exit::Failure;
+use cairn_history::History;
+use cairn_ledger::{genesis::Genesis, ids::Height};
+use cairn_query::Query;
+use cairn_store::{Store, StoreError, StoreReader};
+use cairn_telemetry::metrics::Metrics;
+use parking_lot::Mutex;
+use tokio::{sync::watch, task::block_in_place, time::sleep};
+
+use crate::{LOG_TARGET, config::Config, store_failure};
+
+/// How long a request waits for a file of the backup, and how long a command does.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(3600);
+
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Three or four files of the largest size.
+const CACHE_BYTES: usize = 128 << 20;
+
+/// The pause between searches of new blocks for erasures. These blocks are still in the store's cache.
+const FILL_PAUSE: Duration = Duration::from_millis(100);
+
+/// What the API and the services read. The chain, the mesh and pruning use the node's own store.
+pub(crate) struct Readers {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) query: Arc<Query>,
+    /// The same as `store`, if that reads from the backup.
+    pub(crate) tiered: Option<Arc<TieredStore>>,
+}
+
+impl Readers {
+    /// Reads nothing of the backup.
+    pub(crate) fn open(
+        config: &Config,
+        genesis: &Arc<Genesis>,
+        own: &Arc<dyn Store>,
+        metrics: &Arc<Metrics>,
+    ) -> Self {
+        let (mut store, mut tiered) = (Arc::clone(own), None);
+        let query = Arc::<Query>::new_cyclic(|query| {
+            if let Some(place) = config.history_backup() {
+                let query = query.clone();
+                let opened = Arc::new(TieredStore::new(TieredParts {
+                    store: Arc::clone(own),
+                    genesis: Arc::clone(genesis),
+                    data: config.data.clone(),
+                    history: Box::new(move || query.upgrade().map(|it| it.history())),
+                    backup: access(place, REQUEST_TIMEOUT, Arc::clone(metrics)),
+                }));
+                store = Arc::<TieredStore>::clone(&opened);
+                tiered = Some(opened);
+            }
+            Query::new(Arc::clone(&store) as _, Arc::clone(genesis))
+        });
+        Self { store, query, tiered }
+    }
+}
+
+/// The store of a node that does not run, with all blocks that it can read.
+pub(crate) fn open_for_command(
+    config: &Config,
+    genesis: &Arc<Genesis>,
+    store: Arc<dyn Store>,
+) -> Result<Arc<dyn Store>, Failure> {
+    let Some(place) = config.history_backup() else { return Ok(store) };
+    let history = Arc::new(History::read(&*store, genesis, &config.data).map_err(store_failure)?);
+    let last_failure = Arc::new(Mutex::new(None));
+    let failure = Arc::clone(&last_failure);
+    let on_event = move |event: BackupEvent<'_>| {
+        if let BackupEvent::Failed(why) = event {
+            *failure.lock() = Some(why.to_owned());
+        }
+    };
+    let backup = access(place, COMMAND_TIMEOUT, Arc::default());
+    let tiered = TieredStore::new(TieredParts {
+        store,
+        genesis: Arc::clone(genesis),
+        data: config.data.clone(),
+        history: Box::new(move || Some(Arc::clone(&history))),
+        backup: BackupAccess { on_event: Box::new(on_event), ..backup },
+    });
+    // A command has no log, so it reports the cause itself.
+    let fail = |error: StoreError| {
+        last_failure.lock().take().map_or_else(|| store_failure(error), Failure::general)
+    };
+    while tiered.fill().map_err(fail)? {}
+    tiered.block(Height(1)).map_err(fail)?;
+    Ok(Arc::new(tiered))
+}
+
+/// Works until `stop` changes.
+pub(crate) async fn keep_filling(store: Arc<TieredStore>, mut stop: watch::Receiver<bool>) {
+    let mut was_failing = false;
+    loop {
+        let filled = block_in_place(|| store.fill());
+        let pause = match &filled {
+            Ok(true) => Duration::ZERO,
+            Ok(false) => FILL_PAUSE,
+            Err(error) => {
+                // A node that joins has to wait for its blocks.
+                if !was_failing && store.dropped_to() > Height(0) {
+                    tracing::warn!(target: LOG_TARGET, %error, "the history cannot be completed now: it is tried again");
+                }
+                RETRY_AFTER
+            }
+        };
+        was_failing = filled.is_err();
+        tokio::select! {
+            biased;
+            _ = stop.changed() => return,
+            () = sleep(pause) => {}
+        }
+    }
+}
+
+fn access(place: &Path, timeout: Duration, metrics: Arc<Metrics>) -> BackupAccess {
+    let logged = Mutex::new(String::new());
+    let on_event = move |event: BackupEvent<'_>| match event {
+        BackupEvent::Read(result) => metrics.history_reads.with_label_values(&[result]).inc(),
+        BackupEvent::Downloaded(bytes) => metrics.history_read_bytes.inc_by(bytes),
+        BackupEvent::Failed(why) => {
+            let earlier = std::mem::replace(&mut *logged.lock(), why.to_owned());
+            if earlier != why {
+                tracing::warn!(target: LOG_TARGET, why, "old blocks cannot be read from the backup");
+            }
+        }
+    };
+    BackupAccess {
+        place: place.to_owned(),
+        timeout,
+        retry_after: RETRY_AFTER,
+        cache_bytes: CACHE_BYTES,
+        on_event: Box::new(on_event),
+    }
+}

@@ -1,0 +1,237 @@
+//! Presents a pruned store and its backup as one store with all blocks.
+//!
+//! The backup is not trusted. A block from it is served only if
+//!
+//! * its id is in the store's [`cairn_store::BlockTree`], its transactions have its Merkle root, and its validators
+//!   have signed its certificate;
+//! * all erasures up to the store's last block are known. They must prove its marks, and are applied to it.
+//!
+//! Every other read of a dropped block fails with [`StoreError::Unreachable`]. Only readers get a [`TieredStore`]. The
+//! chain and pruning use the pruned store itself, so they never wait for the backup.
+
+mod erasures;
+mod files;
+mod store;
+#[cfg(test)]
+mod tests;
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_history::History;
+use cairn_ledger::{block::Block, digest, genesis::Genesis, ids::Height};
+use cairn_store::{Store, StoreError};
+
+use self::{
+    erasures::{KnownErasures, may_hide_erasure},
+    files::{CachedFile, Entry, Fault, Files},
+};
+
+/// How long [`TieredStore::fill`] works at a time.
+const ROUND: Duration = Duration::from_millis(100);
+
+/// How long a read may search the newest blocks for erasures.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
+
+/// What a [`TieredStore`] is made of.
+pub struct TieredParts {
+    /// The store that prunes.
+    pub store: Arc<dyn Store>,
+    /// The genesis of its chain.
+    pub genesis: Arc<Genesis>,
+    /// Its data directory, which gets the list of all erasures.
+    pub data: PathBuf,
+    /// Gives the validators of each height.
+    pub history: Box<CurrentHistory>,
+    /// The backup.
+    pub backup: BackupAccess,
+}
+
+type CurrentHistory = dyn Fn() -> Option<Arc<History>> + Send + Sync;
+
+/// Where the backup is, and how it is read.
+pub struct BackupAccess {
+    /// A directory, or the URL of a bucket.
+    pub place: PathBuf,
+    /// How long a read waits for a download. The download continues afterwards.
+    pub timeout: Duration,
+    /// How long reads fail at once after the download or the check of their file has failed.
+    pub retry_after: Duration,
+    /// The size of the unpacked files that stay in memory. The newest file always stays.
+    pub cache_bytes: usize,
+    /// Gets the events for metrics and the log.
+    pub on_event: Box<OnEvent>,
+}
+
+type OnEvent = dyn Fn(BackupEvent<'_>) + Send + Sync;
+
+/// An event in the reading of a backup.
+#[derive(Clone, Copy, Debug)]
+pub enum BackupEvent<'a> {
+    /// A dropped block was asked for. The result is `ok`, `unavailable` or `damaged`.
+    Read(&'static str),
+    /// A file of so many bytes was downloaded.
+    Downloaded(u64),
+    /// A download or a check has failed for this reason, which may name paths.
+    Failed(&'a str),
+}
+
+/// A store that reads its dropped blocks from a backup. [`TieredStore::fill`] must be called regularly.
+pub struct TieredStore {
+    store: Arc<dyn Store>,
+    genesis: Arc<Genesis>,
+    history: Box<CurrentHistory>,
+    files: Arc<Files>,
+    erasures: KnownErasures,
+}
+
+impl TieredStore {
+    /// Reads the list of erasures, and nothing of the backup.
+    pub fn new(TieredParts { store, genesis, data, history, backup }: TieredParts) -> Self {
+        let erasures = KnownErasures::read(&data, &*store);
+        Self { store, genesis, history, files: Arc::new(Files::new(backup)), erasures }
+    }
+
+    /// Searches the next blocks for erasures, and adds the dropped ones to the store's index if it lacks them.
+    /// Returns whether more blocks are waiting.
+    ///
+    /// # Errors
+    /// When a block cannot be read, or the index or the list cannot be written. The call may be repeated.
+    pub fn fill(&self) -> Result<bool, StoreError> {
+        self.files.evict_unused();
+        self.erasures.save_if_due()?;
+        let watch = Stopwatch::start();
+        while watch.elapsed() < ROUND {
+            let (unindexed, unread) = (self.store.unindexed(), self.erasures.read_to().next());
+            let height = unindexed.map_or(unread, |it| it.min(unread));
+            if height > self.store.tip().0.height {
+                return Ok(false);
+            }
+            let block = match self.store.block_to_follow(height) {
+                Err(StoreError::Pruned { .. }) => self.counted(height, self.verified(height))?,
+                read => read?,
+            };
+            if unindexed == Some(height) {
+                self.store.index_pruned(&block)?;
+            }
+            self.erasures.add(&block)?;
+        }
+        Ok(true)
+    }
+
+    /// The last block that the store may drop, so that a restart needs no block of the backup to know all erasures.
+    /// It saves the list if that allows more of the blocks up to `wanted`.
+    pub fn prunable_to(&self, wanted: Height) -> Height {
+        // A store that joins never gets the blocks before its snapshot otherwise.
+        let skipped = self.store.snapshot_height().map_or(0, |it| it.0.saturating_sub(1));
+        self.erasures.save_for(wanted).max(Height(skipped))
+    }
+
+    /// The first dropped block that [`Self::fill`] has yet to read.
+    fn first_unfilled(&self) -> Option<Height> {
+        let unread = Some(self.erasures.read_to().next());
+        let unread = unread.filter(|it| *it <= self.store.pruned_to());
+        unread.into_iter().chain(self.store.unindexed()).min()
+    }
+
+    /// A dropped block without the data that the chain has erased.
+    fn dropped_block(&self, height: Height) -> Result<Arc<Block>, StoreError> {
+        self.counted(height, self.erased(height))
+    }
+
+    /// The same, or else the node's own copy of a block that changed the federation.
+    fn dropped_block_or_copy(&self, height: Height) -> Result<Arc<Block>, StoreError> {
+        self.dropped_block(height).or_else(|error| {
+            let mut copy = (self.history)().and_then(|it| it.copy(height)).ok_or(error)?;
+            self.erasures.with(|known| known.set.apply(Arc::make_mut(&mut copy)));
+            Ok(copy)
+        })
+    }
+
+    fn counted(
+        &self,
+        height: Height,
+        read: Result<Arc<Block>, Fault>,
+    ) -> Result<Arc<Block>, StoreError> {
+        self.files.report(BackupEvent::Read(match &read {
+            Ok(_) => "ok",
+            Err(Fault::Damaged | Fault::Missing) => "damaged",
+            Err(_) => "unavailable",
+        }));
+        read.map_err(|fault| {
+            StoreError::Unreachable(format!("block {height} must come from the backup, {fault}"))
+        })
+    }
+
+    fn erased(&self, height: Height) -> Result<Arc<Block>, Fault> {
+        self.catch_up()?;
+        let file = self.files.with_block(height)?;
+        // An erasure may have been committed during the download.
+        self.catch_up()?;
+        let mut entry = file.entry(height);
+        let mut block = self.verify(&file, &mut entry, height)?;
+        self.erasures.with(|known| {
+            let applied = Some(known.set.all().len());
+            if matches!(&*entry, Entry::Verified { erasures, .. } if *erasures == applied) {
+                return Ok(block);
+            }
+            let false_mark = known.false_marks(&block).next();
+            if let Some(mark) = false_mark {
+                return Err(self.files.reject(&file, &mark.to_string()));
+            }
+            known.set.apply(Arc::make_mut(&mut block));
+            *entry = Entry::Verified { block: Arc::clone(&block), erasures: applied };
+            Ok(block)
+        })
+    }
+
+    /// A dropped block that may have erased data and false marks, and so must not be served.
+    fn verified(&self, height: Height) -> Result<Arc<Block>, Fault> {
+        let file = self.files.with_block(height)?;
+        let mut entry = file.entry(height);
+        self.verify(&file, &mut entry, height)
+    }
+
+    /// Decodes and checks a block, unless an earlier read has.
+    fn verify(
+        &self,
+        file: &Arc<CachedFile>,
+        entry: &mut Entry,
+        height: Height,
+    ) -> Result<Arc<Block>, Fault> {
+        let whole = match &*entry {
+            Entry::Verified { block, .. } => return Ok(Arc::clone(block)),
+            Entry::Encoded { chain, certificate } => Block::join(chain, certificate),
+        };
+        let leaf = self.store.block_tree().roots(height.0 - 1..height.0);
+        let leaf = leaf.map_err(|error| Fault::Unchecked(error.to_string()))?;
+        let history = (self.history)().ok_or_else(|| Fault::Unchecked("it stops".to_owned()))?;
+        let reject = |why: String| self.files.reject(file, &format!("block {height}: {why}"));
+        let block = whole.and_then(|it| Block::decode(&it, self.genesis.validators().len()));
+        let block = Arc::new(block.map_err(|error| reject(error.to_string()))?);
+        if leaf != [digest::leaf(block.header.id())] {
+            return Err(reject("this chain has another block at that height".to_owned()));
+        }
+        history.verify(&block).map_err(|error| reject(error.to_string()))?;
+        if may_hide_erasure(&block) {
+            return Err(reject("it lacks data that no erasure can cover".to_owned()));
+        }
+        *entry = Entry::Verified { block: Arc::clone(&block), erasures: None };
+        Ok(block)
+    }
+
+    /// Adds the erasures of the blocks that were committed since the last [`Self::fill`].
+    fn catch_up(&self) -> Result<(), Fault> {
+        let (watch, tip) = (Stopwatch::start(), self.store.tip().0.height);
+        loop {
+            let next = self.erasures.read_to().next();
+            if next > tip {
+                return Ok(());
+            }
+            let added = self.store.block_to_follow(next).and_then(|it| self.erasures.add(&it));
+            if added.is_err() || watch.elapsed() > CATCH_UP_WITHIN {
+                return Err(Fault::ErasuresUnknown(next));
+            }
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! A store in memory, with its backup in a directory.
+
+use std::{fs, thread};
+
+use cairn_ledger::{
+    block::Place,
+    encoding::Writer,
+    erasure::{Erasure, Ground, Mark, Target, erased_form},
+    execution::Outcome,
+    ids::TransactionId,
+};
+use cairn_store::{
+    Maintenance, StoreReader,
+    memory::MemoryStore,
+    testing::{Federation, create, key},
+};
+use cairn_testing::Scratch;
+use parking_lot::Mutex;
+
+use super::*;
+use crate::{
+    Unattended,
+    backup::{self, AdminPort, Manifest, Upstream, reader::compress},
+    error::CallerError,
+};
+
+struct World {
+    federation: Federation,
+    store: Arc<MemoryStore>,
+    /// All blocks, as they were decided.
+    blocks: Vec<Arc<Block>>,
+    scratch: Scratch,
+    downloads: Arc<Mutex<usize>>,
+}
+
+fn records(blocks: &[Arc<Block>]) -> Vec<u8> {
+    let mut records = Writer::default();
+    for block in blocks {
+        let (chain, certificate) = block.encode_apart(1);
+        records.bytes(&chain).bytes(&certificate);
+    }
+    records.finish()
+}
+
+fn has_text(store: &TieredStore, height: u64, text: &str) -> bool {
+    let bytes = store.transaction(Place { height: Height(height), index: 0 }).unwrap().unwrap();
+    String::from_utf8_lossy(&bytes).contains(text)
+}
+
+#[track_caller]
+fn fails(store: &TieredStore, height: u64, cause: &str) {
+    let read = store.block(Height(height));
+    assert!(matches!(&read, Err(StoreError::Unreachable(why)) if why.contains(cause)), "{read:?}");
+}
+
+impl World {
+    fn new() -> Self {
+        let (federation, scratch) = (Federation::newest(1), Scratch::in_memory());
+        fs::create_dir_all(&scratch.0).unwrap();
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        Self { federation, store, blocks: Vec::new(), scratch, downloads: Arc::default() }
+    }
+
+    fn commit(&mut self, bytes: &[u8]) {
+        self.blocks.push(self.federation.commit(&*self.store, &[bytes.into()]));
+    }
+
+    fn create(&mut self, note: &str) -> TransactionId {
+        let asset = create(&key(1), note, &[(&[key(1).public()], 1)]);
+        self.commit(&asset.bytes);
+        asset.id
+    }
+
+    /// Takes two blocks.
+    fn erase(&mut self, id: TransactionId) {
+        let erasure = Erasure::split(Ground::Election, vec![Target::new(id, id)], None).remove(0);
+        let chain = self.federation.genesis.chain();
+        let vote = erasure.vote(chain, &self.federation.member(0)).unwrap();
+        self.commit(&vote);
+        self.commit(&erasure.declaration(chain, &[&key(1)]).unwrap());
+        assert_eq!(self.blocks.last().unwrap().erasures().len(), 1);
+    }
+
+    fn backup(&self) -> PathBuf {
+        self.scratch.0.join("backup")
+    }
+
+    /// Adds one file with the new blocks.
+    fn back_up(&self) -> Manifest {
+        let get = |path: &str| -> Result<(Vec<u8>, u64), CallerError> {
+            let body = match path.strip_prefix("/blocks?from=") {
+                Some(from) => {
+                    let first = from.parse::<usize>().unwrap() - 1;
+                    records(self.blocks.get(first..).unwrap_or_default())
+                }
+                None => self.federation.genesis.to_json().into_bytes(),
+            };
+            Ok((body, self.blocks.len() as u64))
+        };
+        let port = AdminPort { url: "test".to_owned(), get: Box::new(get) };
+        let upstream = Upstream::choose(vec![port], None).unwrap();
+        let place = backup::Place::open(&self.backup(), |_, _| {}).unwrap();
+        backup::create(&place, &upstream, &Unattended).unwrap()
+    }
+
+    /// Drops all blocks so far.
+    fn prune(&mut self) {
+        let to = self.store.tip().0.height;
+        self.create(&format!("after {to}"));
+        self.store.block_tree().catch_up(&*self.store).unwrap();
+        assert_eq!(self.store.prune(to).unwrap(), to);
+    }
+
+    fn open(&self, cache_bytes: usize) -> TieredStore {
+        let history = Arc::new(History::founded(&self.federation.genesis));
+        let downloads = Arc::clone(&self.downloads);
+        TieredStore::new(TieredParts {
+            store: Arc::<MemoryStore>::clone(&self.store),
+            genesis: Arc::clone(&self.federation.genesis),
+            data: self.scratch.0.clone(),
+            history: Box::new(move || Some(Arc::clone(&history))),
+            backup: BackupAccess {
+                place: self.backup(),
+                timeout: Duration::from_secs(600),
+                retry_after: Duration::ZERO,
+                cache_bytes,
+                on_event: Box::new(move |event| {
+                    *downloads.lock() += usize::from(matches!(event, BackupEvent::Downloaded(_)));
+                }),
+            },
+        })
+    }
+
+    fn filled(&self, cache_bytes: usize) -> TieredStore {
+        let store = self.open(cache_bytes);
+        while store.fill().unwrap() {}
+        store
+    }
+}
+
+#[test]
+fn dropped_blocks_come_back_and_a_file_is_downloaded_once_while_it_is_cached() {
+    let mut world = World::new();
+    for notes in [["a", "b"], ["c", "d"]] {
+        for note in notes {
+            world.create(note);
+        }
+        world.back_up();
+    }
+    let (large, small) = (world.filled(usize::MAX), world.filled(0));
+    world.prune();
+    assert_eq!((large.pruned_to(), large.dropped_to()), (Height(0), Height(4)));
+    let read_all = || {
+        for block in &world.blocks {
+            let height = block.header.height;
+            assert_eq!(large.block(height).unwrap().as_ref(), Some(block));
+            assert_eq!(large.header(height).unwrap().as_ref(), Some(&block.header));
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(read_all);
+        }
+    });
+    assert_eq!(*world.downloads.lock(), 2);
+    for (height, note) in [(1, "a"), (2, "b"), (3, "c"), (1, "a")] {
+        assert!(has_text(&small, height, &format!("\"{note}\"")));
+    }
+    assert_eq!(*world.downloads.lock(), 2 + 3);
+}
+
+#[test]
+fn erased_data_never_comes_back_from_the_backup() {
+    let mut world = World::new();
+    let ann = world.create("Ann Lee");
+    world.back_up();
+    world.prune();
+    let store = world.filled(usize::MAX);
+    assert!(has_text(&store, 1, "Ann Lee"));
+    world.erase(ann);
+    assert!(!has_text(&store, 1, "Ann Lee"), "the block is cached, and nothing has filled");
+
+    // The backup has the block of the erasure, and someone has put the old file back.
+    let name = world.back_up().files[0].name.clone();
+    fs::write(world.backup().join(name), compress(&records(&world.blocks[..1]))).unwrap();
+    assert_eq!(store.prunable_to(Height(4)), Height(4));
+    world.prune();
+    assert!(!has_text(&world.open(0), 1, "Ann Lee"), "a restart has the saved list");
+
+    fs::write(world.scratch.0.join("all-erasures"), "damaged").unwrap();
+    let store = world.open(0);
+    fails(&store, 1, "first searches all blocks for erasures");
+    assert!(store.incomplete_because().is_some());
+    while store.fill().unwrap() {}
+    assert!(!has_text(&store, 1, "Ann Lee"));
+    assert_eq!(store.incomplete_because(), None);
+}
+
+#[test]
+fn a_file_that_an_erasure_has_replaced_is_found() {
+    let mut world = World::new();
+    let ann = world.create("Ann Lee");
+    world.back_up();
+    world.create("Bob");
+    world.back_up();
+    world.prune();
+    let store = world.filled(0);
+    world.erase(ann);
+    world.back_up();
+    assert!(!has_text(&store, 1, "Ann Lee"));
+}
+
+#[test]
+fn a_backup_cannot_hide_an_erasure() {
+    let mut world = World::new();
+    let ann = world.create("Ann Lee");
+    world.erase(ann);
+    let name = world.back_up().files[0].name.clone();
+    let (mut blocks, mark) = (world.blocks.clone(), world.blocks[2].erasures()[0].mark);
+    // No function erases a declaration, so it gets the mark of another transaction.
+    let erased = erased_form(&blocks[0].body[0], &Outcome::Committed, mark).unwrap();
+    let (_, member) = str::from_utf8(&erased).unwrap().rsplit_once(r#","erased":"#).unwrap();
+    let open = str::from_utf8(&blocks[2].body[0]).unwrap().strip_suffix('}').unwrap();
+    let forged = format!(r#"{open},"erased":{member}"#);
+    Arc::make_mut(&mut blocks[2]).body[0] = forged.into_bytes().into();
+    assert!(may_hide_erasure(&blocks[2]));
+    fs::write(world.backup().join(name), compress(&records(&blocks))).unwrap();
+    world.prune();
+    let store = world.open(0);
+    while store.fill().is_ok_and(|has_more| has_more) {}
+    fails(&store, 1, "it is at block 3");
+}
+
+#[test]
+fn a_changed_block_is_not_served_until_its_file_is_repaired() {
+    let (mut world, mut other) = (World::new(), World::new());
+    let (ann, _) = (world.create("Ann Lee"), other.create("Bob"));
+    let path = world.backup().join(&world.back_up().files[0].name);
+    let (store, whole) = (world.filled(usize::MAX), fs::read(&path).unwrap());
+    world.prune();
+    let changed = |change: &dyn Fn(&mut Block)| {
+        let mut block = Block::clone(&world.blocks[0]);
+        change(&mut block);
+        compress(&records(&[Arc::new(block)]))
+    };
+    let mark = Mark { erasure: ann, height: Height(2), time_ms: 2000 };
+    for bytes in [
+        compress(&records(&other.blocks)),
+        changed(&|it| it.body.clone_from(&other.blocks[0].body)),
+        changed(&|it| it.certificate.signatures[0].1 = key(1).sign(b"other")),
+        changed(&|it| assert_eq!(it.erase(0, mark), Ok(true))),
+        whole[..whole.len() / 2].to_vec(),
+    ] {
+        fs::write(&path, bytes).unwrap();
+        fails(&store, 1, "its file is damaged");
+    }
+    fs::write(&path, whole).unwrap();
+    assert!(has_text(&store, 1, "Ann Lee"));
+}
+
+#[test]
+fn a_backup_that_is_away_fails_only_the_reads_of_dropped_blocks() {
+    let mut world = World::new();
+    world.create("Ann Lee");
+    world.back_up();
+    world.filled(0).prunable_to(Height(1));
+    world.prune();
+    let away = world.scratch.0.join("away");
+    fs::rename(world.backup(), &away).unwrap();
+    let store = world.filled(0);
+    fails(&store, 1, "cannot be read now");
+    assert!(has_text(&store, 2, "after 1"));
+    assert_eq!((store.incomplete_because(), store.unavailable_because()), (None, None));
+    fs::rename(away, world.backup()).unwrap();
+    assert!(has_text(&store, 1, "Ann Lee"));
+}

@@ -1,0 +1,84 @@
+//! Nodes with `history = "backup"`, whose backup is a directory. `e2e/backup/history.py` compares all routes, with S3.
+
+use std::fs;
+
+use super::{
+    commands::{Shell, text},
+    federation::{Federation, Node, until},
+    observers::{admit, set_up},
+    pruning::run,
+};
+
+const NAME: &str = "Quillfeather";
+
+fn start_pruning(node: &mut Node, beyond: u64) {
+    let line = "retention = { size = '1 KB', backup = '../backup', history = 'backup' }\n";
+    node.edit_config(|config| line.to_owned() + &config);
+    node.start_and_serve();
+    until(&format!("{} prunes", node.name), || {
+        node.status()?["pruning"]["pruned_to"].as_u64().filter(|it| *it >= beyond)
+    });
+}
+
+fn answer(node: &Node, path: &str) -> String {
+    until(&format!("{} answers {path}", node.name), || {
+        node.asks(node.api, path).filter(|it| it.0 == 200).map(|it| it.1)
+    })
+}
+
+#[test]
+fn a_node_that_reads_its_history_from_the_backup_answers_like_one_with_all_blocks() {
+    let mut federation = Federation::found_changing("history", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    let mut observer = set_up(&federation, "late", 0);
+    admit(&federation, &observer);
+    let alice = shell.key("alice.key");
+    run(&shell, "class create coin --erasable-by issuer --key alice.key");
+    let line = format!(r#"asset create --class coin --data {{"name":"{NAME}"}} --key alice.key"#);
+    let asset = text(&run(&shell, &line), "asset_id").to_owned();
+    let validator = &mut federation.nodes[0];
+    let old = validator.end().unwrap();
+    (0..17).for_each(|_| _ = validator.commits());
+    let paths = [
+        format!("/api/v1/transactions/{asset}"),
+        format!("/api/v1/assets?search={NAME}"),
+        format!("/api/v1/outputs?public_key={alice}"),
+        format!("/api/v1/blocks/{old}"),
+        format!("/api/v2/transactions/{asset}/receipt"),
+    ];
+    let answers = |node: &Node| Vec::from_iter(paths.iter().map(|it| answer(node, it)));
+    let expected = answers(validator);
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+    run(&shell, "backup verify backup --genesis trusted.json");
+
+    // The observer begins when no validator has the first blocks.
+    validator.stop();
+    for node in [&mut *validator, &mut observer] {
+        start_pruning(node, old);
+        until("it has the same answers", || (answers(node) == expected).then_some(()));
+        answer(node, &format!("/api/v2/accounts/{alice}/balances"));
+    }
+
+    validator.stop();
+    fs::rename(home.join("backup"), home.join("away")).unwrap();
+    validator.start_and_serve();
+    validator.commits();
+    let (status, body) = validator.asks(validator.api, &paths[0]).unwrap();
+    assert!(status == 503 && body.contains("backup"), "{status} {body}");
+    fs::rename(home.join("away"), home.join("backup")).unwrap();
+    answer(validator, &paths[0]);
+    answer(validator, "/api/v2/erasures");
+
+    // The backup keeps the data until the next `backup create`.
+    run(&shell, &format!("erase --asset {asset} --key alice.key --yes"));
+    for node in [&mut *validator, &mut observer] {
+        until("the data is gone", || (!answers(node).concat().contains(NAME)).then_some(()));
+        node.kill();
+        node.start_and_serve();
+        assert!(!answer(node, &paths[0]).contains(NAME));
+    }
+    federation.nothing_alarming();
+}
