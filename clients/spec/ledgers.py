@@ -4,8 +4,10 @@ import json
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
+from threading import Event
 from typing import Any
 from urllib.error import HTTPError
 from urllib.request import urlopen
@@ -17,7 +19,9 @@ KINDS = {
     "federation": "--validators=4",
     "pruning": "--validators=1 --protocol=4",
     "shards": "--validators=1 --shards=3",
+    "history": "--validators=1 --protocol=4",
 }
+BACKUP_PAUSE_S = 3
 KEPT_BLOCKS = 16
 PATIENCE_S = 300
 
@@ -55,14 +59,17 @@ class Ledger:
             if self.kind == "shards":
                 listed = json.loads((self.folder / "shards.json").read_text())["shards"]
                 self.ports = [int(it["urls"][0].rsplit(":", 1)[1]) for it in listed]
-            if self.kind != "pruning":
+            if self.kind not in ("pruning", "history"):
                 yield
                 return
         config = self.folder / "validator-0/cairn.toml"
-        config.write_text("retention = { size = '1 KB', backup = '../backup' }\n" + config.read_text())
+        history = "backup" if self.kind == "history" else "none"
+        retention = f"retention = {{ size = '1 KB', backup = '../backup', history = '{history}' }}\n"
+        config.write_text(retention + config.read_text())
         with self._process("node", f"--config={config}"):
             wait_for("the validator is not ready", lambda: "height" in get(self.ports[0], "status?current=true"))
-            yield
+            with self._backing_up() if self.kind == "history" else nullcontext():
+                yield
 
     def read(self, path: str) -> list[Any]:
         """The answer of each chain, with all blocks that it has decided."""
@@ -81,18 +88,37 @@ class Ledger:
 
     def prune(self, key: Path) -> None:
         """Drop all blocks so far. Nothing else makes the backup that allows it."""
-        [port], backup = self.ports, self.folder / "backup"
-        height, url = get(port, "status")["height"], f"--url=http://127.0.0.1:{port}"
-        lines = [f"asset create --data={{}} --key={key} {url}"] * (KEPT_BLOCKS + 1)
-        genesis = f"--genesis={self.folder}/genesis.json"
-        for line in (
-            *lines,
-            f"backup create --to={backup} --admin=127.0.0.1:{port + 2}",
-            f"backup verify {backup} {genesis}",
-        ):
-            ran = subprocess.run([self.cairn, *line.split()], capture_output=True, check=False)
-            assert ran.returncode == 0, ran.stderr
+        [port] = self.ports
+        height = get(port, "status")["height"]
+        for _ in range(KEPT_BLOCKS + 1):
+            self._run(f"asset create --data={{}} --key={key} --url=http://127.0.0.1:{port}")
+        self._back_up()
         wait_for("nothing is pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")
+
+    def _run(self, line: str) -> None:
+        ran = subprocess.run([self.cairn, *line.split()], capture_output=True, check=False)
+        assert ran.returncode == 0, ran.stderr
+
+    def _back_up(self) -> None:
+        self._run(f"backup create --to={self.folder}/backup --admin=127.0.0.1:{self.ports[0] + 2}")
+        self._run(f"backup verify {self.folder}/backup --genesis={self.folder}/genesis.json")
+
+    @contextmanager
+    def _backing_up(self) -> Iterator[None]:
+        """Makes backups all the time, so that the validator drops blocks while the scenarios run."""
+        has_ended = Event()
+
+        def repeat() -> None:
+            while not has_ended.wait(BACKUP_PAUSE_S):
+                self._back_up()
+
+        with ThreadPoolExecutor(1) as pool:
+            backups = pool.submit(repeat)
+            try:
+                yield
+            finally:
+                has_ended.set()
+            backups.result()
 
     @contextmanager
     def _process(self, *arguments: str) -> Iterator[Path]:

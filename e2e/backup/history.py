@@ -1,0 +1,227 @@
+"""Nodes with `history = "backup"` answer every GET route like a node with all blocks, with the backup in S3.
+
+Usage: history.py PATH/TO/cairn PATH/TO/versitygw BASE_PORT
+"""
+
+import gzip
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+from urllib.error import HTTPError
+from urllib.request import ProxyHandler, build_opener
+
+CAIRN, VERSITYGW, PORT = sys.argv[1], sys.argv[2], int(sys.argv[3])
+PORTS = {"validator-0": PORT, "observer-0": PORT + 10, "observer-1": PORT + 20}
+VALIDATOR, FULL, LATE = PORTS
+PLACE = "s3://backups/history"
+RETENTION = f"retention = {{ size = '1 KB', backup = '{PLACE}', history = 'backup' }}\n"
+KEPT_BLOCKS = 16
+PATIENCE_S = 180
+# These describe the node itself, or do not end.
+NOT_COMPARED = {"/api/v2", "/api/v2/status", "/api/v2/stream"}
+# These differ between two answers of one node.
+VARYING = re.compile(rb'"request_id":"\w+"|,"time_ms":\d+,"signature":"\w+"')
+# Only the server that this script starts may get a request.
+ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "CAIRN_")) and "proxy" not in k.lower()}
+ENVIRONMENT |= {
+    "AWS_CONFIG_FILE": os.devnull,
+    "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
+    "AWS_ACCESS_KEY_ID": "key",
+    "AWS_SECRET_ACCESS_KEY": "secret",
+    "AWS_ENDPOINT_URL": f"http://127.0.0.1:{PORT + 30}",
+    "CAIRN_URL": f"http://127.0.0.1:{PORT}",
+}
+running: dict[str, subprocess.Popen[bytes]] = {}
+
+
+def start(name: str, *command: str) -> None:
+    with open(f"{name}.log", "ab") as log:
+        command = command or (CAIRN, "node", f"--config=dev/{name}/cairn.toml")
+        running[name] = subprocess.Popen(command, stdout=log, stderr=log, env=ENVIRONMENT)
+
+
+def stop(name: str) -> None:
+    running[name].terminate()
+    running.pop(name).wait()
+
+
+def start_s3() -> None:
+    start("s3", VERSITYGW, "--access=key", "--secret=secret", f"--port=127.0.0.1:{PORT + 30}", "posix", "s3")
+    until("the S3 server answers", lambda: fetch(PORT + 30, "/"))
+
+
+def start_ready(name: str) -> None:
+    start(name)
+    until(f"{name} is ready", lambda: fetch(PORTS[name] + 2, "/readyz")[0] == 200)
+
+
+def until(what: str, is_done: Callable[[], object]) -> None:
+    end = time.monotonic() + PATIENCE_S
+    while time.monotonic() < end:
+        with suppress(OSError):
+            if is_done():
+                return
+        time.sleep(0.2)
+    raise TimeoutError(what)
+
+
+def fetch(port: int, path: str) -> tuple[int, bytes]:
+    try:
+        with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}{path}", timeout=60) as response:
+            return response.status, VARYING.sub(b"", response.read())
+    except HTTPError as error:
+        return error.code, VARYING.sub(b"", error.read())
+
+
+def status(name: str) -> Any:
+    return json.loads(fetch(PORTS[name] + 2, "/status")[1])
+
+
+def cairn(line: str) -> Any:
+    ran = subprocess.run([CAIRN, *line.split(), "--output=json"], capture_output=True, env=ENVIRONMENT, check=False)
+    assert ran.returncode == 0, (line, ran.stderr)
+    return json.loads(ran.stdout)
+
+
+def fill_blocks() -> None:
+    for _ in range(KEPT_BLOCKS + 1):
+        cairn("asset create --data={} --key=filler.key")
+
+
+def back_up() -> None:
+    cairn(f"backup create --to={PLACE} --admin=127.0.0.1:{PORT + 2}")
+    cairn(f"backup verify {PLACE} --genesis=dev/genesis.json")
+
+
+def start_pruning(name: str, beyond: int) -> None:
+    config = Path(f"dev/{name}/cairn.toml")
+    config.write_text(RETENTION + config.read_text())
+    start_ready(name)
+    until(f"{name} prunes", lambda: (status(name).get("pruning") or {}).get("pruned_to", 0) >= beyond)
+
+
+def paths(asset: str, key: str, erasure: str) -> list[str]:
+    """Each GET route of the OpenAPI document and of API v1, about old blocks."""
+    queries = {
+        "digest/consistency": "from=1&to=3",
+        "digest/inclusion": "height=2&size=3",
+        "erasures/{id}": f"challenge={'0' * 64}",
+        "feed": "from=1",
+        "outputs": f"public_key={key}",
+        "unique-values": "class=coin&field=name&value=Quillfeather",
+    }
+    values = {"key": key, "payer": key, "height": 2, "index": 0, "name": "coin", "hash": asset}
+    document = json.loads(fetch(PORTS[FULL], "/api/v2/openapi.json")[1])
+    routes = [it for it, methods in document["paths"].items() if "get" in methods and it not in NOT_COMPARED]
+    v2 = [
+        it.format(id=erasure if "erasures" in it else asset, **values) + "?" + queries.get(it[len("/api/v2/") :], "")
+        for it in routes
+    ]
+    v1 = [
+        f"transactions/{asset}",
+        f"transactions?asset_id={asset}",
+        f"outputs?public_key={key}",
+        f"outputs?public_key={key}&spent=true",
+        "assets?search=Quillfeather",
+        "metadata?search=invoice",
+        f"blocks?transaction_id={asset}",
+        "blocks/2",
+        "validators",
+    ]
+    return [*v2, f"/api/v2/outputs?asset_id={asset}", *(f"/api/v1/{it}" for it in v1)]
+
+
+def compare(name: str, all_paths: list[str]) -> None:
+    for path in all_paths:
+
+        def is_same(path: str = path) -> bool:
+            expected = fetch(PORTS[FULL], path)
+            return expected[0] < 500 and fetch(PORTS[name], path) == expected
+
+        try:
+            until(f"{name} answers {path} like a node with all blocks", is_same)
+        except TimeoutError:
+            print(fetch(PORTS[FULL], path), fetch(PORTS[name], path), sep="\n")
+            raise
+
+
+def bucket_has(text: bytes) -> bool:
+    return any(text in gzip.decompress(it.read_bytes()) for it in Path("s3/backups/history/blocks").glob("*.gz"))
+
+
+def main() -> None:
+    Path("s3/backups").mkdir(parents=True)
+    start_s3()
+    start("dev", CAIRN, "dev", "--data=dev", f"--base-port={PORT}", "--validators=1", "--observers=2", "--protocol=4")
+    until("the federation is ready", lambda: "ready" in Path("dev.log").read_text().splitlines())
+    stop("dev")
+    shutil.rmtree(f"dev/{LATE}/data")
+    start_ready(VALIDATOR)
+    start_ready(FULL)
+    alice, bob, _ = (cairn(f"key new --out={it}.key")["public_key"] for it in ("alice", "bob", "filler"))
+    cairn("class create coin --unique=name --erasable-by=issuer --key=alice.key")
+    asset = cairn('asset create --class=coin --data={"name":"Quillfeather"} --amount=9 --key=alice.key')["asset_id"]
+    cairn(f'asset transfer --asset={asset} --to={bob}:3 --metadata={{"note":"invoice"}} --key=alice.key')
+    cairn(f"escrow create {asset} 2 --to={bob} --until=1d --key=alice.key")
+    old = status(VALIDATOR)["height"]
+    fill_blocks()
+    back_up()
+    stop(VALIDATOR)
+    start_pruning(VALIDATOR, old)
+    before = paths(asset, alice, erasure="0" * 64)
+    compare(VALIDATOR, before)
+
+    # No validator has the first blocks, so this observer fills itself from the bucket.
+    start_pruning(LATE, old)
+    compare(LATE, before)
+
+    # Without the bucket the validator starts and commits, and only reads of old blocks fail.
+    stop("s3")
+    stop(VALIDATOR)
+    start_ready(VALIDATOR)
+    new = cairn("asset create --data={} --key=alice.key")["asset_id"]
+    assert fetch(PORT, f"/api/v2/transactions/{new}")[0] == 200
+    code, body = fetch(PORT, f"/api/v2/transactions/{asset}")
+    assert code == 503 and b"backup" in body, (code, body)
+    start_s3()
+    compare(VALIDATOR, before)
+
+    # The bucket keeps the erased data until the next backup. No node serves it, also after a restart.
+    cairn(f"erase --asset={asset} --key=alice.key --yes")
+    erasure = json.loads(fetch(PORT, "/api/v2/erasures")[1])["items"][0]["id"]
+    stop(LATE)
+    start_ready(LATE)
+    for name in (VALIDATOR, LATE):
+        compare(name, paths(asset, alice, erasure))
+        assert b"Quillfeather" not in fetch(PORTS[name], f"/api/v1/transactions/{asset}")[1]
+    assert bucket_has(b"Quillfeather")
+    back_up()
+    assert not bucket_has(b"Quillfeather")
+
+    for name in (LATE, FULL, VALIDATOR):
+        stop(name)
+    exports = [cairn(f"export --config=dev/{it}/cairn.toml --out={it}.ledger")["sha256"] for it in PORTS]
+    assert len(set(exports)) == 1, exports
+    print("nodes that read their history from S3 answer like one with all blocks")
+
+
+with tempfile.TemporaryDirectory() as folder:
+    os.chdir(folder)
+    try:
+        main()
+    except BaseException:
+        for file in Path().glob("*.log"):
+            print(f"{file}:", *file.read_text().splitlines()[-20:], sep="\n  ")
+        raise
+    finally:
+        for process in list(running):
+            stop(process)
