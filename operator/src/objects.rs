@@ -14,6 +14,7 @@ pub(crate) mod backup_container;
 mod config;
 mod connection;
 mod disruption;
+mod history;
 mod ingress;
 mod links;
 mod members;

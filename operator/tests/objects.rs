@@ -468,3 +468,72 @@ fn retention_reaches_all_validators_but_the_exceptions() {
     let other = text(&cluster, 1);
     assert!(other.contains(r#"[retention]\nage = \"30d\"\nbackup_result = "#), "{other}");
 }
+
+/// Both a restore and `history: Backup` for validators and observers, each with credentials of its own.
+fn reading_history() -> Vec<Manifest> {
+    let place = |name: &str| json!({ "url": format!("s3://b/{name}"), "credentialsSecret": name, "caConfigMap": { "name": name } });
+    let retention = json!({
+        "age": "30d", "history": "Backup", "backup": place("history"),
+        "serviceAccountName": "reader", "egressPorts": [9000],
+    });
+    let mut cluster = cluster("minimal");
+    let mut spec = json!(cluster.spec);
+    spec["bootstrap"]["restore"] = json!({ "from": place("restore") });
+    spec["config"] = json!({ "retention": { "backup_result": "mine.json" } });
+    spec["networkPolicy"]["enabled"] = true.into();
+    spec["observers"] = json!({
+        "keySecret": { "name": "k", "key": "k" }, "restore": { "from": place("restore") }, "retention": retention,
+    });
+    spec["retention"] = retention;
+    spec["retention"]["except"] = json!(["alice"]);
+    cluster.spec = serde_json::from_value(spec).unwrap();
+    manifests(&Checked::assumed(&cluster, Some(founders(3)), IMAGE))
+}
+
+/// The object of this kind whose name ends so.
+fn ending_with<'a>(all: &'a [Manifest], kind: Kind, end: &str) -> &'a Value {
+    let is_named = |it: &Manifest| it.value["metadata"]["name"].as_str().unwrap().ends_with(end);
+    &all.iter().find(|it| it.kind == kind && is_named(it)).unwrap().value
+}
+
+#[test]
+fn nodes_with_history_in_the_backup_get_its_url_and_no_result_file() {
+    let all = reading_history();
+    let observers = &ending_with(&all, Kind::StatefulSet, "-observers")["spec"]["template"];
+    let expected =
+        "[retention]\nage = \"30d\"\nbackup = \"s3://b/history\"\nhistory = \"backup\"\n";
+    let expected: toml::Table = expected.parse().unwrap();
+    for text in [
+        &ending_with(&all, Kind::ConfigMap, "-bob")["data"]["cairn.toml"],
+        &observers["metadata"]["annotations"][ANNOTATION_CONFIG],
+    ] {
+        let config: toml::Table = text.as_str().unwrap().parse().unwrap();
+        assert_eq!(config["retention"], expected["retention"]);
+    }
+    assert!(!ending_with(&all, Kind::StatefulSet, "-bob").to_string().contains("backup-result"));
+}
+
+#[test]
+fn only_nodes_that_read_the_history_get_its_credentials_and_ports() {
+    let all = reading_history();
+    for name in ["-bob", "-observers"] {
+        let pod = &ending_with(&all, Kind::StatefulSet, name)["spec"]["template"]["spec"];
+        assert_eq!(pod["serviceAccountName"], "reader");
+        let node = &pod["containers"][0];
+        assert_eq!(
+            node["envFrom"],
+            json!([{ "secretRef": { "name": "history", "optional": true } }])
+        );
+        assert!(node["env"].to_string().contains("SSL_CERT_FILE"));
+        assert!(node["volumeMounts"].to_string().contains("history-ca"));
+        assert!(!pod["initContainers"][0].to_string().contains("history"), "a restore has its own");
+        let volumes = pod["volumes"].as_array().unwrap();
+        let names: BTreeSet<_> = volumes.iter().map(|it| it["name"].as_str().unwrap()).collect();
+        assert!(names.contains("history-ca") && names.len() == volumes.len(), "{names:?}");
+    }
+    assert!(!ending_with(&all, Kind::StatefulSet, "-alice").to_string().contains("history"));
+    for name in ["-outside", "-observers"] {
+        let egress = ending_with(&all, Kind::NetworkPolicy, name)["spec"]["egress"].to_string();
+        assert!(egress.contains(r#""port":443"#) && egress.contains(r#""port":9000"#), "{egress}");
+    }
+}

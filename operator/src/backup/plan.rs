@@ -238,7 +238,8 @@ fn delete_files(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<Backu
     let needed = others_at(state, backup).filter(stays).filter_map(needs).max();
     // The files may be the last copy of pruned blocks.
     let is_relied_on =
-        state.cluster(&backup.spec.cluster).is_some_and(|it| super::retention::was_set(state, it));
+        state.cluster(&backup.spec.cluster).is_some_and(|it| super::retention::was_set(state, it))
+            || state.clusters.iter().any(|it| it.spec.reads_history_from(&backup.spec.to));
     if is_scheduled || is_relied_on || height(backup) <= needed {
         return finalizer(backup, false);
     }

@@ -1,4 +1,5 @@
 //! Passes the result of the last backup to validators that prune. They need no credentials for its place then.
+//! Validators with `history: Backup` read the place themselves, and ignore the result.
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;

@@ -14,6 +14,7 @@ use super::{
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::observers_have_a_key(), validation = rules::resolver_may_write())]
+#[x_kube(validation = super::retention::observers_keep_the_history())]
 pub struct ObserversSpec {
     /// Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default.
     #[serde(default = "one")]
@@ -43,10 +44,14 @@ pub struct ObserversSpec {
     /// spec.storage.data by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<VolumeSpec>,
-    /// A backup from which each replica fills an empty volume. Without it, a replica that starts after the
-    /// validators have pruned gets no history, and does not become ready. None by default.
+    /// A backup from which each replica fills an empty volume. Without it or retention, a replica that starts
+    /// after the validators have pruned gets no history, and does not become ready. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<ObserverRestore>,
+    /// Lets the observers drop old blocks, and read them from the backup. It needs history: Backup. They keep
+    /// all blocks by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<super::BlockRetention>,
     /// CPU and memory of each replica. By default spec.resources, or else requests of 100m and 384Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]

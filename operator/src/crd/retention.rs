@@ -1,11 +1,16 @@
-//! `spec.retention`.
+//! `spec.retention` and `spec.observers.retention`.
 
 use kube::{KubeSchema, core::Rule};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Which blocks validators drop: those beyond either limit.
+use super::{BackupPlace, rules};
+
+/// Which blocks nodes drop from their stores: those beyond either limit.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[x_kube(validation = has_a_limit())]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = has_a_limit(), validation = history_has_a_bucket())]
+#[x_kube(validation = bucket_is_for_history())]
 pub struct BlockRetention {
     /// How long blocks are kept, in m, h or d, such as 30d. No limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -17,14 +22,58 @@ pub struct BlockRetention {
     #[schemars(length(max = 8))]
     #[x_kube(validation = size())]
     pub size: Option<String>,
-    /// Names of validators that keep all blocks and their indexes. None by default.
+    /// Names of validators that keep all blocks and their indexes. Not for observers. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[schemars(length(max = 31), inner(length(max = 20)))]
     pub except: Vec<String>,
+    /// Where a node finds the blocks that it has dropped. With Backup it reads them from the bucket in
+    /// backup, keeps all indexes, and answers like a node with all blocks. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<BlockHistory>,
+    /// The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupPlace>,
+    /// The ServiceAccount of the pods that read the bucket, for the workload identity of a cloud. A restore
+    /// and a memberKeySigner in these pods then use it too. Their own by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub service_account_name: Option<String>,
+    /// TCP ports of the bucket and of the source of its credentials, which the NetworkPolicy opens in addition
+    /// to 443. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(range(min = 1, max = 65_535)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub egress_ports: Vec<u16>,
+}
+
+/// Where a node finds the blocks that it has dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum BlockHistory {
+    /// Nowhere: a request that needs them fails.
+    None,
+    /// In the backup.
+    Backup,
+}
+
+impl BlockRetention {
+    /// The bucket from which the nodes read dropped blocks, if they do.
+    #[must_use]
+    pub fn history_place(&self) -> Option<&BackupPlace> {
+        self.backup.as_ref().filter(|_| self.history == Some(BlockHistory::Backup))
+    }
 }
 
 impl super::BlockchainClusterSpec {
+    /// Whether validators or observers read dropped blocks from this place.
+    #[must_use]
+    pub fn reads_history_from(&self, place: &BackupPlace) -> bool {
+        let of_observers = self.observers.as_ref().and_then(|it| it.retention.as_ref());
+        let all = self.retention.iter().chain(of_observers);
+        all.filter_map(BlockRetention::history_place).any(|it| it.is_same(place))
+    }
+
     /// The limits of a validator; `None` if it keeps all blocks.
     #[must_use]
     pub fn retention_of(&self, validator: &String) -> Option<&BlockRetention> {
@@ -36,6 +85,23 @@ impl super::BlockchainClusterSpec {
 pub(super) fn exceptions_exist() -> Rule {
     Rule::new("!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))")
         .message("each of retention.except must be the name of one of spec.validators")
+}
+
+/// Readers expect the whole history from an observer, and its replicas share one configuration.
+pub(super) fn observers_keep_the_history() -> Rule {
+    Rule::new("!has(self.retention) || (has(self.retention.history) && self.retention.history == 'Backup' && !has(self.retention.except))")
+        .message("the retention of observers needs history: Backup, and takes no except")
+}
+
+/// All pods would have to mount a claim, and the Jobs of backups too.
+fn history_has_a_bucket() -> Rule {
+    Rule::new("!has(self.history) || self.history != 'Backup' || (has(self.backup) && has(self.backup.url))")
+        .message("history: Backup needs a bucket that all pods can read: set backup.url")
+}
+
+fn bucket_is_for_history() -> Rule {
+    Rule::new("(has(self.history) && self.history == 'Backup') || !(has(self.backup) || has(self.serviceAccountName) || has(self.egressPorts))")
+        .message("backup, serviceAccountName and egressPorts have no effect without history: Backup")
 }
 
 fn has_a_limit() -> Rule {

@@ -128,8 +128,8 @@ pub struct BlockchainClusterSpec {
     pub storage: StorageSpec,
 
     /// Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep
-    /// all. They then keep no search index and no index of accounts; observers keep everything. See
-    /// docs/guides/pruning.md. None by default.
+    /// all. Without history: Backup they then keep no search index and no index of accounts. It does not apply
+    /// to observers. See docs/guides/pruning.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::BlockRetention>,
 

@@ -35,11 +35,16 @@ pub(crate) fn volumes(place: &BackupPlace) -> Vec<Volume> {
 /// Makes a container trust the certificate authority of the place, if it has one.
 pub(crate) fn trust_ca(place: &BackupPlace, container: &mut Container) {
     if place.ca_config_map.is_some() {
-        push(&mut container.env, variable("SSL_CERT_FILE", &format!("{CA_MOUNT}/ca.crt")));
-        // The file alone would replace the public authorities.
-        push(&mut container.env, variable("SSL_CERT_DIR", "/etc/ssl/certs"));
-        push(&mut container.volume_mounts, read_only_mount(CA_VOLUME, CA_MOUNT));
+        trust_volume(CA_VOLUME, container);
     }
+}
+
+/// Makes a container trust the certificates in the file `ca.crt` of a volume.
+pub(super) fn trust_volume(volume: &str, container: &mut Container) {
+    push(&mut container.env, variable("SSL_CERT_FILE", &format!("{CA_MOUNT}/ca.crt")));
+    // The file alone would replace the public authorities.
+    push(&mut container.env, variable("SSL_CERT_DIR", "/etc/ssl/certs"));
+    push(&mut container.volume_mounts, read_only_mount(volume, CA_MOUNT));
 }
 
 /// Gives a pod the ServiceAccount with the workload identity for a place.

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::{admissions, federation_members, overrides::merge, pod::mounts};
+use super::{admissions, federation_members, history, overrides::merge, pod::mounts};
 use crate::{
     check::Checked,
     crd::{BlockchainClusterSpec, TikvSpec, ValidatorSpec},
@@ -63,8 +63,8 @@ fn fixed_fields(checked: &Checked, validator: &ValidatorSpec) -> Value {
     }
     if let Some(limits) = spec.retention_of(&validator.name) {
         let result = format!("{}/{BACKUP_RESULT_KEY}", mounts::BACKUP_RESULT);
-        config["retention"] =
-            json!({ "age": limits.age, "size": limits.size, "backup_result": result });
+        let pruning = json!({ "age": limits.age, "size": limits.size, "backup_result": result });
+        config["retention"] = history::settings(limits).unwrap_or(pruning);
     } else if spec.retention.is_some() {
         config["retention"] = Value::Null;
     }

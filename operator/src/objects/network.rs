@@ -13,7 +13,7 @@ use k8s_openapi::{
 use serde_json::Value;
 
 use super::{
-    owned,
+    history, owned,
     parts::{StringMap, default, selector, string_map, strings, unless_empty},
 };
 use crate::{
@@ -189,6 +189,10 @@ fn outside(checked: &Checked) -> Vec<EgressRule> {
     let urls = tcp(ports_of_urls(checked, checked.spec.config.as_ref()));
     if !urls.is_empty() {
         egress.push(to_anywhere(urls));
+    }
+    let bucket = tcp(history::ports(checked.spec.retention.as_ref()));
+    if !bucket.is_empty() {
+        egress.push(to_anywhere(bucket));
     }
     // Only the Secret has the port of the server with the backup.
     if checked.restore.as_ref().is_some_and(|restore| restore.from.url.is_some()) {

@@ -18,6 +18,7 @@ use k8s_openapi::{
 use serde_json::Value;
 
 use super::{
+    history::{self, PORT_HTTPS},
     kept, network, owned,
     parts::{config_map, default, selector, to_json, with_labels, without_kind},
     services,
@@ -29,9 +30,6 @@ use crate::{
     manifest::{Kind, Manifest},
     names::{ADDRESSES_KEY, PORT_MESH},
 };
-
-/// The port of the clouds' object stores.
-const PORT_HTTPS: u16 = 443;
 
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = claims(checked);
@@ -124,6 +122,7 @@ fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
         .chain(sinks::ports(&observers.sinks))
         .chain(network::ports_of_urls(checked, Some(&settings)))
         .chain(observers.restore.as_ref().map(|_| PORT_HTTPS))
+        .chain(history::ports(observers.retention.as_ref()))
         .chain(observers.egress_ports.iter().copied());
     network::of_observers(checked, ports)
 }

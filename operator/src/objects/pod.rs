@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::{
     config::cairn_toml,
-    overrides,
+    history, overrides,
     parts::{
         StringMap, claim_volume, config_map_volume, default, empty_volume, mount, only_key,
         optional, read_only_mount, references, secret_volume, selector, string_map, strings,
@@ -80,6 +80,7 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
         pod.containers[0].resources = Some(default_resources());
     }
     super::restore::add(checked, validator, &mut metadata, &mut pod);
+    history::add(spec.retention_of(&validator.name), &mut metadata, &mut pod);
     if let Some(spec) = &validator.member_key_signer {
         signer::add(&mut pod, spec);
     }
@@ -300,7 +301,7 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         let members = config_map_volume("members", &name.desired_members(), None);
         volumes.push(read(mounts::MEMBERS, optional(members)));
     }
-    if checked.spec.retention_of(&validator.name).is_some() {
+    if checked.spec.retention_of(&validator.name).is_some_and(|it| it.history_place().is_none()) {
         let result = config_map_volume("backup-result", &name.backup_result(), None);
         volumes.push(read(mounts::BACKUP_RESULT, optional(result)));
     }

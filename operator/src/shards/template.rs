@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{initial_shards, shard_name};
 use crate::{
-    crd::{ApiSpec, BackupPlace, BlockchainClusterSpec, ShardedLedger, SinksSpec},
+    crd::{ApiSpec, BackupPlace, BlockRetention, BlockchainClusterSpec, ShardedLedger, SinksSpec},
     names::ClusterName,
     objects::{client_url, merge},
 };
@@ -69,10 +69,12 @@ fn numbered(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     if let Some(restore) = &mut spec.bootstrap.restore {
         number_place(&mut restore.from, number);
     }
+    number_history(spec.retention.as_mut(), number);
     number_hosts(&mut spec.api, number);
     if let Some(observers) = &mut spec.observers {
         number_sinks(&mut observers.sinks, number);
         observers.restore.iter_mut().for_each(|it| number_place(&mut it.from, number));
+        number_history(observers.retention.as_mut(), number);
     }
     let links = spec.links.get_or_insert_default();
     let own = spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone());
@@ -91,6 +93,12 @@ fn number_place(place: &mut BackupPlace, number: u32) {
     append_number(place.claim_name.as_mut(), number);
     if let Some(url) = &mut place.url {
         *url = format!("{}/{}", url.trim_end_matches('/'), shard_name(number));
+    }
+}
+
+fn number_history(retention: Option<&mut BlockRetention>, number: u32) {
+    if let Some(place) = retention.and_then(|it| it.backup.as_mut()) {
+        number_place(place, number);
     }
 }
 

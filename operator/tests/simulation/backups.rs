@@ -218,3 +218,18 @@ fn validators_that_prune_rely_on_the_newest_backup_at_a_place_whose_files_stay()
         assert_eq!(result["verified"].as_u64(), verified);
     }
 }
+
+#[test]
+fn files_stay_while_the_observers_of_another_object_read_their_history_from_them() {
+    for (url, is_deleted) in [("s3://a/b/", false), ("s3://a/c", true)] {
+        let mut state = state(vec![deleted(backup("a", Some(5), 2))], vec![]);
+        let mut auditor = state.clusters[0].as_ref().clone();
+        auditor.metadata.name = Some("auditor".into());
+        let retention = json!({ "age": "1d", "history": "Backup", "backup": { "url": url } });
+        let observers = json!({ "keySecret": { "name": "k", "key": "k" }, "retention": retention });
+        auditor.spec.observers = serde_json::from_value(observers).expect("observers");
+        state.clusters.push(Arc::new(auditor));
+        let starts_job = plan(&state, false).iter().any(|it| it.kind == BackupKind::Job);
+        assert_eq!(starts_job, is_deleted, "{url}");
+    }
+}

@@ -155,6 +155,7 @@ fn an_organisation_that_joins_has_to_name_the_keyed_shards() {
 #[test]
 fn shards_share_no_prefix_host_schema_stream_or_backup() {
     let secret = json!({ "name": "a", "key": "b" });
+    let retention = json!({ "age": "1d", "history": "Backup", "backup": { "url": "s3://b/m" } });
     let mut namespace = Namespace::of(json!({
         "shards": 2,
         "externalUrls": ["https://{shard}.m.example"],
@@ -165,8 +166,10 @@ fn shards_share_no_prefix_host_schema_stream_or_backup() {
             "bootstrap": { "restore": { "from": { "url": "s3://b/m" } } },
             "api": { "ingress": { "host": "m.example" }, "tls": { "caBundle": "PEM" } },
             "links": { "keysSecretName": "keys" },
+            "retention": retention,
             "observers": {
                 "keySecret": secret,
+                "retention": retention,
                 "sinks": { "postgres": { "urlSecret": secret }, "nats": [{ "name": "bus", "servers": [] }] },
             },
         },
@@ -176,6 +179,8 @@ fn shards_share_no_prefix_host_schema_stream_or_backup() {
     for (pointer, expected) in [
         ("/tikv/keyPrefix", "p-1"),
         ("/bootstrap/restore/from/url", "s3://b/m/shard-1"),
+        ("/retention/backup/url", "s3://b/m/shard-1"),
+        ("/observers/retention/backup/url", "s3://b/m/shard-1"),
         ("/api/ingress/host", "shard-1.m.example"),
         ("/observers/sinks/postgres/schema", "cairn_1"),
         ("/observers/sinks/postgres/mergeInto", "cairn"),

@@ -10,6 +10,7 @@ use crate::{
     crd::ObserversSpec,
     objects::{
         config::{common_fields, text_of},
+        history,
         members::mesh_addresses,
         merge, pruned,
     },
@@ -33,6 +34,9 @@ pub(super) fn cairn_toml(checked: &Checked, observers: &ObserversSpec, sinks: &V
     });
     // A null would remove what the user has set in the section of a sink.
     pruned(&mut fields);
+    if let Some(retention) = observers.retention.as_ref().and_then(history::settings) {
+        fields["retention"] = retention;
+    }
     let mut config = of_user(checked, observers);
     merge(&mut config, &common_fields(&checked.spec));
     merge(&mut config, &fields);

@@ -16,6 +16,7 @@ use crate::{
     crd::{AntiAffinity, ObserversSpec, ValidatorSpec},
     names::{ANNOTATION_CONFIG, CONFIG_KEY},
     objects::{
+        history,
         parts::{config_map_volume, default, mount, only_key, push, secret_volume},
         pod::{self, MountedVolume, mounts},
         restore,
@@ -54,6 +55,7 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     if let Some(restore) = &observers.restore {
         restore::add_to_observer(checked, restore, &mut metadata, &mut pod);
     }
+    history::add(observers.retention.as_ref(), &mut metadata, &mut pod);
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
     pod::customized(checked, base, overrides, name.observer_labels())
 }

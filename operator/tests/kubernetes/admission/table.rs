@@ -151,6 +151,25 @@ const VOLUMES: &[Row<'static>] = &[
 ];
 
 #[rustfmt::skip]
+const HISTORY: &[Row<'static>] = &[
+    ("history needs a backup",
+        "retention: {age: 1d, history: None}",
+        "retention: {age: 1d, history: Backup}", "set backup.url"),
+    ("the backup is in a bucket",
+        "retention: {age: 1d, history: Backup, backup: {url: 's3://a/b'}, serviceAccountName: a, egressPorts: [80]}",
+        "retention: {age: 1d, history: Backup, backup: {claimName: a}}", "set backup.url"),
+    ("a backup is for the history",
+        "retention: {age: 1d}",
+        "retention: {age: 1d, backup: {url: 's3://a/b'}}", "no effect without history: Backup"),
+    ("observers keep the history",
+        "observers: {keySecret: {name: k, key: k}, retention: {age: 1d, history: Backup, backup: {url: 's3://a/b'}}}",
+        "observers: {keySecret: {name: k, key: k}, retention: {age: 1d}}", "observers needs history: Backup"),
+    ("observers have no exceptions",
+        "observers: {keySecret: {name: k, key: k}, retention: {size: 1Gi, history: Backup, backup: {url: 's3://a/b'}}}",
+        "observers: {keySecret: {name: k, key: k}, retention: {size: 1Gi, history: Backup, backup: {url: 's3://a/b'}, except: [a]}}", "takes no except"),
+];
+
+#[rustfmt::skip]
 const REST: &[Row<'static>] = &[
     ("chain ids are hashes",        "chain: {chainId: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef}", "chain: {chainId: abcd}", "64 of 0-9 and a-f"),
     ("chain ids are in lower case", "chain: {name: Demo}", "chain: {chainId: 0123456789ABCDEF0123456789abcdef0123456789abcdef0123456789abcdef}", "64 of 0-9 and a-f"),
@@ -240,7 +259,7 @@ async fn clusters_in(name: &str) -> kube::Api<kube::api::DynamicObject> {
 #[tokio::test]
 async fn each_rule_accepts_one_object_and_rejects_another() {
     let api = clusters_in("admission").await;
-    let rows = [VALIDATORS, OBSERVERS, BACKENDS, VOLUMES, REST].concat();
+    let rows = [VALIDATORS, OBSERVERS, BACKENDS, VOLUMES, HISTORY, REST].concat();
     hold(&api, &rows).await;
     println!("{} rules, each with a good and a bad object", rows.len());
 }
