@@ -20,6 +20,13 @@ fn archive(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{commit}.tar.gz"))
 }
 
+/// Released programs open data directories up to format 3, and end with exit code 16 for later ones.
+pub(super) fn released_programs_refuse(node: &Node) {
+    let label = fs::read(node.data().join("store.json")).unwrap();
+    let label: Value = serde_json::from_slice(&label).unwrap();
+    assert!(label["format"].as_u64() > Some(3), "released programs must refuse it: {label}");
+}
+
 /// Three members approve a protocol, and each validator then commits in it.
 fn upgrade(federation: &Federation, shell: &Shell, protocol: u16) -> Vec<TransactionId> {
     for at in 0..3 {
@@ -28,9 +35,7 @@ fn upgrade(federation: &Federation, shell: &Shell, protocol: u16) -> Vec<Transac
     }
     let commit = |node: &Node| {
         votes_in(protocol, node);
-        let label = fs::read_to_string(node.data().join("store.json")).unwrap();
-        let format = format!("\"format\":{protocol}");
-        assert!(label.contains(&format), "released programs must refuse it: {label}");
+        released_programs_refuse(node);
         node.commits()
     };
     federation.nodes.iter().map(commit).collect()
@@ -96,6 +101,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         federation.start_all();
         for node in &federation.nodes {
             votes_in(federation.genesis.protocol(), node);
+            released_programs_refuse(node);
             committed.push(node.commits());
         }
         let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
@@ -142,10 +148,11 @@ fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then
     }
     whole.says(&["erasure", "status", odd[0], "--wait"]);
     // One replays its blocks across the upgrade, and the pruned one fetches their ids.
-    for (at, lost) in [(2, "snapshot/outputs.snapshot"), (3, "block-tree")] {
+    for (at, lost) in [(2, "index"), (3, "block-tree")] {
         let node = &mut federation.nodes[at];
         node.kill();
-        fs::remove_file(node.data().join(lost)).unwrap();
+        let lost = node.data().join(lost);
+        fs::remove_file(&lost).or_else(|_| fs::remove_dir_all(&lost)).unwrap();
         node.start_and_serve();
         node.commits();
     }

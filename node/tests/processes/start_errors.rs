@@ -154,7 +154,7 @@ fn a_failed_start_has_a_reason_and_damages_nothing() {
         (12, "belongs to",     "a directory of others",         Box::new(|| edit(&config, "data = \"data\"", &other_data))),
         (13, "in use",         "a busy port",                   Box::new(|| edit(&config, &own_api, &busy))),
         (15, "cairn import",   "a bit flipped in the last block", Box::new(|| damage(&segment, |bytes| flip_in_block(bytes, -1)))),
-        (16, "FORMAT_TOO_NEW", "blocks of a later version",     Box::new(|| edit(&label, "\"format\":1", "\"format\":9"))),
+        (16, "FORMAT_TOO_NEW", "blocks of a later version",     Box::new(|| edit(&label, "\"format\":", "\"format\":9"))),
         (16, "FORMAT_TOO_NEW", "a journal of a later version",  Box::new(|| damage(&journal, |bytes| bytes[11] = 9))),
         (12, "SIGN_STATE_FOREIGN_CHAIN", "the journal of another chain", Box::new(|| replaced(&journal, &foreign_journal))),
         (18, "key file",       "no member key",                 Box::new(|| removed(&member))),

@@ -61,8 +61,7 @@ fn a_released_chain_is_upgraded_and_a_lost_vote_comes_back() {
     }
     shell.says(&["backup", "create", "--to", "backup", "--admin", &admin(&federation)]);
     shell.says(&["backup", "verify", "backup", "--genesis", "genesis.json"]);
-    let label = fs::read_to_string(federation.nodes[0].data().join("store.json")).unwrap();
-    assert!(label.contains("\"format\":2"), "the released program must refuse it: {label}");
+    super::released::released_programs_refuse(&federation.nodes[0]);
 }
 
 fn admin(federation: &Federation) -> String {

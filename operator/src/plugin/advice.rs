@@ -52,7 +52,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("ElectionRefused",      "do what the message says, or put the old list back"),
     ("CRDMissing",           "install what the message names, or remove the field that needs it"),
     // Validators.
-    ("UpdateHalted",         "put the old image or configuration back, or repair the validator: kubectl cairn logs LEDGER"),
+    ("UpdateHalted",         "read kubectl cairn logs LEDGER. Wait if the validator converts its data, which the old image then refuses; otherwise repair it, or put the old image or configuration back"),
     ("ValidatorsNotReady",   "if the message does not say enough, kubectl cairn logs LEDGER has more"),
     ("RestoreFailed",        "correct the Secret or the backup that the message names; the restore is tried again"),
     ("SecretRejected",       "correct the Secret with the API keys or the certificate; the validators read it again by themselves"),
