@@ -46,6 +46,10 @@ pub(super) fn retention() -> Row {
                 .query(VALIDATOR, by_validator("cairn_pruning_held_blocks")),
             Panel::states("Pruned history", &[(0, "safe", "green"), (1, "at risk", "red")], "Whether a verified backup or enough validators have the blocks that a validator lacks. While they are at risk, delete no volume and no backup.")
                 .query(VALIDATOR, by_validator("cairn_history_at_risk")),
+            Panel::lines("Reads from the backup", Unit::PerSecond, "Dropped blocks that nodes read from the backup, by outcome. If they are unavailable or damaged, clients get 503 for old blocks: the log has the cause.")
+                .add(Query::new("{{outcome}}", rate_by("outcome", "cairn_history_reads_total")).may_be_empty("only when dropped blocks are read from the backup")),
+            Panel::lines("Downloads from the backup", Unit::BytesPerSecond, "Bytes that each validator downloads to read dropped blocks. Clouds may bill them. If the rate stays high, keep more blocks on the volume.")
+                .query(VALIDATOR, rate_by_validator("cairn_history_read_bytes_total")),
             Panel::lines("Erasures", Unit::PerSecond, "Erasures that were read, and transactions whose data was removed. A false mark is a block from a peer that was erased without authority: check the log.")
                 .query("{{cairndb_io_validator}}: erasures", rate_by_validator("cairn_erasures_total"))
                 .query("{{cairndb_io_validator}}: transactions", rate_by_validator("cairn_erased_transactions_total"))
