@@ -24,9 +24,9 @@ type Kind = (&'static str, fn(&Path) -> PathBuf);
 
 const KINDS: [Kind; 10] = [
     ("blocks", |data| data.join("blocks/00000000.seg")),
-    ("state", |data| largest(&data.join("snapshot"), "delta")),
-    ("header of the last block", |data| data.join("snapshot/tip")),
-    ("query index", |data| largest(&data.join("index/keyspaces/1/tables"), "")),
+    ("rows of the index", |data| data.join("index/rows")),
+    ("places of the blocks", |data| data.join("blocks/places")),
+    ("run of the index", |data| largest(&data.join("index"), "run")),
     ("label", |data| data.join("store.json")),
     // It has no checksum: a changed byte in the name of an optional field has no effect.
     ("list of the search index", |data| data.join("search/meta.json")),

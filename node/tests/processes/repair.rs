@@ -88,18 +88,10 @@ const HARMS: [(&str, Harm); 8] = [
     }),
     ("no block log", |data| fs::remove_dir_all(data.join("blocks")).unwrap()),
     ("store.json", |data| change(&data.join("store.json"), |bytes| bytes.truncate(20))),
-    ("the snapshot", |data| {
-        for entry in fs::read_dir(data.join("snapshot")).unwrap() {
-            change(&entry.unwrap().path(), |bytes| {
-                let middle = bytes.len() / 2;
-                bytes[middle] ^= 1;
-            });
-        }
+    ("the manifest of the index", |data| {
+        change(&data.join("index/manifest"), |bytes| bytes[50] ^= 1)
     }),
-    ("the query index", |data| {
-        let families = data.join("index/keyspaces");
-        fs::remove_dir_all(families.join("2")).unwrap();
-    }),
+    ("the rows of the index", |data| fs::remove_file(data.join("index/rows")).unwrap()),
     ("all but the signing state", |data| {
         for entry in fs::read_dir(data).unwrap() {
             let path = entry.unwrap().path();

@@ -224,8 +224,8 @@ fn a_damaged_older_block_is_not_served_and_affects_nothing_else() {
     drop(undo);
     let height = starts_and_commits(node, 4, "an older block was damaged");
 
-    // Without the snapshot, the state has to be computed from all blocks.
-    fs::remove_dir_all(node.data().join("snapshot")).unwrap();
+    // Without the index, the state has to be computed from all blocks.
+    fs::remove_dir_all(node.data().join("index")).unwrap();
     let undo = damage(&node.data().join("blocks/00000000.seg"), |bytes| flip_in_block(bytes, 1));
     let ended = node.fails();
     assert_eq!(ended.code, Some(15), "{ended:?}");

@@ -188,7 +188,7 @@ impl EpochOpener {
         signing: Option<Signing>,
     ) -> Result<EpochRuntime, Failure> {
         let node @ Node { config, store, .. } = &*self.node;
-        require_protocol(&history, &**store)?;
+        require_protocol(&history)?;
         self.joiner().add_past(&history).await?;
         let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
         let (me, tip) = (peers.me, store.tip().0);

@@ -201,7 +201,7 @@ async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>)
     let mut cursor = Cursor::new(Arc::clone(&upstream), store);
     loop {
         let history = node.query.history();
-        if let Err(failure) = require_protocol(&history, &*node.store) {
+        if let Err(failure) = require_protocol(&history) {
             return failure;
         }
         if let Err(failure) = Past::of(&node, &history).add(&*upstream, drop).await {

@@ -52,8 +52,7 @@ impl Status {
 }
 
 /// Transactions with their statuses, and spent outputs with their spenders, each sorted.
-pub(super) type RuleRows =
-    (Vec<(TransactionId, Status)>, Vec<(OutputReference, TransactionId)>);
+pub(super) type RuleRows = (Vec<(TransactionId, Status)>, Vec<(OutputReference, TransactionId)>);
 
 pub(super) fn encode<'a>(
     (committed, spent): &RuleRows,

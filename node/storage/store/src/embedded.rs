@@ -309,7 +309,8 @@ impl Snapshots for Embedded {
         state_root: Hash,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError> {
-        let (draft, state) = self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
+        let (draft, state) =
+            self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
         let _pruning = self.pruning.lock();
         let skipped = self.blocks.log().height().next().0..last.header.height.0;
         self.blocks.damage().absent.extend(skipped.map(Height));

@@ -70,7 +70,9 @@ fn owners(row: &OutputRow) -> impl Iterator<Item = &PublicKey> {
 
 /// Why a store that began with a snapshot cannot answer yet.
 fn lacks_history(blocks: u64) -> String {
-    format!("it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks")
+    format!(
+        "it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks"
+    )
 }
 
 /// Takes outputs up to the end of the block that makes them `least` or more.

@@ -114,7 +114,10 @@ impl StoreReader for RetryingStore {
         self.wait("reading an index", || self.store.rows(height))
     }
 
-    fn output_rows(&self, outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError> {
+    fn output_rows(
+        &self,
+        outputs: &[OutputReference],
+    ) -> Result<Vec<Option<OutputRow>>, StoreError> {
         self.wait("reading an index", || self.store.output_rows(outputs))
     }
 

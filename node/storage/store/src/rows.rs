@@ -118,14 +118,18 @@ impl Rows {
     }
 
     /// The rows of a block that a store has.
-    pub(super) fn of_stored(store: &(impl StoreReader + ?Sized), height: Height) -> Result<Self, StoreError> {
+    pub(super) fn of_stored(
+        store: &(impl StoreReader + ?Sized),
+        height: Height,
+    ) -> Result<Self, StoreError> {
         Self::replayed(&*store.block_to_follow(height)?).map_err(|_| StoreError::Damaged { height })
     }
 
     /// Whether both have the same rows. An execution and a replay may list the spenders in different orders.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         let spenders = |it: &Self| it.spenders().copied().collect::<BTreeSet<_>>();
-        (&self.committed, &self.refused, &self.created) == (&other.committed, &other.refused, &other.created)
+        (&self.committed, &self.refused, &self.created)
+            == (&other.committed, &other.refused, &other.created)
             && spenders(self) == spenders(other)
     }
 

@@ -82,10 +82,7 @@ struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self {
-            index: Limits::default(),
-            scrub_every: Duration::from_secs(24 * 60 * 60),
-        }
+        Self { index: Limits::default(), scrub_every: Duration::from_secs(24 * 60 * 60) }
     }
 }
 
@@ -353,7 +350,9 @@ impl StoreReader for TikvStore {
     }
 
     fn unavailable_because(&self) -> Option<String> {
-        self.tikv.unavailable_because().or_else(|| Some(self.index.whole_index().err()?.to_string()))
+        self.tikv
+            .unavailable_because()
+            .or_else(|| Some(self.index.whole_index().err()?.to_string()))
     }
 }
 

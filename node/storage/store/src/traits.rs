@@ -6,8 +6,8 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
-    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
     execution::row_of,
+    ids::{Hash, Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputRow, Reads, View},
     state::{Changes, StateHash},
     transaction,
@@ -109,9 +109,14 @@ pub trait StoreReader: Send + Sync + 'static {
     }
 
     /// Committed outputs, spent or not; `None` for one that is unknown.
-    fn output_rows(&self, outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError> {
+    fn output_rows(
+        &self,
+        outputs: &[OutputReference],
+    ) -> Result<Vec<Option<OutputRow>>, StoreError> {
         let read = |at: &OutputReference| {
-            let Some(Located::Committed(place)) = self.locate(&at.transaction)? else { return Ok(None) };
+            let Some(Located::Committed(place)) = self.locate(&at.transaction)? else {
+                return Ok(None);
+            };
             let parsed = self.transaction(place)?.and_then(|it| transaction::parse_stored(it).ok());
             Ok(parsed.and_then(|it| Some(row_of(it.asset(), it.outputs().get(at.index as usize)?))))
         };

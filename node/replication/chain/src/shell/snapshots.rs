@@ -7,7 +7,7 @@ use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
 };
-use cairn_store::{Store, StoreError, IdRange};
+use cairn_store::{IdRange, Store, StoreError};
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 

@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{block::Block, ids::Height};
 
-use crate::{
-    Snapshots, Store, StoreError, add_past, snapshot_parts, with_changes,
-};
+use crate::{Snapshots, Store, StoreError, add_past, snapshot_parts, with_changes};
 
 /// The maximum number of blocks in a step. Commits wait for one step at the switch.
 const STEP_BLOCKS: usize = if cfg!(test) { 2 } else { 64 };

@@ -15,8 +15,8 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use crate::{
-    AssetRange, DamageCounts, IdRange, Located, Maintenance, Rows, SnapshotPart, Snapshots, Spent, Store,
-    StoreError, StoreReader, StoreStatus, StoreWriter,
+    AssetRange, DamageCounts, IdRange, Located, Maintenance, Rows, SnapshotPart, Snapshots, Spent,
+    Store, StoreError, StoreReader, StoreStatus, StoreWriter,
     change::{
         ChangingStore,
         copy::{next_needed, snapshots},

@@ -32,7 +32,9 @@ pub(crate) fn put_created(steps: &mut Writer, at: OutputReference, output: &Outp
 }
 
 /// Reads a step. The row is `None` if it spends the output.
-pub(crate) fn take(reader: &mut Reader<'_>) -> Result<(OutputReference, Option<OutputRow>), DecodeError> {
+pub(crate) fn take(
+    reader: &mut Reader<'_>,
+) -> Result<(OutputReference, Option<OutputRow>), DecodeError> {
     let kind = reader.u8()?;
     let at = OutputReference { transaction: TransactionId(reader.array()?), index: reader.u32()? };
     if kind == SPENT {

@@ -22,8 +22,8 @@ use super::{
     segments::{Log, pruned},
 };
 use crate::{
-    Findings, Problem, Rows, StoreError, certified, files::damaged_path, index::StoredBlocks, packed_block, pool,
-    recent::Recent,
+    Findings, Problem, Rows, StoreError, certified, files::damaged_path, index::StoredBlocks,
+    packed_block, pool, recent::Recent,
 };
 
 /// The blocks of one chain. A block is here shortly before it is part of the state, so readers

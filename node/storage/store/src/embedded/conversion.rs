@@ -44,7 +44,11 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
         }
     }
     // The earlier index of a pruned store may be missing now, and be put back.
-    if *pruned_to == Height(0) || home.path.exists() { remove_earlier_files(opening) } else { Ok(()) }
+    if *pruned_to == Height(0) || home.path.exists() {
+        remove_earlier_files(opening)
+    } else {
+        Ok(())
+    }
 }
 
 /// Removes all but the earlier index.
@@ -58,16 +62,18 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     *pruned_to = tree.pruned_to.max(*pruned_to);
     pruned::write(opening.blocks, *pruned_to)?;
     let path = opening.home.path.with_file_name(SNAPSHOT);
-    let saved = SavedState::read(&path, opening.genesis.chain()).map_err(|it| match is_damage(&it) {
-        true => corrupt(&path, 0, it.to_string()),
-        false => io_error("reading", &path)(it),
-    })?;
+    let saved =
+        SavedState::read(&path, opening.genesis.chain()).map_err(|it| match is_damage(&it) {
+            true => corrupt(&path, 0, it.to_string()),
+            false => io_error("reading", &path)(it),
+        })?;
     let first = tree.height.min(saved.height);
     if first < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }
     write_places(opening, &saved)?;
-    let unread = Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
+    let unread =
+        Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
     let known = Progress { height: tree.height.max(saved.height), unread, ..Progress::default() };
     let (log, _) = opening.open_log(&known, *pruned_to)?;
     log.set_pruned(*pruned_to);

@@ -31,8 +31,12 @@ impl Scrub {
             heights.extend(by_segment.contains_key(&span.segment).then_some(height));
         });
         match self.erase_blocks(&heights, &mut |_| ()) {
-            Ok(()) => tracing::info!(target: "cairn_node::store::embedded", blocks = heights.len(), "the blocks of an earlier version are packed"),
-            Err(error) => tracing::info!(target: "cairn_node::store::embedded", %error, "some blocks of an earlier version stay unpacked until the next start"),
+            Ok(()) => {
+                tracing::info!(target: "cairn_node::store::embedded", blocks = heights.len(), "the blocks of an earlier version are packed")
+            }
+            Err(error) => {
+                tracing::info!(target: "cairn_node::store::embedded", %error, "some blocks of an earlier version stay unpacked until the next start")
+            }
         }
     }
 

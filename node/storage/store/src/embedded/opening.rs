@@ -68,7 +68,12 @@ impl Opened {
     ) -> Result<Self, StoreError> {
         let remedy = "a node with peers joins again at its next start, and a single validator needs \
                       `cairn backup restore`";
-        let home = Home { path: directory.join(INDEX), label: genesis.chain().0, remedy, earlier_key: None };
+        let home = Home {
+            path: directory.join(INDEX),
+            label: genesis.chain().0,
+            remedy,
+            earlier_key: None,
+        };
         let blocks = directory.join("blocks");
         let opening = Opening { home, blocks: &blocks, genesis, damaged, options, findings };
         let mut pruned_to = pruned::read(&blocks);
@@ -147,7 +152,8 @@ impl Opening<'_> {
         let blocks = Blocks { genesis: &self.genesis, directory: self.blocks, log };
         let (limits, damaged, findings) = (self.options.index, self.damaged, self.findings);
         let replay = Replay { blocks, limits, damaged, findings };
-        let (height, block, has_state) = index.progress(|it| (it.height, it.block, it.state.is_some()));
+        let (height, block, has_state) =
+            index.progress(|it| (it.height, it.block, it.state.is_some()));
         let why = if height == Height(0) {
             return replay.run(index);
         } else if !has_state || !blocks.has(height, block)? {

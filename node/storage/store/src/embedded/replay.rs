@@ -112,14 +112,17 @@ impl Replay<'_> {
     /// Brings an index up to the last block. If damaged blocks are fetched, the first one ends the log, because the
     /// blocks after it cannot be executed.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
-        let (log, mut state) = (self.blocks.log, index.progress(|it| it.state.clone()).unwrap_or_default());
+        let (log, mut state) =
+            (self.blocks.log, index.progress(|it| it.state.clone()).unwrap_or_default());
         while index.height() < log.height() {
             let next = index.height().next();
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse(next, to)) {
                 match parsed {
                     Ok((header, rows)) => self.take(&index, (&header, &rows), &mut state)?,
-                    Err(error @ StoreError::Corrupt { .. }) if self.damaged == DamagedBlocks::Fetch => {
+                    Err(error @ StoreError::Corrupt { .. })
+                        if self.damaged == DamagedBlocks::Fetch =>
+                    {
                         tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
                         let path = damaged_path(&error, self.blocks.directory);
                         self.findings.add(Problem::DamagedBlock(height), path, &error);
@@ -142,13 +145,15 @@ impl Replay<'_> {
         state: &mut StateHash,
     ) -> Result<(), StoreError> {
         let (height, chain) = (header.height, self.blocks.genesis.chain());
-        let parent = if height == Height(1) { BlockId(chain.0) } else { index.progress(|it| it.block) };
+        let parent =
+            if height == Height(1) { BlockId(chain.0) } else { index.progress(|it| it.block) };
         if header.parent != parent || header.chain != chain {
             return Err(self.blocks.diverged(height, "does not follow from the block before it"));
         }
         if header.state_root != state.root() {
             let what = "is built upon another state than its blocks lead to";
-            let with_past = self.with_past(state, height).filter(|it| it.root() == header.state_root);
+            let with_past =
+                self.with_past(state, height).filter(|it| it.root() == header.state_root);
             *state = with_past.ok_or_else(|| self.blocks.diverged(height, what))?;
         }
         index.push(header, Encoded::of(rows), None);
@@ -175,7 +180,9 @@ impl Replay<'_> {
             return Ok(Replayed { head: Head { tip, header: None, state, index }, damaged: None });
         }
         let (header, damaged) = match (self.last(height), index.progress(|it| it.header.clone())) {
-            (Err(StoreError::Corrupt { .. }), Some(header)) if self.damaged == DamagedBlocks::Fetch => {
+            (Err(StoreError::Corrupt { .. }), Some(header))
+                if self.damaged == DamagedBlocks::Fetch =>
+            {
                 (header, Some(height))
             }
             (last, _) => (last?, None),

@@ -85,7 +85,9 @@ impl Scrub {
     fn scrub_small_files(&self) {
         let label = self.directory.restore_label(self.blocks.chain());
         let log = self.blocks.log();
-        for restored in [log.leave_lost_segment(), log.restore_places(), self.blocks.restore_pruned(), label] {
+        for restored in
+            [log.leave_lost_segment(), log.restore_places(), self.blocks.restore_pruned(), label]
+        {
             match restored {
                 Ok(None) => {}
                 Ok(Some(path)) => {

@@ -1,3 +1,4 @@
+mod conversion;
 mod damage;
 mod erasing;
 mod findings;
@@ -36,13 +37,8 @@ use crate::{
 const OPTIONS: Options = Options {
     // Space for a few small blocks, so that every test uses several segments.
     segment_bytes: 32 * SECTOR as u64,
-    // A snapshot after every second block.
-    delta_bytes: 3_000,
-    // One or two blocks at a time.
-    index_weight: 25,
-    pending_weight_max: 30,
-    // One or two transactions.
-    chunk_bytes: 500,
+    // One or two blocks are flushed at a time, and a chunk has one or two transactions.
+    index: Limits { flush_weight: 40, weight_max: 60, chunk_bytes: 500 },
 };
 
 /// All non-empty files below a directory.
@@ -85,9 +81,8 @@ fn stored_scenario() -> (Scratch, Scenario) {
 
 /// Keeps only what is synced: the blocks.
 fn keep_only_blocks(path: &Path) {
-    for name in ["index", "snapshot"] {
-        let _ = fs::remove_dir_all(path.join(name));
-    }
+    let _ = fs::remove_dir_all(path.join("index"));
+    let _ = fs::remove_file(path.join("blocks/places"));
 }
 
 #[test]
@@ -115,10 +110,11 @@ fn the_embedded_store_fulfils_the_contract() {
 #[test]
 fn missing_derived_files_are_rebuilt() {
     let (scratch, scenario) = stored_scenario();
-    for missing in [&["index"][..], &["snapshot"], &["index", "snapshot"]] {
+    for missing in [&["index"][..], &["blocks/places"], &["index/rows", "blocks/places"]] {
         let copy = Scratch::copy_of(&scratch.0);
         for name in missing {
-            fs::remove_dir_all(copy.0.join(name)).unwrap();
+            let path = copy.0.join(name);
+            fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
         }
         let store = open(&copy.0, &scenario.federation).unwrap();
         scenario.check(&store);
@@ -139,11 +135,7 @@ fn a_store_that_was_not_stopped_is_complete() {
 #[test]
 fn the_state_is_correct_after_many_restarts() {
     let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
-    let options = Options { delta_bytes: 8_000, ..OPTIONS };
-    let open = || {
-        let genesis = Arc::clone(&federation.genesis);
-        open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap()
-    };
+    let open = || open(&scratch.0, &federation).unwrap();
     let (alice, bob) = (key(1), key(2));
     let (a, b) = ([alice.public()], [alice.public(), bob.public()]);
     let mut store = open();
@@ -164,34 +156,21 @@ fn the_state_is_correct_after_many_restarts() {
         }
     }
     store.stop();
-    let chain = federation.genesis.chain();
-    let kept = snapshot::read(&scratch.0.join("snapshot"), &chain, [1, 2]).unwrap();
-    assert_eq!(kept.end.height, Height(80), "after a regular stop, nothing is replayed");
-    let names = files(&scratch.0.join("snapshot"));
-    assert!(names.iter().any(|name| name.ends_with("outputs.snapshot")), "{names:?}");
-    assert!(names.len() < 8, "deltas go when a snapshot has them: {names:?}");
+    assert_eq!(store.index.index().weight(), 0, "after a regular stop, nothing is replayed");
 }
 
 #[test]
-fn a_truncated_state_is_completed_from_blocks() {
-    for delta_bytes in [0, u64::MAX] {
-        let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
-        let options = Options { delta_bytes, ..OPTIONS };
-        let genesis = Arc::clone(&federation.genesis);
-        let store = open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
-        let scenario = Scenario::run(federation, &store);
-        store.stop();
-        drop(store);
-        for path in files(&scratch.0.join("snapshot")) {
-            let name = path.strip_prefix(&scratch.0).unwrap();
-            let bytes = fs::read(&path).unwrap();
-            for length in [0, 7, 30, bytes.len() / 2, bytes.len() - 1] {
-                let copy = Scratch::copy_of(&scratch.0);
-                fs::write(copy.0.join(name), &bytes[..length.min(bytes.len())]).unwrap();
-                // The second time it reads what the first process wrote after the cut.
-                for _ in 0..2 {
-                    scenario.check(&open(&copy.0, &scenario.federation).unwrap());
-                }
+fn a_truncated_index_is_completed_from_blocks() {
+    let (scratch, scenario) = stored_scenario();
+    for path in files(&scratch.0.join("index")).into_iter().chain([scratch.0.join("blocks/places")])
+    {
+        let (name, bytes) = (path.strip_prefix(&scratch.0).unwrap(), fs::read(&path).unwrap());
+        for length in [0, 7, 30, bytes.len() / 2, bytes.len() - 1] {
+            let copy = Scratch::copy_of(&scratch.0);
+            fs::write(copy.0.join(name), &bytes[..length]).unwrap();
+            // The second time it reads what the first process wrote after the cut.
+            for _ in 0..2 {
+                scenario.check(&open(&copy.0, &scenario.federation).unwrap());
             }
         }
     }
@@ -218,6 +197,7 @@ fn only_an_incomplete_last_record_is_dropped() {
     let copy = Scratch::copy_of(&scratch.0);
     let log_only = |bytes: &[u8]| {
         fs::write(copy.0.join(&name), bytes).unwrap();
+        keep_only_blocks(&copy.0);
         open_log(&copy.0.join("blocks"), &scenario.federation.genesis.chain())
     };
     for cut in from..to {
@@ -243,7 +223,8 @@ fn only_an_incomplete_last_record_is_dropped() {
 fn a_truncated_committed_record_is_damage() {
     let (scratch, scenario) = stored_scenario();
     let (file, from, to) = last_record(&scratch.0, &scenario);
-    // The index contains the block, so it was committed.
+    // The file of places names the block, so it was committed.
+    fs::remove_dir_all(scratch.0.join("index")).unwrap();
     for cut in [from, from + 1, from + SECTOR as u64, to - 1] {
         let copy = Scratch::copy_of(&scratch.0);
         let name = file.strip_prefix(&scratch.0).unwrap();
@@ -276,14 +257,14 @@ fn a_flipped_bit_in_any_file_is_detected_or_harmless() {
             let mut flipped = bytes.clone();
             flipped[at] ^= 1 << (at % 8);
             fs::write(copy.0.join(name), flipped).unwrap();
-            let is_block = name.starts_with("blocks");
+            let is_block = name.extension().is_some_and(|it| it == "seg");
             match open(&copy.0, &scenario.federation) {
                 Err(error) => {
                     let named = is_block || name.starts_with("store.json");
                     assert!(named, "{name:?} can be made again: {error}");
                 }
                 Ok(store) if is_block => {
-                    // Blocks before the snapshot are read on demand.
+                    // Blocks that the index has are read on demand.
                     let damaged = (1..=4).filter(|height| {
                         matches!(store.block(Height(*height)), Err(StoreError::Damaged { .. }))
                     });
@@ -293,42 +274,6 @@ fn a_flipped_bit_in_any_file_is_detected_or_harmless() {
                 Ok(store) => scenario.check(&RetryingStore::new(Arc::new(store))),
             }
         }
-    }
-}
-
-#[test]
-fn an_index_with_families_of_different_heights_is_completed() {
-    let (_, scenario) = stored_scenario();
-    let genesis = &scenario.federation.genesis;
-    let (memory, whole) = (MemoryStore::new(genesis), Scratch::in_memory());
-    // Two processes store two blocks each. The files after the first one are kept.
-    let mut kept = Vec::new();
-    for blocks in scenario.blocks.chunks(2) {
-        let store = open(&whole.0, &scenario.federation).unwrap();
-        for block in blocks {
-            let (_, changes) = scenario.federation.decide(&memory, &block.body);
-            memory.commit(block, &changes).unwrap();
-            store.commit(block, &changes).unwrap();
-        }
-        store.stop();
-        drop(store);
-        kept.push(Scratch::copy_of(&whole.0));
-    }
-    let families = |path: &Path| path.join("index/keyspaces");
-    for family in fs::read_dir(families(&kept[0].0)).unwrap() {
-        let name = family.unwrap().file_name();
-        let copy = Scratch::copy_of(&whole.0);
-        let put_back = families(&copy.0).join(&name);
-        fs::remove_dir_all(&put_back).unwrap();
-        copy_all(&families(&kept[0].0).join(&name), &put_back);
-        let (index, indexed_block) =
-            Index::open(&copy.0.join("index"), &genesis.chain(), Height(0), &Findings::ignored())
-                .unwrap();
-        drop(index);
-        // The first one contains the names of the others.
-        let behind = if name == "0" { Height(4) } else { Height(2) };
-        assert_eq!(indexed_block.unwrap().height, behind, "{name:?}");
-        scenario.check(&open(&copy.0, &scenario.federation).unwrap());
     }
 }
 
@@ -412,6 +357,21 @@ fn a_full_disk_is_a_separate_error() {
     assert!(matches!(io_error("writing", path)(full), StoreError::Full { .. }));
     let other = io::Error::from_raw_os_error(rustix::io::Errno::IO.raw_os_error());
     assert!(matches!(io_error("writing", path)(other), StoreError::Io { .. }));
+}
+
+impl Embedded {
+    /// Installs a snapshot that is given as the chunks of each partition.
+    fn install_all(
+        &self,
+        last: &Block,
+        state_root: Hash,
+        partitions: impl Iterator<Item = Vec<Vec<u8>>>,
+    ) -> Result<(), StoreError> {
+        let part = |chunk: Vec<u8>| SnapshotPart::Chunk(chunk.into());
+        let mut parts = partitions
+            .flat_map(|it| it.into_iter().map(part).chain([SnapshotPart::EndOfPartition]));
+        self.install(last, state_root, &mut parts)
+    }
 }
 
 /// Benchmarks, on demand: `cargo test --release -p cairn-store -- --ignored --nocapture figures`.

@@ -37,13 +37,16 @@ impl Index {
             (it.unlisted_after(Height(0)).map_or(Height(0), |_| it.snapshot), it.height)
         });
         if !(oldest..=tip).contains(&height) {
-            let why = format!("it has the state after blocks {oldest} to {tip}, not after {height}");
+            let why =
+                format!("it has the state after blocks {oldest} to {tip}, not after {height}");
             return Err(StoreError::Unreachable(why));
         }
         let (ids, mut rows) = (range.ids(), ChunkRows::default());
         let (first, last) = (id_key(ids.start()), id_key(ids.end()));
-        let families =
-            [(Family::Spenders, first << 16, last << 16 | 0xFFFF), (Family::Transactions, first, last)];
+        let families = [
+            (Family::Spenders, first << 16, last << 16 | 0xFFFF),
+            (Family::Transactions, first, last),
+        ];
         for (family, first, last) in families {
             for entry in self.entries(family, (first, 0)..=(last, u64::MAX), false) {
                 let entry = entry?;
@@ -56,7 +59,8 @@ impl Index {
                         rows.add_transaction(status, &row);
                     }
                     (Family::Spenders, row) => {
-                        rows.spent.extend(row.spenders().filter(|it| ids.contains(&it.0.transaction)));
+                        rows.spent
+                            .extend(row.spenders().filter(|it| ids.contains(&it.0.transaction)));
                     }
                     _ => {}
                 }

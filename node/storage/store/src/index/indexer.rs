@@ -139,7 +139,9 @@ impl Indexer {
         let mut work = self.work.lock();
         loop {
             if let Some(why) = &work.error {
-                return Err(io_error("writing", &self.home.path)(std::io::Error::other(why.clone())));
+                return Err(io_error("writing", &self.home.path)(std::io::Error::other(
+                    why.clone(),
+                )));
             }
             if self.whole_index()?.weight() <= self.limits.weight_max || work.stopping {
                 return Ok(());
@@ -166,7 +168,8 @@ impl Indexer {
                 Some(changes.state.rows()),
                 "changes and their state hash count the same outputs"
             );
-            (tip, outputs) = (Tip::after(&block.header, changes.state.root()), changes.state.rows());
+            (tip, outputs) =
+                (Tip::after(&block.header, changes.state.root()), changes.state.rows());
         }
         tip
     }

@@ -41,7 +41,8 @@ impl Index {
         std::iter::from_fn(move || {
             Some(entries.next()?.and_then(|mut entry| {
                 let place = entry.place();
-                let is_same = |it: &Result<_, _>| it.as_ref().map_or(true, |it: &Entry| it.place() == place);
+                let is_same =
+                    |it: &Result<_, _>| it.as_ref().map_or(true, |it: &Entry| it.place() == place);
                 while let Some(other) = entries.next_if(is_same) {
                     entry = entry.max(other?);
                 }

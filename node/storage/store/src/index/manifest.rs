@@ -115,7 +115,8 @@ impl Manifest {
     pub(super) fn read(home: &Home) -> Result<Self, StoreError> {
         let path = home.path.join(FILE);
         let bytes = fs::read(&path).map_err(unreadable(&path, 0))?;
-        let checked = bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
+        let checked =
+            bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
         let (bytes, _) = checked.ok_or_else(|| corrupt(&path, 0, "its checksum does not match"))?;
         let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&home.label));
         let own = own.ok_or_else(|| corrupt(&path, 0, "it belongs to another store"))?;

@@ -137,7 +137,12 @@ impl Output {
         let condition = Fingerprint { threshold, sha256: reader.array()?, cost: take(reader)? };
         let owners = take_count(reader, TRANSACTION_BYTES_MAX)?;
         let owners = (0..owners).map(|_| reader.array().map(PublicKey));
-        Ok(Self::Other(OutputRow { asset, amount, condition, owners: owners.collect::<Result<_, _>>()? }))
+        Ok(Self::Other(OutputRow {
+            asset,
+            amount,
+            condition,
+            owners: owners.collect::<Result<_, _>>()?,
+        }))
     }
 }
 

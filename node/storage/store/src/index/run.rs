@@ -201,7 +201,8 @@ fn read_footer(footer: &[u8]) -> Result<Vec<Section>, DecodeError> {
         let (entries, pages) = (reader.u64()?, reader.u64()?);
         let fences = (0..pages).map(|_| Ok((reader.u64()?, reader.u64()?)));
         let mut fences: Vec<_> = fences.collect::<Result<_, DecodeError>>()?;
-        let mut words: Vec<_> = (0..reader.u64()?).map(|_| reader.u64()).collect::<Result<_, _>>()?;
+        let mut words: Vec<_> =
+            (0..reader.u64()?).map(|_| reader.u64()).collect::<Result<_, _>>()?;
         fences.shrink_to_fit();
         words.shrink_to_fit();
         sections.push(Section { entries, first_page, fences, filter: Filter(words) });
@@ -242,7 +243,8 @@ impl RunWriter {
     ) -> Result<(), StoreError> {
         let is_hot = Family::ALL[self.sections.len()].is_hot();
         let filter = if is_hot { Filter::for_keys(count) } else { Filter::default() };
-        let mut section = Section { entries: count, first_page: self.pages, fences: vec![], filter };
+        let mut section =
+            Section { entries: count, first_page: self.pages, fences: vec![], filter };
         for entry in entries {
             let entry = entry?;
             if PAGE_HEAD_BYTES + self.page.0.len() + ENTRY_BYTES_MAX > PAGE_BYTES {
@@ -268,7 +270,8 @@ impl RunWriter {
             return Ok(());
         }
         let next = (Writer::with_capacity(PAGE_BYTES), 0, 0);
-        let ((entries, count, _), mut page) = (std::mem::replace(&mut self.page, next), [0; PAGE_BYTES]);
+        let ((entries, count, _), mut page) =
+            (std::mem::replace(&mut self.page, next), [0; PAGE_BYTES]);
         page[4..PAGE_HEAD_BYTES].copy_from_slice(&count.to_be_bytes());
         page[PAGE_HEAD_BYTES..][..entries.len()].copy_from_slice(&entries.finish());
         let checksum = checksum((self.salt, self.number), self.pages, &page);

@@ -109,7 +109,12 @@ impl Index {
     }
 
     /// After an error the disk has either manifest, so the runs of both stay until the next start.
-    fn save(&self, saved: &mut Manifest, new: Manifest, runs: &[Arc<Run>]) -> Result<(), StoreError> {
+    fn save(
+        &self,
+        saved: &mut Manifest,
+        new: Manifest,
+        runs: &[Arc<Run>],
+    ) -> Result<(), StoreError> {
         let new = Manifest { runs: runs.iter().map(|run| run.name).collect(), ..new };
         sync_directory(&self.home.path)?;
         new.write(&self.home).map(|()| *saved = new)

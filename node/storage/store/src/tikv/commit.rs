@@ -57,7 +57,8 @@ impl Committer {
             self.move_tip(&mut commits, &stored, pieces)
         };
         let encode = || Vec::from_iter(blocks.iter().map(|it| Encoded::of(&Rows::of(it.0, it.1))));
-        let (rows, written) = pool::join(blocks.iter().map(|it| it.0.body.len()).sum(), encode, &mut write);
+        let (rows, written) =
+            pool::join(blocks.iter().map(|it| it.0.body.len()).sum(), encode, &mut write);
         written?;
         for ((block, changes), rows) in blocks.iter().zip(rows) {
             self.blocks.cache(block);

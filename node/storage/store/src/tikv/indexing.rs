@@ -61,7 +61,10 @@ impl StoredBlocks for IndexedBlocks {
 
 impl AuthenticatedKeys {
     /// Records that a start does not need the blocks up to here.
-    pub(super) fn raise_watermark(&self, watermark: Watermark) -> Result<(), StoreError> {
+    pub(super) fn raise_watermark(
+        self: &Arc<Self>,
+        watermark: Watermark,
+    ) -> Result<(), StoreError> {
         self.update(WATERMARK, move |value| {
             let there = value.and_then(|value| Watermark::decode(value).ok());
             let ahead = there.is_some_and(|there| there.height >= watermark.height);
@@ -91,7 +94,11 @@ pub(super) fn open_index(
                 return Ok(());
             }
             let is_last = tree.height == tip.height;
-            let block = if is_last { tip.block } else { tikv.block(tree.height.next(), genesis)?.header.parent };
+            let block = if is_last {
+                tip.block
+            } else {
+                tikv.block(tree.height.next(), genesis)?.header.parent
+            };
             tree.convert(block, limits, pruned_to)
         };
         let why = match guarded(&home, convert) {

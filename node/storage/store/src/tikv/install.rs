@@ -23,9 +23,11 @@ impl TikvStore {
         state_root: Hash,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError> {
-        let (draft, state) = self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
+        let (draft, state) =
+            self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
         let (tip, writer) = (Tip::after(&last.header, state_root), self.committer.me);
-        let (height, before, stored) = (tip.height, self.index.height(), StoredTip { tip, state, writer });
+        let (height, before, stored) =
+            (tip.height, self.index.height(), StoredTip { tip, state, writer });
         let (_fetching, mut commits) = (self.fetching.lock(), self.committer.commits.lock());
         let rewriting = self.blocks.rewriting.lock();
         self.signals.retry(|| {

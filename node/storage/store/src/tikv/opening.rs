@@ -137,11 +137,22 @@ impl TikvStore {
 
     /// Opens the index, and makes the parts. Each refers only to those before it.
     fn connect(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
-        let Opened { genesis, tikv, stored: StoredTip { tip, state, writer: me }, pinned, directory } = opened;
+        let Opened {
+            genesis,
+            tikv,
+            stored: StoredTip { tip, state, writer: me },
+            pinned,
+            directory,
+        } = opened;
         let index = open_index((&tikv, &genesis, &tip), &directory, options.index, findings)?;
         let head = Head { tip, header: None, state, index: Arc::new(index) };
-        let (blocks, signals) = (Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv))), Arc::<Signals>::default());
-        let indexed = IndexedBlocks { tikv: Arc::clone(&tikv), blocks: Arc::clone(&blocks), findings: findings.clone() };
+        let (blocks, signals) =
+            (Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv))), Arc::<Signals>::default());
+        let indexed = IndexedBlocks {
+            tikv: Arc::clone(&tikv),
+            blocks: Arc::clone(&blocks),
+            findings: findings.clone(),
+        };
         let index = Arc::new(Indexer::new(head, Arc::new(indexed), options.index, findings));
         let committer = Committer {
             me,
@@ -158,7 +169,19 @@ impl TikvStore {
             findings: findings.clone(),
         });
         let (fetching, all_volumes, pruning, workers): (_, _, _, Workers) = Default::default();
-        Ok(Self { tikv, blocks, index, fetching, committer, scrub, signals, all_volumes, pruning, workers, directory })
+        Ok(Self {
+            tikv,
+            blocks,
+            index,
+            fetching,
+            committer,
+            scrub,
+            signals,
+            all_volumes,
+            pruning,
+            workers,
+            directory,
+        })
     }
 
     /// If damage was found earlier, verifies all rows before they are served.

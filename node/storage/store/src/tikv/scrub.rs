@@ -237,7 +237,9 @@ impl Scrub {
         let error = match index.rows(height) {
             Ok(Some(found)) if found.is_same(rows) => return Ok(true),
             Ok(None) if index.progress(|it| it.is_unread(height)) => return Ok(false),
-            Ok(_) => corrupt(&self.index.home.path, 0, format!("its rows of block {height} are wrong")),
+            Ok(_) => {
+                corrupt(&self.index.home.path, 0, format!("its rows of block {height} are wrong"))
+            }
             Err(error @ StoreError::Corrupt { .. }) => error,
             Err(error) => return Err(error),
         };

@@ -2,6 +2,7 @@
 //! be changed, and on real servers ([`cluster`]).
 
 mod cluster;
+mod conversion;
 mod index;
 mod joining;
 mod large;
@@ -13,20 +14,27 @@ mod removal;
 
 use std::{collections::BTreeMap, fs, sync::atomic::Ordering};
 
+use cairn_ledger::{
+    ids::{OutputReference, PublicKey, TransactionId},
+    rules::Reads,
+};
 use cairn_testing::{Scratch, copy_all, files_below};
 use parking_lot::Mutex;
 
 use self::memory_keys::MemoryKeys;
 use super::*;
 use crate::{
+    AssetRange, Located, Spent,
     memory::MemoryStore,
     rows::Rows,
     testing::{Federation, Signed, create, key, transfer},
     tests::contract::{self, Scenario},
 };
 
-const OPTIONS: Options =
-    Options { pending_bytes_max: 4000, batch_bytes: 2000, scrub_every: Duration::from_secs(3600) };
+const OPTIONS: Options = Options {
+    index: Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 },
+    scrub_every: Duration::from_secs(3600),
+};
 
 fn open(
     memory_keys: &Arc<MemoryKeys>,

@@ -89,7 +89,10 @@ impl Places {
     fn after(path: &Path, bytes: &[u8]) -> Self {
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(bytes);
-        Self { file: File::options().append(true).open(path).ok(), written: (bytes.len() as u64, hasher) }
+        Self {
+            file: File::options().append(true).open(path).ok(),
+            written: (bytes.len() as u64, hasher),
+        }
     }
 
     pub(super) fn is_open(&self) -> bool {

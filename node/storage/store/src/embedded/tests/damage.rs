@@ -85,8 +85,7 @@ fn every_damaged_file_is_repaired() {
             let name = path.strip_prefix(&scratch.0).unwrap();
             let bytes = fs::read(path).unwrap();
             let used = bytes.iter().rposition(|byte| *byte != 0).map_or(1, |last| last + 1);
-            // Each of the many files of the index is damaged in only one way.
-            let places = if name.starts_with("index") { 1 } else { 3 * HARMS.len() };
+            let places = if name.starts_with("index") { HARMS.len() } else { 3 * HARMS.len() };
             for number in 0..places {
                 let (harm, change) = HARMS[(file + number) % HARMS.len()];
                 let at = used * (2 * number + 1) / (2 * places);
@@ -102,8 +101,7 @@ fn every_damaged_file_is_repaired() {
                 fs::remove_file(copy.join(name)).unwrap();
             });
         }
-        // A killed store may not have written its snapshot yet.
-        for name in ["blocks", "index", "snapshot"] {
+        for name in ["blocks", "index"] {
             if scratch.0.join(name).exists() {
                 survives(&scratch.0, &scenario, &format!("{how}, {name}, removed"), |copy| {
                     fs::remove_dir_all(copy.join(name)).unwrap();
@@ -138,7 +136,7 @@ fn an_older_copy_of_any_file_or_directory_is_brought_up_to_date() {
             });
         }
     }
-    for name in ["blocks", "index", "snapshot", ""] {
+    for name in ["blocks", "index", ""] {
         survives(&scratch.0, &scenario, &format!("older directory {name}"), |copy| {
             fs::remove_dir_all(copy.join(name)).unwrap();
             copy_all(&earlier.0.join(name), &copy.join(name));
@@ -251,10 +249,11 @@ fn a_damaged_index_is_rebuilt_while_the_store_is_open() {
     let (scratch, scenario) = stored_scenario();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let retrying = RetryingStore::new(Arc::clone(&store) as Arc<dyn Store>);
-    for _ in 0..3 {
-        store.index.current().as_ref().unwrap().note_damage();
+    for repaired in 1..=3 {
+        OPEN_HARMS[1].1(&scratch.0.join("index/rows"), 10);
         scenario.check(&retrying);
-        assert!(!store.index.current().as_ref().unwrap().is_damaged());
+        store.index.wait_for_repairs().unwrap();
+        assert_eq!(store.damage_counts().repaired, repaired);
     }
 }
 
@@ -280,12 +279,12 @@ const OPEN_HARMS: [OpenHarm; 3] = [
 /// Reads everything, and repairs it with the blocks of peers.
 fn scrub(store: &Embedded, scenario: &Scenario) -> DamageCounts {
     store.scrub.run(&Pace::at_once());
-    while !store.damaged().is_empty() || store.work.lock().renewal.is_some() {
+    while !store.damaged().is_empty() {
         for height in store.damaged() {
             store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
         }
-        thread::yield_now();
     }
+    store.index.wait_for_repairs().unwrap();
     store.damage_counts()
 }
 
@@ -294,7 +293,7 @@ fn an_old_block_that_was_damaged_while_the_store_was_closed_is_reported_after_a_
     let (scratch, scenario) = stored_scenario();
     OPEN_HARMS[0].1(&scratch.0.join("blocks/00000000.seg"), 100);
     let damaged = || open_fetching(&scratch.0, &scenario.federation).unwrap().damaged();
-    assert_eq!(damaged(), [], "the snapshot has what came of it");
+    assert_eq!(damaged(), [], "the index has what came of it");
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     store.scrub().unwrap();
     assert_eq!(store.damaged(), [Height(1)]);
@@ -309,13 +308,13 @@ fn an_old_block_that_was_damaged_while_the_store_was_closed_is_reported_after_a_
 fn a_scrub_repairs_every_file_that_is_damaged_while_the_store_is_open() {
     let (scratch, scenario) = stored_scenario();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
-    // Then there is a file with the places of blocks that were written again.
+    // Then one block is not where it was first written.
     OPEN_HARMS[0].1(&scratch.0.join("blocks/00000000.seg"), 100);
     assert_eq!(scrub(&store, &scenario).repaired, 1);
     store.stop();
     drop(store);
     let mut paths = files(&scratch.0);
-    paths.extend(["blocks", "index", "snapshot"].map(|name| scratch.0.join(name)));
+    paths.extend(["blocks", "index"].map(|name| scratch.0.join(name)));
     for path in paths {
         let name = path.strip_prefix(&scratch.0).unwrap();
         for (harm, change) in OPEN_HARMS {

@@ -61,13 +61,13 @@ fn a_single_validator_goes_on_after_a_crash_at_any_segment() {
     let (before, federation, blocks) = stored_secrets(1);
     let after = Scratch::copy_of(&before.0);
     erase_all(&open(&after.0, &federation).unwrap()).unwrap();
-    for packed in files(&after.0.join("blocks")) {
+    for packed in files(&after.0.join("blocks")).into_iter().filter(|it| !it.ends_with("places")) {
         let old = before.0.join("blocks").join(packed.file_name().unwrap());
         fs::copy(&packed, old).unwrap();
-        for has_snapshot in [true, false] {
+        for has_index in [true, false] {
             let (crashed, mut blocks) = (Scratch::copy_of(&before.0), blocks.clone());
             fs::write(crashed.0.join("blocks/packing"), SECRET).unwrap();
-            if !has_snapshot {
+            if !has_index {
                 keep_only_blocks(&crashed.0);
             }
             let store = open(&crashed.0, &federation).unwrap();
@@ -83,7 +83,8 @@ fn a_single_validator_goes_on_after_a_crash_at_any_segment() {
 #[test]
 fn copies_from_before_a_repair_and_torn_writes_are_removed() {
     let (scratch, federation, blocks) = stored_secrets(4);
-    let segments = files(&scratch.0.join("blocks"));
+    let mut segments = files(&scratch.0.join("blocks"));
+    segments.retain(|it| !it.ends_with("places"));
     for segment in [&segments[0], segments.last().unwrap()] {
         let file = fs::File::options().write(true).open(segment).unwrap();
         file.write_all_at(SECRET.as_bytes(), 2 * SECTOR as u64 + 498).unwrap();

@@ -29,11 +29,7 @@ fn files_that_are_made_again_are_reported_as_repaired() {
     let (whole, scenario) = stored_scenario();
     for (written, problem, named) in [
         ("store.json", Problem::DamagedLabel, "store.json.damaged"),
-        (
-            "snapshot/outputs.snapshot",
-            Problem::UnusableSnapshot,
-            "snapshot/outputs.snapshot.damaged",
-        ),
+        ("index/manifest", Problem::UnusableIndex, "index"),
         ("index.damaged", Problem::UnusableIndex, "index"),
     ] {
         let copy = Scratch::copy_of(&whole.0);
@@ -45,12 +41,12 @@ fn files_that_are_made_again_are_reported_as_repaired() {
 }
 
 #[test]
-fn a_damaged_block_and_the_index_that_needs_it_are_not_reported_as_repaired() {
+fn a_damaged_block_that_the_index_needs_is_not_reported_as_repaired() {
     let (scratch, scenario) = stored_scenario();
     damage_first_block(&scratch.0);
     fs::write(scratch.0.join("index.damaged"), "").unwrap();
     let found = examine(&scratch.0, &scenario, DamagedBlocks::Fetch);
-    let index = (Problem::UnusableIndex, "index".to_owned(), false);
+    let index = (Problem::UnusableIndex, "index".to_owned(), true);
     let block = (Problem::DamagedBlock(Height(1)), "blocks/00000000.seg".to_owned(), false);
     assert_eq!(found, [index, block]);
 }
@@ -59,31 +55,7 @@ fn a_damaged_block_and_the_index_that_needs_it_are_not_reported_as_repaired() {
 fn findings_outlast_an_opening_that_fails() {
     let (scratch, scenario) = stored_scenario();
     damage_first_block(&scratch.0);
-    fs::write(scratch.0.join("snapshot/outputs.snapshot"), "?").unwrap();
+    fs::write(scratch.0.join("index/manifest"), "?").unwrap();
     let found = examine(&scratch.0, &scenario, DamagedBlocks::Refuse);
-    let snapshot = "snapshot/outputs.snapshot.damaged".to_owned();
-    assert_eq!(found, [(Problem::UnusableSnapshot, snapshot, false)]);
-}
-
-#[test]
-fn a_damaged_delta_is_reported_once_and_a_torn_one_never() {
-    let (whole, federation) = (Scratch::in_memory(), Federation::new(4));
-    let (genesis, options) =
-        (Arc::clone(&federation.genesis), Options { delta_bytes: u64::MAX, ..OPTIONS });
-    let store = open_with(&whole.0, genesis, DamagedBlocks::Refuse, options).unwrap();
-    let scenario = Scenario::run(federation, &store);
-    store.stop();
-    drop(store);
-    let name = format!("snapshot/{:020}.delta", 0);
-    let mut bytes = fs::read(whole.0.join(&name)).unwrap();
-
-    let torn = Scratch::copy_of(&whole.0);
-    fs::write(torn.0.join(&name), &bytes[..bytes.len() - 1]).unwrap();
-    assert_eq!(examine(&torn.0, &scenario, DamagedBlocks::Fetch), []);
-
-    *bytes.last_mut().unwrap() ^= 1;
-    fs::write(whole.0.join(&name), bytes).unwrap();
-    let found = examine(&whole.0, &scenario, DamagedBlocks::Fetch);
-    assert_eq!(found, [(Problem::DamagedSnapshotFile, name, true)]);
-    assert_eq!(examine(&whole.0, &scenario, DamagedBlocks::Fetch), []);
+    assert_eq!(found, [(Problem::UnusableIndex, "index".to_owned(), false)]);
 }

@@ -1,7 +1,5 @@
 //! Snapshots for a store that joins, and the history that follows them.
 
-use cairn_ledger::ids::Hash;
-
 use super::{damage::open_fetching, *};
 
 type Partitions = Vec<Vec<Vec<u8>>>;
@@ -28,7 +26,7 @@ pub(super) fn joined(
     let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);
-    store.install(last, root, snapshot_of(source, height as u64).into_iter()).unwrap();
+    store.install_all(last, root, snapshot_of(source, height as u64).into_iter()).unwrap();
     (scratch, store)
 }
 
@@ -41,7 +39,6 @@ pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
     for block in &scenario.blocks[usize::try_from(store.tip().0.height.0).unwrap()..] {
         assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
     }
-    store.scrub.wait_for_repairs();
     assert_eq!(store.incomplete_because(), None);
     scenario.check(&retrying);
 }
@@ -51,7 +48,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
     let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
     let store = open(&scratch.0, &federation).unwrap();
     let (alice, owners) = (key(1), [key(1).public(), key(2).public()]);
-    // So many have the same first byte that slices and chunks are divided; it is that of the mark.
+    // So many have the same first byte that chunks are divided.
     let assets = (0..).map(|n| create(&alice, &n.to_string(), &[(&owners[..1], 1), (&owners, 1)]));
     let assets: Vec<_> = assets.filter(|it| it.id.0[0] == b'm').take(6).collect();
     let spend = |at: usize| {
@@ -80,8 +77,7 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
     for (height, snapshot) in (1..).zip(&snapshots) {
         assert!(snapshot_of(&store, height) == *snapshot, "{height}, from the index alone");
     }
-    // There are 18. The estimate may count old marks of the index, one for each write.
-    assert!((16..=22).contains(&store.output_count()), "{}", store.output_count());
+    assert_eq!(store.output_count(), 18);
 }
 
 #[test]
@@ -96,8 +92,9 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
     assert!(snapshot_of(&source, 2) == snapshot, "a later key is in it");
     let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &federation).unwrap();
-    let install =
-        |snapshot: Partitions| store.install(&last, next.header.state_root, snapshot.into_iter());
+    let install = |snapshot: Partitions| {
+        store.install_all(&last, next.header.state_root, snapshot.into_iter())
+    };
     assert!(install(snapshot.clone()).is_err(), "the header also commits to the ids of all blocks");
     store.block_tree().copy_from(&source).unwrap();
     // The id of a committed transaction is also the value of its entries in the registry.
@@ -123,7 +120,7 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
     let (scratch, chain) = (Scratch::in_memory(), contract::TermsChain::new());
     let contract::TermsChain { federation, scenario } = &chain;
     // The entries of a declaration have one id, so they are in one chunk.
-    let options = Options { chunk_bytes: 2_000, ..OPTIONS };
+    let options = Options { index: Limits { chunk_bytes: 2_000, ..OPTIONS.index }, ..OPTIONS };
     let genesis = Arc::clone(&federation.genesis);
     let source = open_with(&scratch.0, genesis, DamagedBlocks::Refuse, options).unwrap();
     chain.set_up(&source);
@@ -136,7 +133,7 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
     let joined = Scratch::in_memory();
     let store = open_fetching(&joined.0, federation).unwrap();
     store.block_tree().copy_from(&source).unwrap();
-    store.install(&last, next[0].header.state_root, snapshot.into_iter()).unwrap();
+    store.install_all(&last, next[0].header.state_root, snapshot.into_iter()).unwrap();
     assert_eq!(chain.commit(&*store, &later), next);
     assert_eq!(store.first_absent(), Some(Height(1)));
     // The tree ends before blocks that are absent, and that holds up no pruning.
@@ -158,7 +155,6 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let again = [blocks[0].body.clone(), blocks[2].body.clone()].concat();
     for height in 1..=3 {
         let (scratch, store) = joined(&scenario, &source, height);
-        // After block 1 nothing is absent, so the index is replaced at once.
         let store = RetryingStore::new(store);
         for block in &blocks[height..] {
             assert_eq!(federation.commit(&store, &block.body), *block);
@@ -182,7 +178,6 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
         }
         complete(&store, &scenario);
         assert_eq!((store.damage_counts().damaged, store.damage_counts().repaired), (0, 0));
-        assert_eq!(store.blocks.log().moved().len(), 0, "the snapshot has their places");
         store.stop();
         drop(store);
         scenario.check(&open(&scratch.0, federation).unwrap());
@@ -214,27 +209,27 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
     for (why, change) in table {
         let (mut partitions, mut root) = (right.clone(), root);
         change(&mut partitions, used, &mut root);
-        let refused = store.install(last, root, partitions.into_iter());
+        let refused = store.install_all(last, root, partitions.into_iter());
         assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
         assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
-        assert!(!scratch.0.join(install::DIRECTORY).exists(), "{why}");
+        assert!(!scratch.0.join("index-partial").exists(), "{why}");
     }
-    store.install(last, root, right.iter().cloned()).unwrap();
-    assert!(store.install(last, root, right.into_iter()).is_err(), "the same height again");
+    store.install_all(last, root, right.iter().cloned()).unwrap();
+    assert!(store.install_all(last, root, right.into_iter()).is_err(), "the same height again");
     assert_eq!(store.first_absent(), Some(Height(2)));
     complete(&store, &scenario);
 }
 
 /// A crash during the installation leaves the same files.
 #[test]
-fn a_store_that_joined_survives_the_loss_of_its_snapshot_or_index() {
+fn a_store_that_joined_survives_the_loss_of_its_index_or_blocks() {
     let (source, scenario) = stored_scenario();
     let (scratch, store) = joined(&scenario, &open(&source.0, &scenario.federation).unwrap(), 3);
     store.stop();
     drop(store);
-    for lost in [&["snapshot"][..], &["index"], &["snapshot", "index"], &["blocks"]] {
+    for lost in ["index", "blocks"] {
         let copy = Scratch::copy_of(&scratch.0);
-        lost.iter().for_each(|name| fs::remove_dir_all(copy.0.join(name)).unwrap());
+        fs::remove_dir_all(copy.0.join(lost)).unwrap();
         let store = open_fetching(&copy.0, &scenario.federation).unwrap();
         // A validator starts with a damaged last block, but not with an absent one.
         let last = store.block(store.tip().0.height);
@@ -254,7 +249,7 @@ fn an_earlier_block_must_follow_the_one_before_it() {
     let partitions = snapshot_of(&open(&source.0, federation).unwrap(), 4);
     let (scratch, fork) = (Scratch::in_memory(), MemoryStore::new(&federation.genesis));
     let store = open_fetching(&scratch.0, federation).unwrap();
-    store.install(&scenario.blocks[3], last.header.state_root, partitions.into_iter()).unwrap();
+    store.install_all(&scenario.blocks[3], last.header.state_root, partitions.into_iter()).unwrap();
     store.repair(&scenario.blocks[0]).unwrap();
     federation.commit(&fork, &[]);
     let refused = store.repair(&federation.commit(&fork, &[])).unwrap_err();

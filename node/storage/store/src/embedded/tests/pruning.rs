@@ -7,7 +7,7 @@ use super::{
 };
 
 #[test]
-fn segments_and_rows_of_pruned_blocks_are_removed() {
+fn segments_of_pruned_blocks_are_removed_and_their_rows_stay() {
     let (scratch, federation, alice) = (Scratch::in_memory(), Federation::new(1), key(1));
     let (store, owner) = (open(&scratch.0, &federation).unwrap(), [alice.public()]);
     let asset = create(&alice, "moving", &[(&owner, 1), (&owner, 1)]);
@@ -22,8 +22,7 @@ fn segments_and_rows_of_pruned_blocks_are_removed() {
         }
     }
     assert!(store.blocks.log().bytes() < 2 * OPTIONS.segment_bytes);
-    let rows = store.index.read(|_, index| Ok(index.history_rows())).unwrap();
-    assert!(rows < 20, "{rows} of 180 rows are left");
+    assert_eq!(store.transactions_of(&asset.id, 99).unwrap().len(), 60);
     drop(store);
     let store = open(&scratch.0, &federation).unwrap();
     assert_eq!(store.outputs_of(&owner[0], Spent::No, 9).unwrap(), [resting, output]);
@@ -49,7 +48,6 @@ fn a_store_that_joins_and_prunes_fetches_no_old_block() {
     for to in [2, 3] {
         let (scratch, store) = joined(&scenario, &source, 3);
         scenario.federation.commit(&*store, &scenario.blocks[3].body);
-        assert_eq!((store.prune(Height(1)).unwrap(), store.absent_count()), (Height(0), 2));
         assert_eq!((store.prune(Height(to)).unwrap(), store.absent_count()), (Height(to), 0));
         scenario.check_pruned(&*store, to);
         drop(store);
@@ -68,15 +66,16 @@ fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
     fs::remove_file(pruned.0.join("blocks/pruned")).unwrap();
     scenario.check_pruned(&open(&pruned.0, federation).unwrap(), 2);
     let source = open(&whole.0, federation).unwrap();
-    for lost in ["index", "snapshot"] {
+    for lost in ["index", "index/rows"] {
         let copy = Scratch::copy_of(&pruned.0);
-        fs::remove_dir_all(copy.0.join(lost)).unwrap();
+        let path = copy.0.join(lost);
+        fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
         let error = open(&copy.0, federation).unwrap_err().to_string();
         assert!(error.contains(lost) && error.contains("cairn backup restore"), "{error}");
         let store = open_fetching(&copy.0, federation).unwrap();
         assert_eq!((store.tip().0.height, store.pruned_to()), (Height(0), Height(0)));
         let root = scenario.blocks[3].header.state_root;
-        store.install(&scenario.blocks[2], root, snapshot_of(&source, 3).into_iter()).unwrap();
+        store.install_all(&scenario.blocks[2], root, snapshot_of(&source, 3).into_iter()).unwrap();
         federation.commit(&*store, &scenario.blocks[3].body);
         store.prune(Height(2)).unwrap();
         drop(store);
@@ -84,7 +83,7 @@ fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
     }
     // The scrub reports a damaged index, and leaves it in use.
     let store = open(&pruned.0, federation).unwrap();
-    fs::write(pruned.0.join("index/version"), b"other").unwrap();
+    fs::write(pruned.0.join("index/manifest"), b"other").unwrap();
     assert!(matches!(store.scrub(), Err(StoreError::Corrupt { .. })));
     scenario.check_pruned(&store, 2);
     assert!(store.prune(Height(3)).is_err());
@@ -99,7 +98,7 @@ fn a_pruned_store_that_is_behind_takes_a_snapshot() {
     store.prune(Height(1)).unwrap();
     let snapshot = snapshot_of(&open(&source.0, federation).unwrap(), 3);
     let root = scenario.blocks[3].header.state_root;
-    store.install(&scenario.blocks[2], root, snapshot.into_iter()).unwrap();
+    store.install_all(&scenario.blocks[2], root, snapshot.into_iter()).unwrap();
     assert_eq!(store.first_absent(), Some(Height(1)));
     joining::complete(&store, &scenario);
 }
@@ -110,11 +109,9 @@ fn a_store_that_joins_and_prunes_fetches_the_blocks_that_stay() {
     let source = open(&source.0, &scenario.federation).unwrap();
     let (scratch, store) = joined(&scenario, &source, 3);
     scenario.federation.commit(&*store, &scenario.blocks[3].body);
-    assert_eq!(store.prune(Height(1)).unwrap(), Height(0));
-    assert_eq!(store.first_absent(), Some(Height(2)));
-    store.repair(&scenario.blocks[1]).unwrap();
-    assert!(store.incomplete_because().is_some());
     assert_eq!(store.prune(Height(1)).unwrap(), Height(1));
+    assert!(store.first_absent() == Some(Height(2)) && store.incomplete_because().is_some());
+    store.repair(&scenario.blocks[1]).unwrap();
     scenario.check_pruned(&*store, 1);
     drop(store);
     scenario.check_pruned(&open(&scratch.0, &scenario.federation).unwrap(), 1);

@@ -91,23 +91,30 @@ impl<'a> EmbeddedTree<'a> {
                 partitions[usize::from(it.id.0[0])].committed.insert(it.id, status);
             }
             for (at, by) in rows.spenders() {
-                partitions[usize::from(at.transaction.0[0])].spent.insert(*at, is_saved.then_some(*by));
+                partitions[usize::from(at.transaction.0[0])]
+                    .spent
+                    .insert(*at, is_saved.then_some(*by));
             }
         }
         for (byte, mut partition) in (0..=u8::MAX).zip(partitions) {
             draft.add(self.read(byte, height, &mut partition)?)?;
             let spent = partition.spent.into_iter().filter_map(|(at, by)| Some((at, by?)));
             let rows = (Vec::from_iter(partition.committed), spent.collect());
-            let outputs = saved.outputs(byte).map_err(unreadable(&home.path.with_file_name("snapshot"), 0))?;
+            let outputs = saved
+                .outputs(byte)
+                .map_err(unreadable(&home.path.with_file_name("snapshot"), 0))?;
             draft.add_state(height, &rows, &outputs).map_err(|error| match error {
                 StoreError::Foreign(why) => self.tree.malformed(&why),
                 other => other,
             })?;
         }
         if draft.outputs.root() != saved.state.without_past().root() {
-            return Err(self.tree.malformed(&"its outputs do not have the hash that is saved with them"));
+            return Err(self
+                .tree
+                .malformed(&"its outputs do not have the hash that is saved with them"));
         }
-        let (block, state, unread) = (saved.block, Some(saved.state.clone()), Height(1)..height.next());
+        let (block, state, unread) =
+            (saved.block, Some(saved.state.clone()), Height(1)..height.next());
         let (header, snapshot, unread) = (None, height, Vec::from_iter(Some(unread)));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
@@ -118,7 +125,9 @@ impl<'a> EmbeddedTree<'a> {
     fn read(&self, byte: u8, height: Height, into: &mut Partition) -> Result<Encoded, StoreError> {
         let mut refusals = Encoded::default();
         self.tree.visit((&self.tree.family("transactions")?, &[byte]), |key, value| {
-            let (Ok(id), mut reader) = (key.try_into().map(TransactionId), Reader::new("status", value)) else {
+            let (Ok(id), mut reader) =
+                (key.try_into().map(TransactionId), Reader::new("status", value))
+            else {
                 return Ok(());
             };
             if value.first() == Some(&0) {
@@ -136,7 +145,8 @@ impl<'a> EmbeddedTree<'a> {
         self.tree.visit((&self.tree.family("spenders")?, &[byte]), |key, value| {
             if key != MARK {
                 let mut key = Reader::new("spent output", key);
-                let at = OutputReference { transaction: TransactionId(key.array()?), index: key.u32()? };
+                let at =
+                    OutputReference { transaction: TransactionId(key.array()?), index: key.u32()? };
                 let spender = TransactionId(Reader::new("spender", value).array()?);
                 into.spent.entry(at).or_insert(Some(spender));
             }

@@ -49,9 +49,12 @@ fn invalid(why: impl ToString) -> io::Error {
 impl SavedState {
     pub(crate) fn read(directory: &Path, chain: ChainId) -> io::Result<Self> {
         let (height, block, state, places, snapshot) = Default::default();
-        let mut saved = Self { height, block, state, places, snapshot, since: vec![vec![]; PARTITIONS] };
+        let mut saved =
+            Self { height, block, state, places, snapshot, since: vec![vec![]; PARTITIONS] };
         let heights = match Sections::open(&directory.join("outputs.snapshot"), chain) {
-            Ok(sections) => saved.find_partitions(sections.ok_or_else(|| invalid("another layout"))?)?,
+            Ok(sections) => {
+                saved.find_partitions(sections.ok_or_else(|| invalid("another layout"))?)?
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => vec![Height(0); PARTITIONS],
             Err(error) => return Err(error),
         };
@@ -85,7 +88,8 @@ impl SavedState {
     fn find_partitions(&mut self, mut sections: Sections) -> io::Result<Vec<Height>> {
         let (mut heights, mut partitions) = (Vec::new(), Vec::new());
         for _ in 0..PARTITIONS {
-            let (section, mut height) = (sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?, [0; 8]);
+            let (section, mut height) =
+                (sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?, [0; 8]);
             // Its checksum is verified together with the outputs.
             sections.file.read_exact_at(&mut height, section.at)?;
             heights.push(Height(u64::from_be_bytes(height)));
@@ -178,7 +182,9 @@ impl Sections {
 
     /// Skips a section; `None` if the file ends before it does.
     fn skip(&mut self) -> io::Result<Option<Section>> {
-        let Some(rest) = self.file.metadata()?.len().checked_sub(self.at + 8) else { return Ok(None) };
+        let Some(rest) = self.file.metadata()?.len().checked_sub(self.at + 8) else {
+            return Ok(None);
+        };
         let mut front = [[0; 4]; 2];
         self.file.read_exact_at(front.as_flattened_mut(), self.at)?;
         let [length, checksum] = front.map(u32::from_be_bytes);
@@ -196,7 +202,9 @@ impl Sections {
     fn read(&self, section: &Section) -> io::Result<Option<Vec<u8>>> {
         let (mut bytes, mut hasher) = (vec![0; section.length as usize], crc32fast::Hasher::new());
         self.file.read_exact_at(&mut bytes, section.at)?;
-        [&self.chain.0[..], &section.number.to_be_bytes(), &bytes].iter().for_each(|it| hasher.update(it));
+        [&self.chain.0[..], &section.number.to_be_bytes(), &bytes]
+            .iter()
+            .for_each(|it| hasher.update(it));
         Ok((hasher.finalize() == section.checksum).then_some(bytes))
     }
 }

@@ -29,7 +29,11 @@ const HASH_BYTES: usize = 16;
 /// What stands for the id of a transaction that a pruned block has refused, because the earlier index had no more.
 pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> TransactionId {
     let mut hash = [0; 32];
-    blake3::Hasher::new_keyed(key).update(b"r").update(&id.0).finalize_xof().fill(&mut hash[..HASH_BYTES]);
+    blake3::Hasher::new_keyed(key)
+        .update(b"r")
+        .update(&id.0)
+        .finalize_xof()
+        .fill(&mut hash[..HASH_BYTES]);
     TransactionId(hash)
 }
 
@@ -63,10 +67,17 @@ impl<'a> TikvTree<'a> {
     }
 
     /// Replaces it by a new index. `block` is the one at its height.
-    pub(crate) fn convert(self, block: BlockId, limits: Limits, pruned_to: Height) -> Result<(), StoreError> {
+    pub(crate) fn convert(
+        self,
+        block: BlockId,
+        limits: Limits,
+        pruned_to: Height,
+    ) -> Result<(), StoreError> {
         let (home, height, snapshot) = (self.home, self.height, self.snapshot);
         let draft = Draft::create(home, limits)?;
-        for prefix in [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte])) {
+        for prefix in
+            [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]))
+        {
             let mut rows = Encoded::default();
             self.tree.visit((&self.rows, &prefix), |key, value| match key {
                 b"reach" => Ok(()),
@@ -80,11 +91,17 @@ impl<'a> TikvTree<'a> {
         complete(draft, home)
     }
 
-    fn add_row(&self, rows: &mut Encoded, mut key: Reader<'_>, mut value: Reader<'_>) -> Result<(), DecodeError> {
+    fn add_row(
+        &self,
+        rows: &mut Encoded,
+        mut key: Reader<'_>,
+        mut value: Reader<'_>,
+    ) -> Result<(), DecodeError> {
         match key.u8()? {
             b't' => {
                 let id = TransactionId(key.array()?);
-                let place = Place { height: Height(take(&mut value)?), index: take_u32(&mut value)? };
+                let place =
+                    Place { height: Height(take(&mut value)?), index: take_u32(&mut value)? };
                 let asset = if value.flag()? { TransactionId(value.array()?) } else { id };
                 let outputs = Output::read_all(&mut value, asset)?;
                 let outputs: Vec<_> = outputs.iter().map(|it| it.row(asset)).collect();
@@ -104,7 +121,8 @@ impl<'a> TikvTree<'a> {
                 let mut hash = [0; 32];
                 hash[..HASH_BYTES].copy_from_slice(key.raw(HASH_BYTES)?);
                 key.u8()?;
-                let height = Height(key.rest().iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)));
+                let height =
+                    Height(key.rest().iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)));
                 let place = Place { height, index: take_u32(&mut value)? };
                 if height <= self.height {
                     rows.add_refusal(place, &TransactionId(hash));

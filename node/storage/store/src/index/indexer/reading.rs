@@ -176,7 +176,9 @@ impl Indexer {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        self.list(|index, horizon| horizon.spent(spent).and_then(|()| index.outputs_of(owner, spent, most)))
+        self.list(|index, horizon| {
+            horizon.spent(spent).and_then(|()| index.outputs_of(owner, spent, most))
+        })
     }
 
     pub(crate) fn outputs_between(
@@ -199,7 +201,11 @@ impl Indexer {
     }
 
     /// See [`crate::Snapshots::chunk`].
-    pub(crate) fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(crate) fn chunk(
+        &self,
+        height: Height,
+        range: IdRange,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
         self.read(|index| index.chunk(height, range, self.limits.chunk_bytes))
     }
 
@@ -225,7 +231,8 @@ fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
     index.progress(|progress| {
         progress.unlisted_after(pruned_to)?;
         let first = pruned_to.next();
-        let counts = progress.unread.iter().map(|it| it.end.0.saturating_sub(it.start.max(first).0));
+        let counts =
+            progress.unread.iter().map(|it| it.end.0.saturating_sub(it.start.max(first).0));
         Some(crate::lacks_history(counts.sum()))
     })
 }

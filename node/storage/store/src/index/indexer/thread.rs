@@ -202,7 +202,9 @@ impl Indexer {
     fn renew(&self, renewal: &mut Option<Index>) -> Result<(), StoreError> {
         let added = if self.is_pruned() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
-            Ok(false) | Err(StoreError::Damaged { .. }) => renewal.as_ref().map(|it| it.height().next()),
+            Ok(false) | Err(StoreError::Damaged { .. }) => {
+                renewal.as_ref().map(|it| it.height().next())
+            }
             Ok(true) | Err(_) => {
                 *renewal = None;
                 let _ = self.home.renewal().remove();
@@ -241,7 +243,9 @@ impl Indexer {
             while new.height() < head.tip.height {
                 self.read_next(new)?;
             }
-            new.update(|it| (it.state, it.pruned_to) = (Some(head.state.clone()), self.blocks.pruned_to()));
+            new.update(|it| {
+                (it.state, it.pruned_to) = (Some(head.state.clone()), self.blocks.pruned_to())
+            });
             new.flush()?;
             self.replace(head, &home)?;
         }

@@ -176,7 +176,7 @@ fn calls_time_out_while_all_servers_are_down() {
     let store = TikvStore::open(space, &scratch[1].0, genesis, "one").unwrap();
     let there = create(&key(1), "there", &[(&[key(1).public()], 1)]);
     federation.commit(&store, &[Arc::clone(&there.bytes)]);
-    store.writer.settle();
+    store.index.flush(&store.index.index()).unwrap();
     let made = create(&key(1), "made", &[(&[key(1).public()], 1)]);
     let (block, changes) = federation.decide(&store, &[Arc::clone(&made.bytes)]);
     let stores = ["store-1", "store-2", "store-3"];

@@ -53,11 +53,8 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
     let next = chain.commit(&embedded, &later);
     let tip = embedded.tip().0.height.0;
     let blocks: Vec<_> = (1..=tip).map(|it| embedded.block(Height(it)).unwrap().unwrap()).collect();
-    for (number, some) in blocks.chunks(blocks.len().div_ceil(2)).enumerate() {
+    for some in blocks.chunks(blocks.len().div_ceil(2)) {
         tikv.commit_all(&with_changes(&tikv, some.to_vec()).unwrap()).unwrap();
-        // The rows of the second half stay in the overlay.
-        tikv.stop();
-        assert_eq!(tikv.index.height() == tikv.tip().0.height, number == 0);
     }
     for height in 1..=tip {
         assert!(parts_of(&tikv, height) == parts_of(&embedded, height), "{height}");
@@ -65,7 +62,7 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
     assert!(tikv.chunk(Height(tip + 1), IdRange::of_partition(0)).is_err());
     for range in (0..=u8::MAX).map(IdRange::of_partition) {
         let bytes = embedded.chunk(Height(tip), range).unwrap().unwrap().len();
-        let fits = |most| tikv.reader.read().chunk(Height(tip), range, most).unwrap().is_some();
+        let fits = |most| tikv.index.index().chunk(Height(tip), range, most).unwrap().is_some();
         assert!(fits(bytes) && !fits(bytes - 1));
     }
     let mut parts = parts_of(&embedded, last.header.height.0).into_iter();
@@ -76,13 +73,13 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
 }
 
 #[test]
-fn rows_of_a_snapshot_and_of_its_owners_are_written_in_several_parts() {
+fn a_snapshot_that_takes_several_flushes_has_the_outputs_of_an_owner_in_order() {
     let (scratches, federation, owner) =
         ([Scratch::absent(), Scratch::absent()], Federation::newest(1), key(1));
     let [source, joined] =
         [0, 1].map(|at| open(&MemoryKeys::new(), &scratches[at].0, &federation.genesis).unwrap());
-    let assets = (0..=crate::tikv::index::ROWS_TOGETHER)
-        .map(|it| create(&owner, &it.to_string(), &[(&[owner.public()], 1)]).bytes);
+    let assets =
+        (0..=150).map(|it| create(&owner, &it.to_string(), &[(&[owner.public()], 1)]).bytes);
     federation.commit(&source, &assets.collect::<Vec<_>>());
     let last = federation.commit(&source, &[]);
     joined.block_tree().copy_from(&source).unwrap();

@@ -41,7 +41,6 @@ fn long_lists_equal_those_in_memory() {
         let of = |store: &dyn Store| store.outputs_of(&key(1).public(), spent, most).unwrap();
         assert_eq!(of(&store), of(&memory), "{most} {spent:?}");
     }
-    // A page has 64 rows.
     let places = [1, 62, 63, 64, 65, 66, 128, 129, 130].map(|height| (Height(height), 0));
     for after in
         places.map(|(height, index)| Some(Place { height, index })).into_iter().chain([None])

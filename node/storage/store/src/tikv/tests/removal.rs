@@ -11,7 +11,7 @@ pub(super) fn commit_names(federation: &Federation, store: &TikvStore) {
     for note in [NAME, "second", "third"] {
         federation.commit(store, &[create(&key(1), note, &[(&[key(1).public()], 1)]).bytes]);
     }
-    store.writer.settle();
+    store.index.flush(&store.index.index()).unwrap();
 }
 
 pub(super) fn erase_name(store: &TikvStore) -> Result<(), StoreError> {
@@ -74,9 +74,4 @@ fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
         let store = open().unwrap();
         assert_eq!(store.scrub().unwrap(), ScrubReport { blocks: 1, ..ScrubReport::default() });
     }
-    // An index that cannot be opened now is still there afterwards.
-    let in_use = crate::sorted::open(&scratch.0.join("rows"), 1 << 20).unwrap();
-    assert!(open().is_err());
-    drop(in_use);
-    assert_eq!(open().unwrap().pruned_to(), Height(2));
 }

@@ -1,0 +1,147 @@
+//! The directories that the program of commit 89aec61a left. Its validator 3 has pruned.
+
+use cairn_ledger::rules::OutputState;
+
+use super::*;
+use crate::{Located, snapshot_parts};
+
+struct Released {
+    scratch: Scratch,
+    genesis: Arc<Genesis>,
+}
+
+impl Released {
+    fn new() -> Self {
+        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/89aec61a.tar.gz");
+        let (scratch, mut tar) = (Scratch::in_memory(), std::process::Command::new("tar"));
+        tar.args(["-xzf", archive, "genesis.json", "d/validator-0", "d/validator-3"]);
+        assert!(tar.current_dir(&scratch.0).status().unwrap().success());
+        let genesis = fs::read_to_string(scratch.0.join("genesis.json")).unwrap();
+        Self { genesis: Arc::new(Genesis::from_json(&genesis).unwrap()), scratch }
+    }
+
+    /// A copy of a validator's directory.
+    fn data(&self, validator: u8) -> Scratch {
+        Scratch::copy_of(&self.scratch.0.join(format!("d/validator-{validator}/data")))
+    }
+
+    fn open(&self, data: &Scratch) -> Result<Embedded, StoreError> {
+        Embedded::open(&data.0, Arc::clone(&self.genesis), DamagedBlocks::Refuse)
+    }
+}
+
+/// Compares all that the rules read, and what a pruned store must still list.
+fn assert_same_state(store: &Embedded, whole: &Embedded) {
+    let (height, parts) = (whole.tip().0.height, |it: &Embedded| {
+        Vec::from_iter(snapshot_parts(it, it.tip().0.height).map(Result::unwrap))
+    });
+    assert_eq!(store.tip(), whole.tip());
+    assert!(parts(store) == parts(whole));
+    for rows in (1..=height.0).map(|it| whole.rows(Height(it)).unwrap()) {
+        for (id, _) in &rows.refused {
+            assert_eq!(store.locate(id).unwrap(), whole.locate(id).unwrap());
+        }
+        for made in &rows.created {
+            let unspent =
+                |it: &Embedded| it.outputs_of(&made.row.owners[0], Spent::No, 999).unwrap();
+            assert_eq!(unspent(store), unspent(whole));
+        }
+    }
+}
+
+#[test]
+fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
+    let released = Released::new();
+    let (all, converted) = (released.data(0), released.data(3));
+    let (whole, store) = (released.open(&all).unwrap(), released.open(&converted).unwrap());
+    assert!(store.pruned_to() >= Height(42) && store.unindexed() == Some(Height(1)));
+    assert_same_state(&store, &whole);
+    drop(store);
+    assert!(!converted.0.join("snapshot").exists() && !all.0.join("snapshot").exists());
+
+    type Step = fn(&Path, &Path);
+    let steps: [Step; 5] = [
+        |data, new| {
+            copy_all(new, &data.join("index-partial"));
+            fs::remove_file(data.join("index-partial/manifest")).unwrap();
+        },
+        |data, new| {
+            _ = fs::copy(new.join("manifest"), data.join("index-partial/manifest")).unwrap()
+        },
+        |data, _| fs::remove_dir_all(data.join("index/keyspaces")).unwrap(),
+        |data, _| fs::remove_dir_all(data.join("index")).unwrap(),
+        |data, _| fs::rename(data.join("index-partial"), data.join("index")).unwrap(),
+    ];
+    let killed = released.data(3);
+    fs::copy(converted.0.join("blocks/places"), killed.0.join("blocks/places")).unwrap();
+    for step in steps {
+        step(&killed.0, &converted.0.join("index"));
+        assert_same_state(&released.open(&Scratch::copy_of(&killed.0)).unwrap(), &whole);
+    }
+}
+
+#[test]
+fn a_pruned_store_that_cannot_be_converted_keeps_its_files() {
+    let released = Released::new();
+    let data = released.data(3);
+    for name in ["snapshot", "index"] {
+        fs::rename(data.0.join(name), data.0.join("aside")).unwrap();
+        let error = released.open(&data).unwrap_err().to_string();
+        assert!(error.contains("cairn backup restore"), "{error}");
+        fs::rename(data.0.join("aside"), data.0.join(name)).unwrap();
+    }
+    assert_same_state(&released.open(&data).unwrap(), &released.open(&released.data(0)).unwrap());
+}
+
+#[test]
+fn a_store_with_a_damaged_block_keeps_its_state() {
+    let released = Released::new();
+    let (all, data) = (released.data(0), released.data(0));
+    let whole = released.open(&all).unwrap();
+    let span = whole.blocks.log().span(Height(2)).unwrap();
+    let path = segments::segment_path(&data.0.join("blocks"), span.segment);
+    let file = fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(b"damage", u64::from(span.sector) * SECTOR as u64 + 100).unwrap();
+    let store = released.open(&data).unwrap();
+    assert_eq!((store.tip(), store.damaged()), (whole.tip(), vec![Height(2)]));
+    store.repair(&whole.block(Height(2)).unwrap().unwrap()).unwrap();
+    assert_same_state(&store, &whole);
+}
+
+#[test]
+fn pruned_blocks_complete_the_lists_of_a_converted_store() {
+    let released = Released::new();
+    let (all, data) = (released.data(0), released.data(3));
+    let (whole, store) = (released.open(&all).unwrap(), released.open(&data).unwrap());
+    let rows =
+        (1..).map(|it| whole.rows(Height(it)).unwrap()).find(|it| !it.spent.is_empty()).unwrap();
+    let (spent, spender) = rows.spent[0];
+    let owner = whole.output_rows(&[spent]).unwrap()[0].as_ref().unwrap().owners[0];
+    assert!(matches!(store.outputs_of(&owner, Spent::Yes, 99), Err(StoreError::Pruned { .. })));
+    while let Some(height) = store.unindexed() {
+        store.index_pruned(&whole.block(height).unwrap().unwrap()).unwrap();
+    }
+    store.stop();
+    drop(store);
+    let store = released.open(&data).unwrap();
+    let all = |it: &Embedded| it.outputs_of(&owner, Spent::Either, 999).unwrap();
+    assert_eq!((all(&store), store.rows(rows.height).unwrap()), (all(&whole), rows));
+    let view = store.view(&Reads { transactions: vec![], outputs: vec![spent] }).unwrap();
+    assert_eq!(view.outputs[&spent], OutputState::Spent(spender));
+    assert!(matches!(store.locate(&spender).unwrap(), Some(Located::Committed(_))));
+}
+
+#[test]
+fn the_blocks_of_an_earlier_version_are_packed_behind_the_start() {
+    let released = Released::new();
+    let data = released.data(0);
+    let store = released.open(&data).unwrap();
+    let blocks = |it: &Embedded| {
+        Vec::from_iter((1..=it.tip().0.height.0).map(|at| it.block_to_index(Height(at)).unwrap()))
+    };
+    let (before, bytes) = (blocks(&store), store.block_bytes());
+    store.scrub.pack_plain_blocks();
+    assert!(store.block_bytes() < bytes * 9 / 10, "{} of {bytes}", store.block_bytes());
+    drop(store);
+    assert_eq!(blocks(&released.open(&data).unwrap()), before);
+}
