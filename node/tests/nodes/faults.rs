@@ -106,7 +106,10 @@ impl World {
         let (name, mut what) = (node.name.clone(), node.name.clone());
         let mut others: Vec<_> = names.iter().filter(|other| **other != name).cloned().collect();
         match fault {
-            Fault::Crash => node.kill(),
+            Fault::Crash => {
+                node.kill();
+                what.extend(node.damage_index().map(|it| format!(", with damage in {it}")));
+            }
             Fault::Pause => _ = node.signal(Signal::STOP),
             Fault::Stop => _ = node.signal(Signal::TERM),
             Fault::TornWrite => {

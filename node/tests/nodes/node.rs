@@ -96,6 +96,25 @@ impl Node {
         self.config().contains_key("retention")
     }
 
+    /// Changes a byte in a file that the blocks can rebuild, and returns its name. What is in the files selects both.
+    pub(crate) fn damage_index(&self) -> Option<String> {
+        if self.prunes() || self.data().join("blocks/pruned").exists() {
+            return None;
+        }
+        let mut paths = Vec::from_iter(
+            fs::read_dir(self.data().join("index")).ok()?.map(|it| it.unwrap().path()),
+        );
+        paths.sort();
+        paths.push(self.data().join("blocks/places"));
+        let number = fs::metadata(self.data().join("index/rows")).ok()?.len() as usize;
+        let path = &paths[number % paths.len()];
+        let mut bytes = fs::read(path).ok()?;
+        let at = (number / 2).checked_rem(bytes.len())?;
+        bytes[at] ^= 0x55;
+        fs::write(path, bytes).unwrap();
+        Some(path.file_name()?.display().to_string())
+    }
+
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.directory.join("node.log")).unwrap_or_default()
     }
@@ -115,7 +134,7 @@ impl Node {
                 .unwrap();
             let mut command = cairn(&self.name);
             command.args(["node", "--config", "cairn.toml"]).current_dir(&self.directory);
-            command.envs(bug.map(|it| (planted::VARIABLE, it)));
+            command.env(cairn_store::SMALL_INDEX, "1").envs(bug.map(|it| (planted::VARIABLE, it)));
             self.child =
                 Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
         }

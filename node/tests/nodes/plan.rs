@@ -33,6 +33,7 @@ pub(crate) enum Feature {
 /// What goes wrong for a while. The faults of a round overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
+    /// SIGKILL, and a changed byte in the index if the blocks can rebuild it.
     Crash,
     /// SIGTERM.
     Stop,

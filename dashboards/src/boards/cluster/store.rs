@@ -24,9 +24,9 @@ pub(super) fn row() -> Row {
                 .query(VALIDATOR, "max by (cairndb_io_validator) (1 - cairn_data_free_bytes{@} / cairn_data_size_bytes{@})"),
             Panel::lines("Search behind", Unit::Exact, "Blocks that are not in the search index yet. The index catches up after high load. If the number only grows, the validator has too little CPU.")
                 .query(VALIDATOR, "clamp_min(max by (cairndb_io_validator) (cairn_height{@} - cairn_search_height{@} unless cairn_search_off{@} == 1), 0)"),
-            Panel::lines("Snapshot duration", Unit::Seconds, "Time to write a snapshot of the state. It grows with the state. Snapshots are written in the background and slow votes down only on a busy disk.")
-                .add(Query::new("median", quantile("0.5", "cairn_snapshot_seconds")).may_be_empty("only when a snapshot was written"))
-                .add(Query::new("p99", quantile("0.99", "cairn_snapshot_seconds")).may_be_empty("only when a snapshot was written")),
+            Panel::lines("Index flushes", Unit::Seconds, "Time to write the new rows of the index, which has the state. It happens in the background, and slows votes down only on a slow disk.")
+                .add(Query::new("median", quantile("0.5", "cairn_snapshot_seconds")).may_be_empty("only when the index was flushed"))
+                .add(Query::new("p99", quantile("0.99", "cairn_snapshot_seconds")).may_be_empty("only when the index was flushed")),
             Panel::states("Store reachable", &[(0, "unreachable", "red"), (1, "reachable", "green")], "Whether the store of each validator responds. A store on the validator's own disk always does. While TiKV does not respond, no blocks are decided and clients get 503 STORE_UNAVAILABLE.")
                 .query(VALIDATOR, by_validator("cairn_store_reachable")),
             Panel::lines("Repaired", Unit::Count, "Damaged blocks that a validator replaced by those of a peer, damaged files that it made again, and how often it fetched its copy of the ordered log again. Any value above 0: its disk loses or damages data, or older data was restored.")

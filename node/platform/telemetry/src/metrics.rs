@@ -160,7 +160,7 @@ cairn_metrics::metrics! {
         "cairn_fsync_seconds", "seconds",
         &[("class", Values::Of(&["journal", "blocks", "raft"]))], LATENCY_SECONDS
     );
-    /// Time to write a snapshot of the state.
+    /// Time to flush the index, which has the state.
     snapshot: Histogram = histogram("cairn_snapshot_seconds", "seconds", LATENCY_SECONDS);
     /// Size of the data directory.
     data_bytes: Gauge = gauge("cairn_data_bytes", "bytes");

@@ -43,6 +43,7 @@ use cairn_base::{files::open_uncached, pace::Pace};
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
+pub use self::indexer::SMALL_INDEX;
 use self::{cache::UnspentCache, manifest::Manifest, memtable::Memtable, run::Run};
 pub(crate) use self::{
     draft::Draft,

@@ -53,6 +53,7 @@ pub use copied::with_changes;
 pub use error::StoreError;
 pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
+pub use index::SMALL_INDEX;
 pub use lookup::{AssetRange, Located, Spent, Stretch};
 pub use past::add_past;
 pub use rows::{Committed, Created, Rows};

@@ -22,9 +22,8 @@ use super::*;
 use crate::{Filter, PageToken, Path, Search, SearchError};
 use cairn_store::testing::{Federation, key};
 use cairn_store::{
-    DamagedBlocks, Maintenance, Store,
-    embedded::{Embedded, IdRange},
-    memory::MemoryStore,
+    DamagedBlocks, Maintenance, Snapshots, Store, embedded::Embedded, memory::MemoryStore,
+    snapshot_parts,
 };
 
 /// A request of a client.
@@ -724,10 +723,8 @@ fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
     eventually("the empty ledger is searchable", || search.height().is_ok());
 
     let block = |height| source.block(Height(height)).unwrap().unwrap();
-    let chunk = |partition| {
-        Vec::from_iter(source.chunk(Height(3), IdRange::of_partition(partition)).unwrap())
-    };
-    joined.install(&block(3), source.tip().0.state_root, (0..=u8::MAX).map(chunk)).unwrap();
+    let mut parts = snapshot_parts(&*source, Height(3)).map(Result::unwrap);
+    joined.install(&block(3), source.tip().0.state_root, &mut parts).unwrap();
     eventually("searches fail", || search.height().is_err());
     (1..3).for_each(|height| joined.repair(&block(height)).unwrap());
     eventually("the query index is whole", || {

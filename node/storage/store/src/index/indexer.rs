@@ -43,6 +43,9 @@ pub(crate) trait StoredBlocks: Send + Sync {
     fn index_is_saved(&self, _height: Height, _block: BlockId) {}
 }
 
+/// With this variable, a program that is built for tests flushes its index every few blocks.
+pub const SMALL_INDEX: &str = "CAIRN_SMALL_INDEX";
+
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -56,7 +59,9 @@ pub(crate) struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { flush_weight: 256 * 1024, weight_max: 640 * 1024, chunk_bytes: BLOCK_BYTES_MAX }
+        let is_small = cfg!(feature = "testing") && std::env::var_os(SMALL_INDEX).is_some();
+        let flush_weight = if is_small { 200 } else { 256 * 1024 };
+        Self { flush_weight, weight_max: flush_weight * 5 / 2, chunk_bytes: BLOCK_BYTES_MAX }
     }
 }
 

@@ -14,6 +14,7 @@ impl Released {
     fn new() -> Self {
         let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/89aec61a.tar.gz");
         let (scratch, mut tar) = (Scratch::in_memory(), std::process::Command::new("tar"));
+        fs::create_dir_all(&scratch.0).unwrap();
         tar.args(["-xzf", archive, "genesis.json", "d/validator-0", "d/validator-3"]);
         assert!(tar.current_dir(&scratch.0).status().unwrap().success());
         let genesis = fs::read_to_string(scratch.0.join("genesis.json")).unwrap();
