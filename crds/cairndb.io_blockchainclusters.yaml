@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: cee9cf0dd2b3bf3bb14ff7c6760f188a
+    cairndb.io/schema-hash: e1d9c2c8d56c037e9cdcde69c1dc4608
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1707,9 +1707,9 @@ spec:
                     type: object
                   restore:
                     description: >-
-                      A backup from which each replica fills an empty volume. Without it, a replica
-                      that starts after the validators have pruned gets no history, and does not become
-                      ready. None by default.
+                      A backup from which each replica fills an empty volume. Without it or
+                      retention, a replica that starts after the validators have pruned gets no history, and
+                      does not become ready. None by default.
                     properties:
                       from:
                         description: The bucket with the backup. A port other than 443 has to be in egressPorts.
@@ -1781,6 +1781,127 @@ spec:
                     x-kubernetes-validations:
                     - message: "observers restore only from a bucket: set from.url"
                       rule: has(self.from.url)
+                  retention:
+                    description: "Lets the observers drop old blocks, and read them from the backup. It needs history: Backup. They keep all blocks by default."
+                    properties:
+                      age:
+                        description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+                        maxLength: 8
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a period is a number with m, h or d, for example "36h" or "30d"
+                          rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                      backup:
+                        description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                        properties:
+                          caConfigMap:
+                            description: >-
+                              The certificate authority of the server or the proxy, which is trusted beside
+                              the public ones. None by default.
+                            properties:
+                              key:
+                                default: ca.crt
+                                description: The key with the certificates. ca.crt by default.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                                  rule: self.matches('^[-._a-zA-Z0-9]+$')
+                              name:
+                                description: The name of the ConfigMap.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - name
+                            type: object
+                          claimName:
+                            description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          credentialsSecret:
+                            description: "A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL, GOOGLE_SERVICE_ACCOUNT_KEY, AZURE_STORAGE_ACCOUNT_KEY and so on. The credentials of the pod or node by default."
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                          url:
+                            description: "A bucket and a prefix: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX."
+                            maxLength: 512
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                a url is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the
+                                address of another S3 server is AWS_ENDPOINT_URL in credentialsSecret
+                              rule: self.matches('^(s3|gs|az)://[^/ $]+(/[^ $]*)?$')
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set either url or claimName
+                          rule: has(self.url) != has(self.claimName)
+                      egressPorts:
+                        description: >-
+                          TCP ports of the bucket and of the source of its credentials, which the
+                          NetworkPolicy opens in addition to 443. None by default.
+                        items:
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-type: set
+                      except:
+                        description: >-
+                          Names of validators that keep all blocks and their indexes. Not for observers.
+                          None by default.
+                        items:
+                          maxLength: 20
+                          type: string
+                        maxItems: 31
+                        type: array
+                        x-kubernetes-list-type: set
+                      history:
+                        description: Where a node finds the blocks that it has dropped.
+                        enum:
+                        - None
+                        - Backup
+                        type: string
+                      serviceAccountName:
+                        description: >-
+                          The ServiceAccount of the pods that read the bucket, for the workload identity
+                          of a cloud. A restore and a memberKeySigner in these pods then use it too. Their
+                          own by default.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      size:
+                        description: >-
+                          The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
+                          by default.
+                        maxLength: 8
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a size is a number with Mi, Gi or Ti, for example "20Gi"
+                          rule: self.matches('^[1-9][0-9]{0,5}[MGT]i$')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set age, size, or both of them
+                      rule: has(self.age) || has(self.size)
+                    - message: "history: Backup needs a bucket that all pods can read: set backup.url"
+                      rule: "!has(self.history) || self.history != 'Backup' || (has(self.backup) && has(self.backup.url))"
+                    - message: "backup, serviceAccountName and egressPorts have no effect without history: Backup"
+                      rule: >-
+                        (has(self.history) && self.history == 'Backup') || !(has(self.backup) ||
+                        has(self.serviceAccountName) || has(self.egressPorts))
                   service:
                     default:
                       type: ClusterIP
@@ -2532,6 +2653,8 @@ spec:
                   rule: has(self.keySecret)
                 - message: "sinks.postgres.resolve submits transactions: set forwardWrites to true"
                   rule: "!has(self.sinks) || self.forwardWrites || !has(self.sinks.postgres) || !self.sinks.postgres.resolve"
+                - message: "the retention of observers needs history: Backup, and takes no except"
+                  rule: "!has(self.retention) || (has(self.retention.history) && self.retention.history == 'Backup' && !has(self.retention.except))"
               order:
                 default:
                   type: Raft
@@ -2700,10 +2823,7 @@ spec:
                 maxLength: 64
                 type: string
               retention:
-                description: >-
-                  Lets the validators drop old blocks that a verified LedgerBackup has, or enough
-                  validators that keep all. They then keep no search index and no index of
-                  accounts; observers keep everything. See docs/guides/pruning.md. None by default.
+                description: "Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep all. Without history: Backup they then keep no search index and no index of accounts. It does not apply to observers. See docs/guides/pruning.md. None by default."
                 properties:
                   age:
                     description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
@@ -2712,14 +2832,98 @@ spec:
                     x-kubernetes-validations:
                     - message: a period is a number with m, h or d, for example "36h" or "30d"
                       rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
+                  backup:
+                    description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                    properties:
+                      caConfigMap:
+                        description: >-
+                          The certificate authority of the server or the proxy, which is trusted beside
+                          the public ones. None by default.
+                        properties:
+                          key:
+                            default: ca.crt
+                            description: The key with the certificates. ca.crt by default.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the ConfigMap.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - name
+                        type: object
+                      claimName:
+                        description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      credentialsSecret:
+                        description: "A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL, GOOGLE_SERVICE_ACCOUNT_KEY, AZURE_STORAGE_ACCOUNT_KEY and so on. The credentials of the pod or node by default."
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      url:
+                        description: "A bucket and a prefix: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX."
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            a url is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the
+                            address of another S3 server is AWS_ENDPOINT_URL in credentialsSecret
+                          rule: self.matches('^(s3|gs|az)://[^/ $]+(/[^ $]*)?$')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set either url or claimName
+                      rule: has(self.url) != has(self.claimName)
+                  egressPorts:
+                    description: >-
+                      TCP ports of the bucket and of the source of its credentials, which the
+                      NetworkPolicy opens in addition to 443. None by default.
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
                   except:
-                    description: Names of validators that keep all blocks and their indexes. None by default.
+                    description: >-
+                      Names of validators that keep all blocks and their indexes. Not for observers.
+                      None by default.
                     items:
                       maxLength: 20
                       type: string
                     maxItems: 31
                     type: array
                     x-kubernetes-list-type: set
+                  history:
+                    description: Where a node finds the blocks that it has dropped.
+                    enum:
+                    - None
+                    - Backup
+                    type: string
+                  serviceAccountName:
+                    description: >-
+                      The ServiceAccount of the pods that read the bucket, for the workload identity
+                      of a cloud. A restore and a memberKeySigner in these pods then use it too. Their
+                      own by default.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   size:
                     description: >-
                       The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
@@ -2733,6 +2937,12 @@ spec:
                 x-kubernetes-validations:
                 - message: set age, size, or both of them
                   rule: has(self.age) || has(self.size)
+                - message: "history: Backup needs a bucket that all pods can read: set backup.url"
+                  rule: "!has(self.history) || self.history != 'Backup' || (has(self.backup) && has(self.backup.url))"
+                - message: "backup, serviceAccountName and egressPorts have no effect without history: Backup"
+                  rule: >-
+                    (has(self.history) && self.history == 'Backup') || !(has(self.backup) ||
+                    has(self.serviceAccountName) || has(self.egressPorts))
               storage:
                 default:
                   data:
