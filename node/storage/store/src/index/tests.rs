@@ -161,6 +161,22 @@ fn a_flush_or_a_merge_counts_only_with_its_manifest() {
 }
 
 #[test]
+fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
+    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let index = Index::create(&home(&scratch)).unwrap();
+    for _ in 0..4 {
+        model.add(&index, (5, 5), 2);
+        index.flush().unwrap();
+    }
+    for run in &mut index.tables.write().runs {
+        Arc::get_mut(run).unwrap().name.bytes = 1 << 60;
+    }
+    index.flush_above(0).unwrap();
+    assert_eq!(index.runs_to_merge().len(), 4);
+    model.check(&index);
+}
+
+#[test]
 fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
     let (scratch, mut model) = (Scratch::in_memory(), Model::default());
     let index = Index::create(&home(&scratch)).unwrap();

@@ -160,16 +160,21 @@ impl Index {
         Ok(())
     }
 
-    /// Flushes and merges if the memtable has this weight. It is for an index that no [`super::Indexer`] has.
+    /// Flushes and merges if the memtable has this weight. It is for an index that is being built. Runs stay as they
+    /// are if the disk has no room for their merge.
     pub(crate) fn flush_above(&self, weight: usize) -> Result<(), StoreError> {
         if self.weight() < weight {
             return Ok(());
         }
         self.flush()?;
         loop {
-            match self.runs_to_merge() {
-                runs if runs.is_empty() => return Ok(()),
-                runs => self.merge(&runs, &|| true)?,
+            let runs = self.runs_to_merge();
+            if runs.is_empty() {
+                return Ok(());
+            }
+            match self.merge(&runs, &|| true) {
+                Err(StoreError::Full { .. }) => return Ok(()),
+                merged => merged?,
             }
         }
     }
