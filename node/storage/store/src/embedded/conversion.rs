@@ -4,7 +4,7 @@
 //! If all blocks are intact, those files are removed, and the index is rebuilt. Otherwise they are
 //! [converted](crate::index::conversion), and removed after that. A start after a crash repeats what is not done.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use cairn_ledger::ids::Height;
 
@@ -14,7 +14,7 @@ use super::{
     segments::{Span, places, pruned},
 };
 use crate::{
-    StoreError,
+    DamagedBlocks, StoreError,
     files::{corrupt, io_error, is_damage, remove_if_there, remove_tree},
     index::{
         Progress,
@@ -36,6 +36,12 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
             Err(error @ StoreError::Corrupt { .. }) if *pruned_to > Height(0) => {
                 return Err(home.irreplaceable(&error));
             }
+            // The earlier files may be all that tells of the lost blocks, and no peer would bring these back.
+            Err(error)
+                if opening.damaged == DamagedBlocks::Refuse && is_of_log(opening, &error) =>
+            {
+                return Err(error);
+            }
             Err(StoreError::Corrupt { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -51,6 +57,10 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
     }
 }
 
+fn is_of_log(opening: &Opening<'_>, error: &StoreError) -> bool {
+    matches!(error, StoreError::Corrupt { path, .. } if Path::new(path).starts_with(opening.blocks))
+}
+
 /// Removes all but the earlier index.
 pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreError> {
     remove_tree(&opening.home.path.with_file_name(SNAPSHOT))?;
@@ -58,24 +68,28 @@ pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreErr
 }
 
 fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
+    let path = opening.home.path.with_file_name(SNAPSHOT);
+    let saved = SavedState::read(&path, opening.genesis.chain());
+    // The state and the tree each know of committed blocks, also if the other is unusable.
+    if let Ok(saved) = &saved {
+        write_places(opening, saved)?;
+    }
     let tree = EmbeddedTree::open(&opening.home)?;
     *pruned_to = tree.pruned_to.max(*pruned_to);
     pruned::write(opening.blocks, *pruned_to)?;
-    let path = opening.home.path.with_file_name(SNAPSHOT);
-    let saved =
-        SavedState::read(&path, opening.genesis.chain()).map_err(|it| match is_damage(&it) {
-            true => corrupt(&path, 0, it.to_string()),
-            false => io_error("reading", &path)(it),
-        })?;
+    let unread =
+        Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
+    let height = saved.as_ref().map_or(tree.height, |it| it.height.max(tree.height));
+    let known = Progress { height, unread, ..Progress::default() };
+    let (log, _) = opening.open_log(&known, *pruned_to)?;
+    let saved = saved.map_err(|it| match is_damage(&it) {
+        true => corrupt(&path, 0, it.to_string()),
+        false => io_error("reading", &path)(it),
+    })?;
     let first = tree.height.min(saved.height);
     if first < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }
-    write_places(opening, &saved)?;
-    let unread =
-        Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
-    let known = Progress { height: tree.height.max(saved.height), unread, ..Progress::default() };
-    let (log, _) = opening.open_log(&known, *pruned_to)?;
     log.set_pruned(*pruned_to);
     if (1..=log.height().0).all(|height| log.read(Height(height)).is_ok()) {
         return Ok(());

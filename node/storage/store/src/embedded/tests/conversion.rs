@@ -95,6 +95,25 @@ fn a_pruned_store_that_cannot_be_converted_keeps_its_files() {
 }
 
 #[test]
+fn a_store_without_peers_that_has_lost_its_blocks_is_refused_and_keeps_its_files() {
+    let released = Released::new();
+    for has_state in [true, false] {
+        let data = released.data(0);
+        for path in files_below(&data.0.join("blocks")) {
+            fs::remove_file(path).unwrap();
+        }
+        if !has_state {
+            fs::remove_dir_all(data.0.join("snapshot")).unwrap();
+        }
+        for _ in 0..2 {
+            assert!(matches!(released.open(&data), Err(StoreError::Corrupt { .. })));
+            assert!(data.0.join("index/keyspaces").exists());
+            assert_eq!(data.0.join("snapshot").exists(), has_state);
+        }
+    }
+}
+
+#[test]
 fn a_store_with_a_damaged_block_keeps_its_state() {
     let released = Released::new();
     let (all, data) = (released.data(0), released.data(0));
