@@ -19,7 +19,6 @@ mod block_tree;
 mod certified;
 pub mod change;
 mod chunk;
-mod compact;
 mod copied;
 pub mod embedded;
 mod erased;
@@ -41,6 +40,7 @@ pub mod sorted;
 mod threads;
 pub mod tikv;
 mod traits;
+mod varint;
 
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

@@ -13,7 +13,7 @@ use cairn_ledger::{block::Block, ids::Height};
 use super::scrub::Scrub;
 use crate::{StoreError, erased::edited, files::sync_directory, packed_block};
 
-/// The most that is packed in a second while blocks are being committed.
+/// The most that is compacted in a second while blocks are being committed.
 const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
 
 impl Scrub {
@@ -51,7 +51,7 @@ impl Scrub {
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
         let (log, tip) = (self.blocks.log(), self.index.height());
-        // Packing would take their records for leftovers.
+        // Compaction would take their records for leftovers.
         if log.has_forgotten_blocks() {
             return Err(StoreError::Unreachable(
                 "it first fetches the blocks after a damaged one".to_owned(),
@@ -88,9 +88,9 @@ impl Scrub {
             if payloads.is_empty() && !usage.is_some_and(|it| log.has_leftovers(segment, it)) {
                 continue;
             }
-            let packed = log.pack(segment, usage.filter(|_| segment < open), &payloads);
+            let compacted = log.compact(segment, usage.filter(|_| segment < open), &payloads);
             self.blocks.uncache(|height| payloads.contains_key(&height));
-            packed?;
+            compacted?;
             drop((rewriting, payloads));
             if log.height() > before {
                 let due = usage.map_or(0, |it| it.bytes) as f64 / BYTES_PER_SECOND;

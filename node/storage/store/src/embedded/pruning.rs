@@ -40,14 +40,14 @@ impl Embedded {
         to
     }
 
-    /// Removes the segments without blocks, and packs those of which at most half is in use.
+    /// Removes the segments without blocks, and compacts those of which at most half is in use.
     fn remove_segments(&self) -> Result<(), StoreError> {
         let log = self.blocks.log();
         let (open, usage) = (log.last_segment(), log.usage()?);
         for (segment, usage) in usage.range(..open).filter(|(_, it)| it.bytes <= it.length / 2) {
             self.index.check_running()?;
             let _rewriting = self.blocks.rewriting();
-            match log.pack(*segment, Some(usage), &BTreeMap::new()) {
+            match log.compact(*segment, Some(usage), &BTreeMap::new()) {
                 // A later segment may be removed without a copy.
                 Ok(()) | Err(StoreError::Full { .. }) => {}
                 Err(error) => return Err(error),

@@ -15,7 +15,7 @@ use cairn_ledger::ids::Height;
 
 use super::{
     record::{Framing, Head, SECTOR, Sector},
-    segments::{Known, Span, is_packed, lengths, read_back, read_padded, segment_path},
+    segments::{Known, Span, is_compacted, lengths, read_back, read_padded, segment_path},
 };
 use crate::{
     StoreError,
@@ -129,7 +129,7 @@ impl Scan<'_> {
             let path = segment_path(self.directory, number);
             let file = File::open(&path).map_err(io_error("opening", &path))?;
             let first = read_padded(&file, 0, SECTOR).map_err(io_error("reading", &path))?;
-            if is_packed(lengths[number as usize]) || first.iter().any(|byte| *byte != 0) {
+            if is_compacted(lengths[number as usize]) || first.iter().any(|byte| *byte != 0) {
                 return Ok(Some(number));
             }
         }
@@ -157,8 +157,8 @@ impl Scan<'_> {
             read_padded(&file, at, length).map_err(io_error("reading", &path))
         };
         let length = file.metadata().map_err(io_error("looking at", &path))?.len();
-        // Erased transactions may be longer, so a packed segment may be larger than others.
-        let end = if is_packed(length) {
+        // Erased transactions may be longer, so a compacted segment may be larger than others.
+        let end = if is_compacted(length) {
             length - length % SECTOR as u64
         } else {
             self.segment_bytes.max(length)
@@ -245,7 +245,7 @@ impl Scan<'_> {
             }
         }
         let is_closed =
-            |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_packed(*it));
+            |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_compacted(*it));
         if let Some((height, last)) = last {
             match self.state_of_last(height, last)? {
                 Sector::Whole => {}

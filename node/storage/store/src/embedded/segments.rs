@@ -6,9 +6,9 @@
 //!
 //! Nothing is overwritten. A damaged block is written again at the end of the log, and the file
 //! [`places`] has its new position. Erasing and
-//! pruning replace or remove whole segments ([`packing`]).
+//! pruning replace or remove whole segments ([`compaction`]).
 
-mod packing;
+mod compaction;
 pub(super) mod places;
 pub(super) mod pruned;
 mod reading;
@@ -31,7 +31,7 @@ use cairn_ledger::{
 use parking_lot::{Mutex, RwLock};
 
 use self::places::Places;
-pub(super) use self::{packing::is_packed, reading::binary_form};
+pub(super) use self::{compaction::is_compacted, reading::binary_form};
 use super::{
     record::{Framing, Payload, SECTOR},
     scan::{Found, Scan},
@@ -150,7 +150,7 @@ impl Log {
         let framing = Framing::new(chain);
         let (mut places, recorded) = Places::open(directory);
         let mut spans = recorded.spans.clone();
-        packing::relocate(directory, &framing, &mut spans)?;
+        compaction::relocate(directory, &framing, &mut spans)?;
         known.committed = known.committed.max(recorded.committed);
         let absent_to = known.absent_to;
         let scan = Scan { directory, framing: &framing, segment_bytes };
@@ -165,7 +165,7 @@ impl Log {
             }
             None => {}
         }
-        remove_if_there(&directory.join(packing::DRAFT))?;
+        remove_if_there(&directory.join(compaction::DRAFT))?;
         for span in torn {
             let problem = Problem::TornBlock { sector: span.sector, sectors: span.sectors };
             findings.add(problem, segment_path(directory, span.segment), "");

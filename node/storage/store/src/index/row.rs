@@ -30,8 +30,8 @@ use super::{
 };
 use crate::{
     StoreError,
-    compact::{put, put_count, take, take_count, take_u32},
     files::corrupt,
+    varint::{put, put_count, take, take_count, take_u32},
 };
 
 const CREATE: u8 = 0;

@@ -31,8 +31,8 @@ use super::{
 };
 use crate::{
     StoreError,
-    compact::{put, take, take_u32},
     files::{corrupt, io_error},
+    varint::{put, take, take_u32},
 };
 
 const PAGE_BYTES: usize = 1024;

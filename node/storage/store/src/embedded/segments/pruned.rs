@@ -51,7 +51,7 @@ impl Log {
         self.pruned_to().next()..=self.height()
     }
 
-    /// Forgets the records up to a height. Their bytes stay until their segments are packed.
+    /// Forgets the records up to a height. Their bytes stay until their segments are compacted.
     pub(in crate::embedded) fn set_pruned(&self, to: Height) {
         let _names = self.names.write();
         let before = Height(self.pruned_to.swap(to.0, Ordering::SeqCst));

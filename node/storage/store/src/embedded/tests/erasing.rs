@@ -61,9 +61,10 @@ fn a_single_validator_goes_on_after_a_crash_at_any_segment() {
     let (before, federation, blocks) = stored_secrets(1);
     let after = Scratch::copy_of(&before.0);
     erase_all(&open(&after.0, &federation).unwrap()).unwrap();
-    for packed in files(&after.0.join("blocks")).into_iter().filter(|it| !it.ends_with("places")) {
-        let old = before.0.join("blocks").join(packed.file_name().unwrap());
-        fs::copy(&packed, old).unwrap();
+    for compacted in files(&after.0.join("blocks")).into_iter().filter(|it| !it.ends_with("places"))
+    {
+        let old = before.0.join("blocks").join(compacted.file_name().unwrap());
+        fs::copy(&compacted, old).unwrap();
         for has_index in [true, false] {
             let (crashed, mut blocks) = (Scratch::copy_of(&before.0), blocks.clone());
             fs::write(crashed.0.join("blocks/packing"), SECRET).unwrap();

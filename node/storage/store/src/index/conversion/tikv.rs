@@ -16,11 +16,11 @@ use fjall::Keyspace;
 use super::{Tree, complete};
 use crate::{
     StoreError,
-    compact::{take, take_u32},
     index::{
         Draft, Encoded, Home, Limits, Progress,
         row::{Output, take_reference},
     },
+    varint::{take, take_u32},
 };
 
 const LAYOUT: u8 = 3;

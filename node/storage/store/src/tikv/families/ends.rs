@@ -10,7 +10,7 @@ use cairn_ledger::{
     limits::{BLOCK_TRANSACTIONS_MAX, FRAME_BYTES_MAX},
 };
 
-use crate::compact::{put, put_count, take_count};
+use crate::varint::{put, put_count, take_count};
 
 pub(in super::super) const LETTER: u8 = b'e';
 

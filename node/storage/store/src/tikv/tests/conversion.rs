@@ -3,7 +3,7 @@
 use cairn_ledger::encoding::Writer;
 
 use super::*;
-use crate::{compact::put, sorted};
+use crate::{sorted, varint::put};
 
 /// Its rows for the rules and for refusals. The lists are not converted, but computed.
 fn earlier_rows(rows: &Rows, hash_key: &[u8; 32]) -> Vec<(Vec<u8>, Vec<u8>)> {

@@ -1,9 +1,9 @@
-//! Removes bytes from the block log. A segment is packed: the records in use, some of them changed,
+//! Removes bytes from the block log. A segment is compacted: the records in use, some of them changed,
 //! are copied into a new file, which one rename puts in its place. After a crash there is the old
 //! file or the new one, and no other file has to agree with it.
 //!
 //! ```text
-//! packed segment = records ‖ hash of their heights and places (16 bytes)
+//! compacted segment = records ‖ hash of their heights and places (16 bytes)
 //! ```
 //!
 //! So its length tells it from other segments, and the hash tells whether the recorded places
@@ -40,8 +40,8 @@ const PIECE_BYTES: usize = 1024 * 1024;
 /// The number of places that are read at a time. A commit waits for that.
 const SLICE_SPANS: usize = 64 * 1024;
 
-/// Whether a segment with this length is packed.
-pub(in crate::embedded) fn is_packed(length: u64) -> bool {
+/// Whether a segment with this length is compacted.
+pub(in crate::embedded) fn is_compacted(length: u64) -> bool {
     length % SECTOR as u64 == HASH_BYTES as u64
 }
 
@@ -100,7 +100,7 @@ impl Log {
             let tail = self.tail.lock();
             (tail.segment == segment).then(|| u64::from(tail.sector) * SECTOR as u64)
         };
-        if is_packed(usage.length) {
+        if is_compacted(usage.length) {
             return usage.bytes + HASH_BYTES as u64 != usage.length;
         }
         if usage.bytes != usage.end {
@@ -154,9 +154,9 @@ impl Log {
         }
     }
 
-    /// Packs a segment, with new payloads for some of its blocks. A segment without blocks is removed.
+    /// Compacts a segment, with new payloads for some of its blocks. A segment without blocks is removed.
     /// `usage` is used if the segment got no record since. The caller keeps repairs out.
-    pub(in crate::embedded) fn pack(
+    pub(in crate::embedded) fn compact(
         &self,
         segment: u32,
         usage: Option<&Usage>,
@@ -186,7 +186,7 @@ impl Log {
             Ok(())
         });
         remove_if_there(&draft)?;
-        replaced.map_err(io_error("packing", &path))?;
+        replaced.map_err(io_error("compacting", &path))?;
         sync_directory(&self.directory)
     }
 
@@ -247,21 +247,21 @@ fn hash_of(height: Height, span: &Span) -> u128 {
     xxh3_128(&span.encode(height))
 }
 
-/// Corrects the places in segments that were packed after these were recorded. A block that
+/// Corrects the places in segments that were compacted after these were recorded. A block that
 /// is not found there has no record.
 pub(super) fn relocate(
     directory: &Path,
     framing: &Framing,
     spans: &mut [Span],
 ) -> Result<(), StoreError> {
-    let packed = (0..).zip(lengths(directory)?).filter(|(_, length)| is_packed(*length));
-    let mut packed: BTreeMap<u32, (u64, u128)> =
-        packed.map(|(segment, length)| (segment, (length - HASH_BYTES as u64, 0))).collect();
+    let compacted = (0..).zip(lengths(directory)?).filter(|(_, length)| is_compacted(*length));
+    let mut compacted: BTreeMap<u32, (u64, u128)> =
+        compacted.map(|(segment, length)| (segment, (length - HASH_BYTES as u64, 0))).collect();
     for (height, span) in (1..).map(Height).zip(&*spans).filter(|(_, span)| span.sectors > 0) {
-        packed.entry(span.segment).and_modify(|(_, hash)| *hash ^= hash_of(height, span));
+        compacted.entry(span.segment).and_modify(|(_, hash)| *hash ^= hash_of(height, span));
     }
     let mut found = BTreeMap::new();
-    for (&segment, &(end, hash)) in &packed {
+    for (&segment, &(end, hash)) in &compacted {
         let path = segment_path(directory, segment);
         if hash != 0 && !read_back(&path, end, HASH_BYTES).is_ok_and(|it| it == hash.to_be_bytes())
         {
@@ -271,7 +271,7 @@ pub(super) fn relocate(
     }
     for (height, span) in (1..).map(Height).zip(spans) {
         let nowhere = Span { sector: 0, sectors: 0, ..*span };
-        if span.sectors == 0 && packed.contains_key(&span.segment) {
+        if span.sectors == 0 && compacted.contains_key(&span.segment) {
             *span = nowhere;
         } else if let Some(records) = found.get(&span.segment) {
             *span = records.get(&height).copied().unwrap_or(nowhere);
