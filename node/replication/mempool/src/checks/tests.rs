@@ -112,3 +112,16 @@ fn suspects_are_verified_apart_and_all_verdicts_are_those_of_a_block() {
         assert_eq!(format!("{checked:?}"), format!("{:?}", candidates(&bodies[at].1, |_| None)));
     }
 }
+
+#[test]
+fn a_full_batch_of_a_peer_is_finished_before_the_request_behind_it() {
+    let valid = create(&key(1), "a", &[(&[key(1).public()], 1)]).bytes;
+    let (sender, finished) = mpsc::channel();
+    let works = [BATCH_TRANSACTIONS_MAX, 1].map(|count| {
+        let sender = sender.clone();
+        let finish: Finish = Box::new(move |verdicts, _| sender.send(verdicts.len()).unwrap());
+        Work { texts: vec![Arc::clone(&valid); count], is_suspect: false, finish }
+    });
+    assert_eq!(work::check(works.into()), 2);
+    assert_eq!(finished.try_iter().collect::<Vec<_>>(), [BATCH_TRANSACTIONS_MAX, 1]);
+}

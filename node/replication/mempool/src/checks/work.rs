@@ -56,13 +56,20 @@ impl From<Verdict> for Candidate {
     }
 }
 
-/// Checks and finishes all work. Returns the number of batches in which it was verified.
-pub(super) fn check(works: Vec<Work>) -> usize {
-    let (alone, together): (Vec<_>, Vec<_>) =
-        works.into_iter().map(ParsedWork::of).partition(|work| work.is_alone);
-    let batches = alone.len() + usize::from(!together.is_empty());
-    verify(together);
-    alone.into_iter().for_each(|work| verify(vec![work]));
+/// Checks and finishes all work in its order, with that of suspects last. So the batches of peers never wait
+/// for the answers to clients, which read the store. Returns the number of batches in which it was verified.
+pub(super) fn check(mut works: Vec<Work>) -> usize {
+    works.sort_by_key(|work| work.is_suspect);
+    let (mut works, mut batches) = (works.into_iter().map(ParsedWork::of).peekable(), 0);
+    while let Some(first) = works.next() {
+        let is_alone = first.is_alone;
+        let mut batch = vec![first];
+        while !is_alone && let Some(next) = works.next_if(|work| !work.is_alone) {
+            batch.push(next);
+        }
+        verify(batch);
+        batches += 1;
+    }
     batches
 }
 
