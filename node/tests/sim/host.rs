@@ -65,10 +65,10 @@ impl SimulatedHost {
     fn check_body_is_durable(&self, signed: &OwnSignature) {
         let is_prevote = self.has_direct_path && signed.kind == SignKind::Prevote;
         let body = signed.value.filter(|_| is_prevote).and_then(|block| self.bodies.get(&block));
-        if let Some(end) =
-            body.iter().flatten().next_back().and_then(|bytes| bytes.last_chunk::<64>())
-        {
-            assert!(self.disk.holds_durably(end), "{signed:?} left before the body was synced");
+        if let Some(last) = body.iter().flatten().next_back() {
+            let mut packed = Vec::new();
+            cairn_packed::pack(last, &mut packed);
+            assert!(self.disk.holds_durably(&packed), "{signed:?} left before the body was synced");
         }
     }
 
