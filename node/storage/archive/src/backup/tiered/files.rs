@@ -20,6 +20,7 @@ use super::{BackupAccess, BackupEvent};
 use crate::{
     Error,
     backup::{
+        findings::Findings,
         manifest::{BlocksFile, Manifest},
         manifest_file::ManifestFile,
         place::Place,
@@ -261,9 +262,16 @@ impl Files {
             Some(read) => return read.map(Some),
         }
         let manifest = ManifestFile::read(&place)?.existing()?;
-        let listed = manifest.file_with(height).cloned();
-        self.state.lock().manifest = Some(manifest);
-        listed.map(|file| self.read(&place, &file)).transpose()
+        self.state.lock().manifest = Some(manifest.clone());
+        let Some(file) = manifest.file_with(height) else { return Ok(None) };
+        let read = self.read(&place, file);
+        if matches!(read, Err(Error::Damaged { .. })) && !manifest.damaged.contains(&file.name) {
+            // The record makes the next backup repair the file, and other nodes keep its blocks.
+            // Ignore errors: the place may be read-only, and a verification finds this damage too.
+            let findings = Findings { place: &place, read: &manifest };
+            let _ = findings.record(|it| it.mark_damaged(&file.name));
+        }
+        read.map(Some)
     }
 
     fn read(&self, place: &Place, file: &BlocksFile) -> Result<CachedFile, Error> {

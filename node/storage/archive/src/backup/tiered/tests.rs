@@ -259,6 +259,27 @@ fn a_changed_block_is_not_served_until_its_file_is_repaired() {
 }
 
 #[test]
+fn the_next_backup_repairs_a_file_that_a_read_has_found_damaged() {
+    let mut world = World::new();
+    world.create("Ann Lee");
+    let name = world.back_up().files[0].name.clone();
+    let (store, path) = (world.filled(0), world.backup().join(&name));
+    world.prune();
+    // The size stays, so only a reader of the file notices the wrong checksum.
+    let mut bytes = fs::read(&path).unwrap();
+    let checksum = bytes.len() - 8;
+    bytes[checksum] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    fails(&store, 1, "its file is damaged");
+    let place = backup::Place::open(&world.backup(), |_, _| {}).unwrap();
+    let manifest = backup::list(&place).unwrap().manifest;
+    assert!(manifest.damaged.contains(&name));
+    assert_eq!(manifest.certified, 0, "no node may rely on it for pruning");
+    assert!(world.back_up().damaged.is_empty());
+    assert!(has_text(&store, 1, "Ann Lee"));
+}
+
+#[test]
 fn a_backup_that_is_away_fails_only_the_reads_of_dropped_blocks() {
     let mut world = World::new();
     world.create("Ann Lee");
