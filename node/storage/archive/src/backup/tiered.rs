@@ -19,8 +19,13 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_history::History;
-use cairn_ledger::{block::Block, digest, genesis::Genesis, ids::Height};
-use cairn_store::{Store, StoreError};
+use cairn_ledger::{
+    block::{Block, Place},
+    digest,
+    genesis::Genesis,
+    ids::Height,
+};
+use cairn_store::{Located, Store, StoreError};
 
 use self::{
     erasures::{KnownErasures, may_hide_erasure},
@@ -139,13 +144,29 @@ impl TieredStore {
         self.counted(height, self.erased(height))
     }
 
-    /// The same, or else the node's own copy of a block that changed the federation.
+    /// The same, or else the node's own copy. That is served only if all erasures are known.
     fn dropped_block_or_copy(&self, height: Height) -> Result<Arc<Block>, StoreError> {
         self.dropped_block(height).or_else(|error| {
-            let mut copy = (self.history)().and_then(|it| it.copy(height)).ok_or(error)?;
+            let mut copy =
+                self.own_copy(height).filter(|_| self.catch_up().is_ok()).ok_or(error)?;
             self.erasures.with(|known| known.set.apply(Arc::make_mut(&mut copy)));
             Ok(copy)
         })
+    }
+
+    /// The copy of a block that changed the federation. It lacks the erasures of blocks that the node has skipped.
+    fn own_copy(&self, height: Height) -> Option<Arc<Block>> {
+        (self.history)()?.copy(height)
+    }
+
+    /// The open election at a place, from the node's own copy, so that a vote in it does not wait for the backup.
+    fn open_election(&self, place: Place) -> Option<Arc<[u8]>> {
+        let (history, wanted) = ((self.history)()?, Some(Located::Committed(place)));
+        let is_there = |id| self.store.locate(&id).is_ok_and(|found| found == wanted);
+        let is_open = history.tip().record().elections().iter().any(|it| is_there(it.id));
+        let mut copy = is_open.then(|| history.copy(place.height)).flatten()?;
+        self.erasures.with(|known| known.set.apply(Arc::make_mut(&mut copy)));
+        copy.body.get(place.index as usize).cloned()
     }
 
     fn counted(

@@ -69,7 +69,8 @@ impl StoreReader for TieredStore {
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         match self.store.header(height) {
             Err(StoreError::Pruned { .. }) => {
-                Ok(Some(self.dropped_block_or_copy(height)?.header.clone()))
+                let block = self.own_copy(height).map_or_else(|| self.dropped_block(height), Ok)?;
+                Ok(Some(block.header.clone()))
             }
             read => read,
         }
@@ -77,10 +78,10 @@ impl StoreReader for TieredStore {
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
         match self.store.transaction(place) {
-            Err(StoreError::Pruned { .. }) => {
-                let block = self.dropped_block_or_copy(place.height)?;
-                Ok(block.body.get(place.index as usize).cloned())
-            }
+            Err(StoreError::Pruned { .. }) => match self.dropped_block_or_copy(place.height) {
+                Ok(block) => Ok(block.body.get(place.index as usize).cloned()),
+                Err(error) => self.open_election(place).map(Some).ok_or(error),
+            },
             read => read,
         }
     }

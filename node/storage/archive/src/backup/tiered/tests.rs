@@ -27,6 +27,7 @@ use crate::{
 struct World {
     federation: Federation,
     store: Arc<MemoryStore>,
+    history: Arc<History>,
     /// All blocks, as they were decided.
     blocks: Vec<Arc<Block>>,
     scratch: Scratch,
@@ -58,7 +59,8 @@ impl World {
         let (federation, scratch) = (Federation::newest(1), Scratch::in_memory());
         fs::create_dir_all(&scratch.0).unwrap();
         let store = Arc::new(MemoryStore::new(&federation.genesis));
-        Self { federation, store, blocks: Vec::new(), scratch, downloads: Arc::default() }
+        let history = Arc::new(History::read(&*store, &federation.genesis, &scratch.0).unwrap());
+        Self { federation, store, history, blocks: Vec::new(), scratch, downloads: Arc::default() }
     }
 
     fn commit(&mut self, bytes: &[u8]) {
@@ -112,7 +114,7 @@ impl World {
     }
 
     fn open(&self, cache_bytes: usize) -> TieredStore {
-        let history = Arc::new(History::founded(&self.federation.genesis));
+        let history = Arc::clone(&self.history);
         let downloads = Arc::clone(&self.downloads);
         TieredStore::new(TieredParts {
             store: Arc::<MemoryStore>::clone(&self.store),
@@ -194,6 +196,27 @@ fn erased_data_never_comes_back_from_the_backup() {
     while store.fill().unwrap() {}
     assert!(!has_text(&store, 1, "Ann Lee"));
     assert_eq!(store.incomplete_because(), None);
+}
+
+#[test]
+fn the_own_copy_of_a_block_is_served_only_when_all_erasures_are_known() {
+    let mut world = World::new();
+    let ann = world.create("Ann Lee");
+    let copies = world.scratch.0.join("federation");
+    fs::create_dir(&copies).unwrap();
+    fs::write(copies.join("1"), world.blocks[0].encode(1)).unwrap();
+    world.back_up();
+    world.erase(ann);
+    world.prune();
+    let store = world.open(0);
+    fails(&store, 1, "first searches all blocks for erasures");
+    assert!(store.transaction(Place { height: Height(1), index: 0 }).is_err());
+    assert_eq!(store.header(Height(1)).unwrap().as_ref(), Some(&world.blocks[0].header));
+
+    world.back_up();
+    assert_eq!(world.filled(0).prunable_to(Height(4)), Height(4));
+    fs::remove_dir_all(world.backup()).unwrap();
+    assert!(!has_text(&world.open(0), 1, "Ann Lee"));
 }
 
 #[test]
