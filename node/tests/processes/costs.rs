@@ -78,8 +78,8 @@ fn a_block_is_synced_three_times_and_written_twice() {
     // Each byte is written once to the log and once to the block store; the rest is votes, indexes
     // and partial pages.
     let times = (written_then - written) as f64 / sent as f64;
-    // The measured value is 2.52; the limits are a tenth around it.
-    assert!((2.3..2.8).contains(&times), "each byte was written {times:.2} times");
+    // The measured value is 1.96; the limits are a tenth around it.
+    assert!((1.75..2.15).contains(&times), "each byte was written {times:.2} times");
     assert!(node.stop().success());
 }
 

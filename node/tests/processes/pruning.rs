@@ -37,7 +37,6 @@ fn names_who_has_the_history(node: &Node, id: &str, key: &str) {
         "v1/blocks/1",
         "v1/transactions/ID",
         "v1/transactions?asset_id=ID",
-        "v1/outputs?public_key=KEY",
         "v2/blocks/1",
         "v2/blocks?before=3",
         "v2/transactions/ID",
@@ -56,6 +55,10 @@ fn names_who_has_the_history(node: &Node, id: &str, key: &str) {
             "{path}: {status} {body}"
         );
     }
+    // The index keeps the outputs of pruned blocks.
+    let (status, outputs) =
+        node.asks(node.api, &format!("/api/v1/outputs?public_key={key}")).unwrap();
+    assert!(status == 200 && outputs.contains(id), "{status} {outputs}");
     assert_eq!(
         node.asks(node.api, &format!("/api/v2/transactions/{}", "7".repeat(64))).unwrap().0,
         404

@@ -253,6 +253,7 @@ impl Maintenance for Embedded {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
+        self.index.make_room()?;
         let is_stored = self.blocks.repair(block, || self.index.tip().0)?;
         if is_stored { self.index.add_earlier(block) } else { Ok(()) }
     }
@@ -262,6 +263,7 @@ impl Maintenance for Embedded {
     }
 
     fn index_pruned(&self, block: &Block) -> Result<(), StoreError> {
+        self.index.make_room()?;
         self.index.add_earlier(block)
     }
 

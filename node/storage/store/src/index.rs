@@ -44,7 +44,12 @@ use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
 pub use self::indexer::SMALL_INDEX;
-use self::{cache::UnspentCache, manifest::Manifest, memtable::Memtable, run::Run};
+use self::{
+    cache::{LongLists, UnspentCache},
+    manifest::Manifest,
+    memtable::Memtable,
+    run::Run,
+};
 pub(crate) use self::{
     draft::Draft,
     indexer::{Head, Indexer, Limits, StoredBlocks, read_from_index},
@@ -135,6 +140,7 @@ pub(crate) struct Index {
     tables: RwLock<Tables>,
     /// What is on the disk; `None` once the directory is replaced. It is locked before `tables`, while files are made.
     saved: Mutex<Option<Manifest>>,
+    long_lists: Mutex<LongLists>,
     is_damaged: AtomicBool,
 }
 
@@ -222,7 +228,8 @@ impl Index {
         };
         run::remove_others(&home.path, &manifest.runs);
         let (tables, saved) = (RwLock::new(tables), Mutex::new(Some(manifest)));
-        Ok(Self { home: home.clone(), salt, rows, tables, saved, is_damaged: false.into() })
+        let (long_lists, is_damaged) = Default::default();
+        Ok(Self { home: home.clone(), salt, rows, tables, saved, long_lists, is_damaged })
     }
 
     /// The last block whose rows it has.

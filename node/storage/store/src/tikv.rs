@@ -396,6 +396,7 @@ impl Maintenance for TikvStore {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
+        self.index.make_room()?;
         match self.absent().contains(&block.header.height) {
             true => self.add_earlier(block),
             false => self.scrub.repair(block),
@@ -407,6 +408,7 @@ impl Maintenance for TikvStore {
     }
 
     fn index_pruned(&self, block: &Block) -> Result<(), StoreError> {
+        self.index.make_room()?;
         self.index.add_earlier(block)
     }
 

@@ -81,8 +81,8 @@ fn neither_clients_nor_peers_starve_the_others() {
 
 /// A transaction that was changed after signing, and has the right id.
 fn forged() -> Arc<[u8]> {
-    let signed = create(&key(1), "before", &[(&[key(1).public()], 1)]);
-    let text = std::str::from_utf8(&signed.bytes).unwrap().replace("before", "after");
+    let signed = create(&key(1), "earlier", &[(&[key(1).public()], 1)]);
+    let text = std::str::from_utf8(&signed.bytes).unwrap().replace("earlier", "later");
     let parsed = parse(text.as_bytes().into(), Strictness::Strict);
     let Err(Refusal::IdMismatch { computed, .. }) = parsed else { panic!("the id has changed") };
     text.replace(&signed.id.to_string(), &computed.to_string()).into_bytes().into()

@@ -29,7 +29,7 @@ const MOVED: &str = "moved";
 /// Does nothing if the directory is of this version. Raises `pruned_to` if the earlier index knows of more pruned blocks.
 pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
     let home = &opening.home;
-    if is_earlier(home) {
+    if is_earlier(home) || !home.path.exists() && home.path.with_file_name(SNAPSHOT).exists() {
         tracing::info!(target: "cairn_node::store::embedded", "converts the store of an earlier version, which cannot open it afterwards");
         match guarded(home, || convert_files(opening, pruned_to)) {
             Ok(()) => {}

@@ -132,7 +132,7 @@ impl Replay<'_> {
                     Err(error) => return Err(error),
                 }
             }
-            index.flush_above(self.limits.weight_max)?;
+            index.flush_above(self.limits.replay_weight())?;
         }
         self.finish(index, state)
     }

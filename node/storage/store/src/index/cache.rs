@@ -1,5 +1,8 @@
-//! The rows of the outputs that were created last and are still unspent. A hit saves all reads of runs.
+//! What the index remembers of unspent outputs, in bounded memory.
 
+use std::collections::VecDeque;
+
+use cairn_ledger::ids::{Height, OutputReference, PublicKey};
 use hashbrown::HashTable;
 
 use super::entry::mix;
@@ -7,7 +10,8 @@ use super::entry::mix;
 /// The capacity of a table of 9 MB. The cache has two.
 const OUTPUTS_MAX: usize = if cfg!(test) { 3 } else { 400_000 };
 
-/// Maps keys of outputs to offsets of rows. When the young table is full, it replaces the old one.
+/// Maps the keys of the unspent outputs that were created last to their rows, which saves all reads of runs. When
+/// the young table is full, it replaces the old one.
 #[derive(Debug)]
 pub(super) struct UnspentCache {
     salt: u64,
@@ -42,6 +46,42 @@ impl UnspentCache {
             if let Ok(found) = table.find_entry(hash, |it| it.0 == key) {
                 found.remove();
             }
+        }
+    }
+}
+
+/// A list is remembered once a read has passed so many spent outputs.
+const SPENT_MIN: usize = if cfg!(test) { 2 } else { 500 };
+/// The limits of all remembered lists together, about 7 MB.
+const LISTS_MAX: usize = 1024;
+const LISTED_MAX: usize = 200_000;
+
+/// The unspent outputs of the owners with a long history, each as of a height. A read continues from there, and so
+/// does not pass the spent outputs again.
+#[derive(Debug, Default)]
+pub(super) struct LongLists(VecDeque<(PublicKey, Height, Vec<OutputReference>)>);
+
+impl LongLists {
+    pub(super) fn get(&self, owner: &PublicKey) -> Option<(Height, Vec<OutputReference>)> {
+        self.0.iter().find(|it| it.0 == *owner).map(|it| (it.1, it.2.clone()))
+    }
+
+    /// Takes the result of a read that has passed so many spent outputs.
+    pub(super) fn put(
+        &mut self,
+        owner: &PublicKey,
+        spent: usize,
+        (height, unspent): (Height, &[OutputReference]),
+    ) {
+        let earlier = self.0.iter().position(|it| it.0 == *owner).and_then(|at| self.0.remove(at));
+        if earlier.is_some() || spent >= SPENT_MIN {
+            self.0.push_front((*owner, height, unspent.to_vec()));
+            let mut listed = 0;
+            self.0.truncate(LISTS_MAX);
+            self.0.retain(|it| {
+                listed += it.2.len();
+                listed <= LISTED_MAX
+            });
         }
     }
 }

@@ -37,9 +37,9 @@ impl Family {
         Self::Blocks,
     ];
 
-    /// Whether the rules read it. They mostly ask for keys that do not exist, so it has hash tables and filters.
+    /// Whether single keys are looked up in it. Most are keys that do not exist, so it has hash tables and filters.
     pub(super) fn is_hot(self) -> bool {
-        matches!(self, Self::Transactions | Self::Spenders)
+        matches!(self, Self::Transactions | Self::Spenders | Self::Refusals)
     }
 }
 

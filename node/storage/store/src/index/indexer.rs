@@ -65,6 +65,13 @@ impl Default for Limits {
     }
 }
 
+impl Limits {
+    /// The weight at which a start flushes. Commits never reach it, so a start after a crash needs no space.
+    pub(crate) fn replay_weight(self) -> usize {
+        self.weight_max + self.flush_weight
+    }
+}
+
 /// The last block, and the state after it.
 #[derive(Debug)]
 pub(crate) struct Head {
@@ -212,15 +219,18 @@ impl Indexer {
         if was_incomplete && self.snapshot_height().is_none() {
             tracing::info!(target: "cairn_node::store::index", "the history before the snapshot is complete");
         }
-        // Without the flush, the next start reads these blocks again.
-        if index.weight() > self.limits.weight_max {
-            let _ = index.flush();
-        }
+    }
+
+    /// Flushes if earlier blocks have filled the memtable. It is called before each of them is stored or added.
+    pub(crate) fn make_room(&self) -> Result<(), StoreError> {
+        let index = self.index();
+        if index.weight() > self.limits.weight_max { self.flush(&index) } else { Ok(()) }
     }
 
     /// Adds a stored block that the index has not read, while the store is opened.
     pub(crate) fn read_earlier(&self, height: Height) -> Result<(), StoreError> {
         let (index, (_, rows)) = (self.index(), self.blocks.read_rows(height)?);
+        index.flush_above(self.limits.replay_weight())?;
         self.add_rows(&index, &rows);
         Ok(())
     }

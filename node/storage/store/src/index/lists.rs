@@ -111,17 +111,27 @@ impl Index {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        let tip = self.height();
-        let select = |found: Result<(Height, OutputReference), StoreError>| {
-            let (_, at) = found?;
+        let remembered = self.long_lists.lock().get(owner).filter(|_| spent == Spent::No);
+        let ((after, earlier), tip) = (remembered.unwrap_or_default(), self.height());
+        let mut read = 0;
+        let mut select = |at: Result<OutputReference, StoreError>| {
+            let at = at?;
+            read += 1;
             if spent == Spent::Either {
                 return Ok(Some(at));
             }
             let is_spent = self.look(|it| it.spender(&at))?.is_some_and(|(_, it)| it <= tip);
             Ok((is_spent == (spent == Spent::Yes)).then_some(at))
         };
-        let all = self.outputs(owner, Height(0)..=tip, false);
-        all.filter_map(|it| select(it).transpose()).take(most).collect()
+        let later = self.outputs(owner, after.next()..=tip, false).map(|it| Ok(it?.1));
+        let all = earlier.into_iter().map(Ok).chain(later);
+        let found: Result<Vec<_>, StoreError> =
+            all.filter_map(|it| select(it).transpose()).take(most).collect();
+        let found = found?;
+        if spent == Spent::No && found.len() < most {
+            self.long_lists.lock().put(owner, read - found.len(), (tip, &found));
+        }
+        Ok(found)
     }
 
     /// See [`crate::StoreReader::outputs_between`].

@@ -111,8 +111,8 @@ pub(super) struct Memtable {
     pub(super) rows: Vec<u8>,
     /// By family, in the order in which they were added.
     entries: [Vec<Entry>; Family::ALL.len()],
-    /// The numbers of the entries of the two hot families, by the hashes of their keys.
-    hashed: [HashTable<u32>; 2],
+    /// The numbers of the entries of the three hot families, by the hashes of their keys.
+    hashed: [HashTable<u32>; 3],
 }
 
 impl Memtable {

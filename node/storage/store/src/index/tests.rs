@@ -220,3 +220,16 @@ fn a_transfer_takes_at_most_205_bytes_and_a_new_id_reads_almost_no_page() {
     let last = model.blocks[4].created.last().unwrap().at;
     index.view(&Reads { transactions: vec![last.transaction], outputs: vec![last] }).unwrap();
 }
+
+#[test]
+fn the_spent_outputs_of_an_owner_are_passed_once() {
+    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let (index, owner) = (Index::create(&home(&scratch)).unwrap(), PublicKey([1; 32]));
+    for _ in 0..3 {
+        model.add(&index, (2, 30), 2);
+        model.check(&index);
+    }
+    let unspent = index.outputs_of(&owner, Spent::No, 999).unwrap();
+    assert_eq!(index.outputs_of(&owner, Spent::No, 2).unwrap(), unspent[..2]);
+    assert_eq!(index.long_lists.lock().get(&owner), Some((Height(3), unspent)));
+}

@@ -55,7 +55,9 @@ impl TikvStore {
             }
             let is_there = self.signals.retry(|| self.blocks.sizes([height].into_iter()))? != [0];
             match is_there.then(|| self.signals.retry(|| self.blocks.read(height))) {
-                Some(Ok(block)) => self.index.add_earlier(&block)?,
+                Some(Ok(block)) => {
+                    self.index.make_room().and_then(|()| self.index.add_earlier(&block))?
+                }
                 None | Some(Err(StoreError::Corrupt { .. })) => last = Height(snapshot.0 - 1),
                 Some(Err(error)) => return Err(error),
             }

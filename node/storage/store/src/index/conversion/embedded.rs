@@ -115,7 +115,8 @@ impl<'a> EmbeddedTree<'a> {
         }
         let (block, state, unread) =
             (saved.block, Some(saved.state.clone()), Height(1)..height.next());
-        let (header, snapshot, unread) = (None, height, Vec::from_iter(Some(unread)));
+        let (header, snapshot, unread) =
+            (saved.header.clone(), height, Vec::from_iter(Some(unread)));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
         complete(draft, home)

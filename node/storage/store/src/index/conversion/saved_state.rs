@@ -19,6 +19,7 @@ use std::{
 };
 
 use cairn_ledger::{
+    block::Header,
     encoding::{DecodeError, Reader},
     ids::{BlockId, ChainId, Height, OutputReference},
     rules::OutputRow,
@@ -33,6 +34,8 @@ const HEAD: &[u8] = b"cairn/snapshot/2";
 pub(crate) struct SavedState {
     pub(crate) height: Height,
     pub(crate) block: BlockId,
+    /// The header of that block, if the file `tip` has it.
+    pub(super) header: Option<Header>,
     pub(crate) state: StateHash,
     /// Segment, first sector and number of sectors of each block.
     pub(crate) places: Vec<[u32; 3]>,
@@ -48,9 +51,16 @@ fn invalid(why: impl ToString) -> io::Error {
 
 impl SavedState {
     pub(crate) fn read(directory: &Path, chain: ChainId) -> io::Result<Self> {
-        let (height, block, state, places, snapshot) = Default::default();
-        let mut saved =
-            Self { height, block, state, places, snapshot, since: vec![vec![]; PARTITIONS] };
+        let (height, block, header, state, places, snapshot) = Default::default();
+        let mut saved = Self {
+            height,
+            block,
+            header,
+            state,
+            places,
+            snapshot,
+            since: vec![vec![]; PARTITIONS],
+        };
         let heights = match Sections::open(&directory.join("outputs.snapshot"), chain) {
             Ok(sections) => {
                 saved.find_partitions(sections.ok_or_else(|| invalid("another layout"))?)?
@@ -81,6 +91,9 @@ impl SavedState {
         if reached < saved.height || saved.places.len() as u64 != reached.0 {
             return Err(invalid("deltas are missing"));
         }
+        let last_two = fs::read(directory.join("tip")).unwrap_or_default();
+        let read = |at| Header::read(&mut Reader::new("header", &last_two[at..])).ok();
+        saved.header = (0..last_two.len()).filter_map(read).find(|it| it.id() == saved.block);
         Ok(saved)
     }
 

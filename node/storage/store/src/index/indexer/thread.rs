@@ -121,9 +121,10 @@ impl Indexer {
 
     /// Keeps commits from waiting for a long merge. Returns whether that may continue.
     fn flush_if_due(&self) -> bool {
-        let is_due = self.is_due(Task::Flush, &self.work.lock());
+        let [is_due, renews] =
+            [Task::Flush, Task::Renew].map(|it| self.is_due(it, &self.work.lock()));
         // The flush is repeated, and its error reported, after the merge has ended.
-        (!is_due || self.flush(&self.index()).is_ok()) && self.check_running().is_ok()
+        (!is_due || self.flush(&self.index()).is_ok()) && !renews && self.check_running().is_ok()
     }
 
     fn report(
@@ -189,7 +190,7 @@ impl Indexer {
         let (index, tip) = (self.index(), self.height());
         for _ in (index.height().0..tip.0).take(blocks as usize) {
             self.read_next(&index)?;
-            index.flush_above(self.limits.weight_max)?;
+            index.flush_above(self.limits.replay_weight())?;
         }
         let head = self.head.read();
         if head.index.height() == head.tip.height {
