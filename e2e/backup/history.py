@@ -31,7 +31,11 @@ NOT_COMPARED = {"/api/v2", "/api/v2/status", "/api/v2/stream"}
 # These differ between two answers of one node.
 VARYING = re.compile(rb'"request_id":"\w+"|,"time_ms":\d+,"signature":"\w+"')
 # Only the server that this script starts may get a request.
-ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "CAIRN_")) and "proxy" not in k.lower()}
+ENVIRONMENT = {
+    k: v
+    for k, v in os.environ.items()
+    if not k.startswith(("AWS_", "CAIRN_")) and "proxy" not in k.lower()
+}
 ENVIRONMENT |= {
     "AWS_CONFIG_FILE": os.devnull,
     "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
@@ -46,7 +50,9 @@ running: dict[str, subprocess.Popen[bytes]] = {}
 def start(name: str, *command: str) -> None:
     with open(f"{name}.log", "ab") as log:
         command = command or (CAIRN, "node", f"--config=dev/{name}/cairn.toml")
-        running[name] = subprocess.Popen(command, stdout=log, stderr=log, env=ENVIRONMENT)
+        running[name] = subprocess.Popen(
+            command, stdout=log, stderr=log, env=ENVIRONMENT
+        )
 
 
 def stop(name: str) -> None:
@@ -55,7 +61,15 @@ def stop(name: str) -> None:
 
 
 def start_s3() -> None:
-    start("s3", VERSITYGW, "--access=key", "--secret=secret", f"--port=127.0.0.1:{PORT + 30}", "posix", "s3")
+    start(
+        "s3",
+        VERSITYGW,
+        "--access=key",
+        "--secret=secret",
+        f"--port=127.0.0.1:{PORT + 30}",
+        "posix",
+        "s3",
+    )
     until("the S3 server answers", lambda: fetch(PORT + 30, "/"))
 
 
@@ -76,7 +90,9 @@ def until(what: str, is_done: Callable[[], object]) -> None:
 
 def fetch(port: int, path: str) -> tuple[int, bytes]:
     try:
-        with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}{path}", timeout=60) as response:
+        with build_opener(ProxyHandler({})).open(
+            f"http://127.0.0.1:{port}{path}", timeout=60
+        ) as response:
             return response.status, VARYING.sub(b"", response.read())
     except HTTPError as error:
         return error.code, VARYING.sub(b"", error.read())
@@ -87,7 +103,12 @@ def status(name: str) -> Any:
 
 
 def cairn(line: str) -> Any:
-    ran = subprocess.run([CAIRN, *line.split(), "--output=json"], capture_output=True, env=ENVIRONMENT, check=False)
+    ran = subprocess.run(
+        [CAIRN, *line.split(), "--output=json"],
+        capture_output=True,
+        env=ENVIRONMENT,
+        check=False,
+    )
     assert ran.returncode == 0, (line, ran.stderr)
     return json.loads(ran.stdout)
 
@@ -106,7 +127,10 @@ def start_pruning(name: str, beyond: int) -> None:
     config = Path(f"dev/{name}/cairn.toml")
     config.write_text(RETENTION + config.read_text())
     start_ready(name)
-    until(f"{name} prunes", lambda: (status(name).get("pruning") or {}).get("pruned_to", 0) >= beyond)
+    until(
+        f"{name} prunes",
+        lambda: (status(name).get("pruning") or {}).get("pruned_to", 0) >= beyond,
+    )
 
 
 def paths(asset: str, key: str, erasure: str) -> list[str]:
@@ -119,11 +143,24 @@ def paths(asset: str, key: str, erasure: str) -> list[str]:
         "outputs": f"public_key={key}",
         "unique-values": "class=coin&field=name&value=Quillfeather",
     }
-    values = {"key": key, "payer": key, "height": 2, "index": 0, "name": "coin", "hash": asset}
+    values = {
+        "key": key,
+        "payer": key,
+        "height": 2,
+        "index": 0,
+        "name": "coin",
+        "hash": asset,
+    }
     document = json.loads(fetch(PORTS[FULL], "/api/v2/openapi.json")[1])
-    routes = [it for it, methods in document["paths"].items() if "get" in methods and it not in NOT_COMPARED]
+    routes = [
+        it
+        for it, methods in document["paths"].items()
+        if "get" in methods and it not in NOT_COMPARED
+    ]
     v2 = [
-        it.format(id=erasure if "erasures" in it else asset, **values) + "?" + queries.get(it[len("/api/v2/") :], "")
+        it.format(id=erasure if "erasures" in it else asset, **values)
+        + "?"
+        + queries.get(it[len("/api/v2/") :], "")
         for it in routes
     ]
     v1 = [
@@ -155,22 +192,44 @@ def compare(name: str, all_paths: list[str]) -> None:
 
 
 def bucket_has(text: bytes) -> bool:
-    return any(text in gzip.decompress(it.read_bytes()) for it in Path("s3/backups/history/blocks").glob("*.gz"))
+    return any(
+        text in gzip.decompress(it.read_bytes())
+        for it in Path("s3/backups/history/blocks").glob("*.gz")
+    )
 
 
 def main() -> None:
     Path("s3/backups").mkdir(parents=True)
     start_s3()
-    start("dev", CAIRN, "dev", "--data=dev", f"--base-port={PORT}", "--validators=1", "--observers=2", "--protocol=4")
-    until("the federation is ready", lambda: "ready" in Path("dev.log").read_text().splitlines())
+    start(
+        "dev",
+        CAIRN,
+        "dev",
+        "--data=dev",
+        f"--base-port={PORT}",
+        "--validators=1",
+        "--observers=2",
+        "--protocol=4",
+    )
+    until(
+        "the federation is ready",
+        lambda: "ready" in Path("dev.log").read_text().splitlines(),
+    )
     stop("dev")
     shutil.rmtree(f"dev/{LATE}/data")
     start_ready(VALIDATOR)
     start_ready(FULL)
-    alice, bob, _ = (cairn(f"key new --out={it}.key")["public_key"] for it in ("alice", "bob", "filler"))
+    alice, bob, _ = (
+        cairn(f"key new --out={it}.key")["public_key"]
+        for it in ("alice", "bob", "filler")
+    )
     cairn("class create coin --unique=name --erasable-by=issuer --key=alice.key")
-    asset = cairn('asset create --class=coin --data={"name":"Quillfeather"} --amount=9 --key=alice.key')["asset_id"]
-    cairn(f'asset transfer --asset={asset} --to={bob}:3 --metadata={{"note":"invoice"}} --key=alice.key')
+    asset = cairn(
+        'asset create --class=coin --data={"name":"Quillfeather"} --amount=9 --key=alice.key'
+    )["asset_id"]
+    cairn(
+        f'asset transfer --asset={asset} --to={bob}:3 --metadata={{"note":"invoice"}} --key=alice.key'
+    )
     cairn(f"escrow create {asset} 2 --to={bob} --until=1d --key=alice.key")
     old = status(VALIDATOR)["height"]
     fill_blocks()
@@ -202,14 +261,20 @@ def main() -> None:
     start_ready(LATE)
     for name in (VALIDATOR, LATE):
         compare(name, paths(asset, alice, erasure))
-        assert b"Quillfeather" not in fetch(PORTS[name], f"/api/v1/transactions/{asset}")[1]
+        assert (
+            b"Quillfeather"
+            not in fetch(PORTS[name], f"/api/v1/transactions/{asset}")[1]
+        )
     assert bucket_has(b"Quillfeather")
     back_up()
     assert not bucket_has(b"Quillfeather")
 
     for name in (LATE, FULL, VALIDATOR):
         stop(name)
-    exports = [cairn(f"export --config=dev/{it}/cairn.toml --out={it}.ledger")["sha256"] for it in PORTS]
+    exports = [
+        cairn(f"export --config=dev/{it}/cairn.toml --out={it}.ledger")["sha256"]
+        for it in PORTS
+    ]
     assert len(set(exports)) == 1, exports
     print("nodes that read their history from S3 answer like one with all blocks")
 

@@ -185,7 +185,12 @@ impl Connection {
     /// Sends a request and waits for the answer.
     pub(super) async fn ask(&self, channel: Channel, request: Payload, within: Duration) -> Reply {
         let (peer, size) = (self.peer, request.plain.len());
-        let (kind, request) = match request.packed.filter(|_| self.reads_packed.load(Relaxed)) {
+        let reads_packed = self.reads_packed.load(Relaxed);
+        let request = match channel {
+            Channel::Order if reads_packed => packing::pack_async(request.plain).await,
+            _ => request,
+        };
+        let (kind, request) = match request.packed.filter(|_| reads_packed) {
             Some(packed) => (Kind::PackedRequest, packed),
             None => (Kind::Request, request.plain),
         };
@@ -375,7 +380,7 @@ impl Connection {
                     let _ = this.count_dropped(this.outbox.push_deferred(frame));
                 }
                 Ok(plain) if channel == Channel::Blocks && this.reads_packed.load(Relaxed) => {
-                    this.reply(channel, id, packing::pack_answer(plain).await);
+                    this.reply(channel, id, packing::pack_async(plain).await);
                 }
                 Ok(plain) => this.reply(channel, id, plain.into()),
                 Err(reason) => this.decline(channel, id, &reason),

@@ -120,7 +120,7 @@ async fn answer_to(
     answer: impl Future<Output = Result<Bytes, String>>,
 ) -> (u64, (Kind, Bytes)) {
     let frame = match answer.await {
-        Ok(plain) if id & READS_PACKED != 0 => packing::pack_answer(plain).await.into_answer(),
+        Ok(plain) if id & READS_PACKED != 0 => packing::pack_async(plain).await.into_answer(),
         Ok(plain) => (Kind::Answer, plain),
         Err(why) => (Kind::Declined, why.into()),
     };

@@ -32,7 +32,7 @@ const TEXT_BYTES_MIN: usize = 128;
 
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-/// A larger answer is packed on a thread that may block.
+/// A larger payload is packed on a thread that may block.
 const INLINE_BYTES_MAX: usize = 256 * 1024;
 
 /// The bytes of a request or an answer.
@@ -99,8 +99,8 @@ pub fn texts(packed: &[u8]) -> impl Iterator<Item = (Range<usize>, &[u8])> {
     })
 }
 
-/// [`pack`] for a task. An answer can have megabytes, which would hold up other tasks for milliseconds.
-pub(super) async fn pack_answer(plain: Bytes) -> Payload {
+/// [`pack`] for a task. A payload can have megabytes, which would hold up other tasks for milliseconds.
+pub(super) async fn pack_async(plain: Bytes) -> Payload {
     let packed = if plain.len() <= INLINE_BYTES_MAX {
         pack(&plain)
     } else {
