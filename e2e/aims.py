@@ -6,12 +6,18 @@ A row has one value for each round, and is left out if the folder has no data fo
 import argparse
 import json
 import statistics
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 AT_MOST, AT_LEAST = "at most", "at least"
 
+Record = dict[str, Any]
+Figure = Callable[[Record], float]
+Aim = tuple[str, float] | None
 
-def lines(folder, part):
+
+def lines(folder: Path, part: str) -> list[Record]:
     path = folder / f"{part}.jsonl"
     return (
         [json.loads(line) for line in path.read_text().splitlines()]
@@ -23,7 +29,13 @@ def lines(folder, part):
 class Series:
     """The windows of one workload, size of requests and load."""
 
-    def __init__(self, raw, workload, per_request=100, offered=None):
+    def __init__(
+        self,
+        raw: list[Record],
+        workload: str,
+        per_request: int = 100,
+        offered: float | None = None,
+    ) -> None:
         wanted = (workload, per_request, offered)
         self.lines = [
             it
@@ -32,13 +44,13 @@ class Series:
             and (it["workload"], it["per_request"], it["offered"]) == wanted
         ]
 
-    def of(self, role):
+    def of(self, role: str) -> list[Record]:
         return [it for it in self.lines if it["role"] == role]
 
-    def values(self, figure, role="program"):
+    def values(self, figure: Figure, role: str = "program") -> list[float]:
         return [figure(it["window"]) for it in self.of(role)]
 
-    def ratios(self, figure):
+    def ratios(self, figure: Figure) -> list[float]:
         """The last round may lack a program, if the run failed."""
         return [
             ours / other
@@ -48,23 +60,23 @@ class Series:
         ]
 
 
-def field(name):
+def field(name: str) -> Figure:
     return lambda window: window[name]
 
 
-def busiest(window):
-    return max(window["threads_us"].values())
+def busiest(window: Record) -> float:
+    return float(max(window["threads_us"].values()))
 
 
-def kept(window):
-    return sum(window["kept_bytes"].values())
+def kept(window: Record) -> float:
+    return float(sum(window["kept_bytes"].values()))
 
 
-def p99(window):
-    return window["latency"]["p99_ms"]
+def p99(window: Record) -> float:
+    return float(window["latency"]["p99_ms"])
 
 
-def rows(folder):
+def rows(folder: Path) -> Iterator[tuple[str, list[float], Aim]]:
     """Name, values, and the aim if there is one."""
     defaults, best, one = (lines(folder, part) for part in ("defaults", "best", "one"))
     w1, w3, w7 = (
@@ -143,7 +155,7 @@ def rows(folder):
         (AT_MOST, 1),
     )
     for disk in lines(folder, "disk"):
-        for size, name, aim in [
+        for size, name, disk_aim in [
             ("allocated", "disk", (AT_MOST, 0.25)),
             ("kept", "disk without zeros", None),
         ]:
@@ -153,15 +165,15 @@ def rows(folder):
             yield (
                 f"{name} after {disk['transfers']:,} transfers ÷ released",
                 [ours / other],
-                aim,
+                disk_aim,
             )
 
 
-def number(value):
+def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def judged(median, aim):
+def judged(median: float, aim: Aim) -> str:
     if aim is None:
         return ""
     side, limit = aim
@@ -169,7 +181,7 @@ def judged(median, aim):
     return f"{side} {number(limit)}{'' if is_met else ': missed'}"
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
     folder = parser.parse_args().folder

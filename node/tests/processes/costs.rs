@@ -147,17 +147,19 @@ fn kept_bytes(path: &Path) -> usize {
 }
 
 /// Stops all validators, which writes their indexes, and returns what the first one keeps. The journal and the
-/// ordered log are left out, because they do not grow with the ledger.
+/// ordered log are left out, because they do not grow with the ledger, and so is the search index, whose size depends
+/// on which merges have ended.
 fn stop_and_count(federation: &mut Federation) -> usize {
     for node in &mut federation.nodes {
         assert!(node.stop().success());
     }
     let data = federation.nodes[0].data();
-    kept_bytes(&data) - kept_bytes(&data.join("journal")) - kept_bytes(&data.join("raft"))
+    let left_out = ["journal", "raft", "search"].map(|it| kept_bytes(&data.join(it)));
+    kept_bytes(&data) - left_out.iter().sum::<usize>()
 }
 
 #[test]
-fn a_validator_keeps_at_most_850_bytes_of_a_transfer_and_sends_at_most_450() {
+fn a_validator_stores_at_most_650_bytes_of_a_transfer_and_sends_at_most_450() {
     let (creates, moves) = creates_and_moves();
     assert!((1050..1150).contains(&moves[0][0].len()), "{} bytes", moves[0][0].len());
     let mut federation = Federation::start("transfer-bytes", 4);
@@ -176,5 +178,5 @@ fn a_validator_keeps_at_most_850_bytes_of_a_transfer_and_sends_at_most_450() {
     let transfers = CREATES * OUTPUTS_EACH * MOVES;
     let sent = (sent_by_all(&federation.nodes) - sent_before) as usize / 4 / transfers;
     let kept = (stop_and_count(&mut federation) - kept_before) / transfers;
-    assert!(kept <= 850 && sent <= 450, "{kept} bytes were kept, and {sent} sent");
+    assert!(kept <= 650 && sent <= 450, "{kept} bytes were kept, and {sent} sent");
 }
