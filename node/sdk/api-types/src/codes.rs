@@ -176,7 +176,7 @@ codes! {
             "The disk of this validator is full, or has less than 64 MiB free; it serves reads only",
             "Send writes to another validator; its operator must free or add space";
         StoreUnavailable = "STORE_UNAVAILABLE", 503,
-            "The store of this validator does not respond: TiKV is away, an index is being checked or rebuilt, or the validator joined from a snapshot and lacks earlier blocks",
+            "The store of this validator does not respond: TiKV or the backup with old blocks is away, an index is being checked or rebuilt, or the validator joined from a snapshot and lacks earlier blocks",
             "Retry after `Retry-After`, or ask another validator";
         IndexBehind = "INDEX_BEHIND", 503,
             "This validator is still reading blocks into its index of accounts",
