@@ -82,3 +82,28 @@ fn a_node_that_reads_its_history_from_the_backup_answers_like_one_with_all_block
     }
     federation.nothing_alarming();
 }
+
+#[test]
+fn a_node_keeps_the_blocks_that_its_backup_lacks_although_a_validator_has_them() {
+    let mut federation = Federation::found_changing("history-behind", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    let mut observer = set_up(&federation, "early", 0);
+    admit(&federation, &observer);
+    let validator = &federation.nodes[0];
+    (0..3).for_each(|_| _ = validator.commits());
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+    run(&shell, "backup verify backup --genesis trusted.json");
+    let backed_up = validator.end().unwrap();
+    (0..25).for_each(|_| _ = validator.commits());
+
+    start_pruning(&mut observer, 1);
+    let pruning = until("the backup holds it back", || {
+        let pruning = observer.status()?["pruning"].clone();
+        let why = pruning["held_back_because"].as_str()?.to_owned();
+        why.starts_with("the backup is verified only up to block").then_some(pruning)
+    });
+    assert!(pruning["pruned_to"].as_u64() <= Some(backed_up), "{pruning}");
+}

@@ -56,13 +56,19 @@ impl OtherCopies<'_> {
         named.map(|(validator, _)| validator.name.clone()).collect()
     }
 
+    /// The height up to which the backup counts, and why it counts no further.
+    pub(crate) fn in_backup(&self) -> (Height, String) {
+        match self.backup {
+            Ok(to) => (to, format!("the backup is verified only up to block {to}")),
+            Err(why) => (Height(0), why.to_owned()),
+        }
+    }
+
     /// Why the block after [`Self::lasting`] has too few copies.
     pub(crate) fn shortfall(&self) -> String {
         let (next, total) = (self.lasting().next(), self.total_power);
         let power = self.power_of(|it| is_full(it) && it.last >= next);
-        let backup = self.backup.map_or_else(str::to_owned, |to| {
-            format!("the backup is verified only up to block {to}")
-        });
+        let (_, backup) = self.in_backup();
         format!(
             "{backup}, and connected validators that have block {next} and do not prune have {power} of {total} of the voting power, not more than a third"
         )

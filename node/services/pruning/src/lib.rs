@@ -215,7 +215,10 @@ impl Pruner {
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
         let is_careless = is_planted("joining-relies-on-pruners") && joined_after.is_some();
         let droppable = if is_careless { copies.existing().max(droppable) } else { droppable };
-        let mut holds = vec![(droppable, copies.shortfall())];
+        let (backed_up, lag) = copies.in_backup();
+        let readable = (backed_up.max(unavailable_to), lag);
+        let mut holds = Vec::from_iter(retention.history_backup.as_ref().map(|_| readable));
+        holds.push((droppable, copies.shortfall()));
         // Programs without protocol 3 cannot catch up with peers that prune.
         if !facts.history.rules().has_erasure() {
             holds = vec![(Height(0), "pruning needs protocol 3".to_owned())];

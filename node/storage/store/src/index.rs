@@ -87,6 +87,11 @@ impl Home {
         self.beside("-new")
     }
 
+    /// Where it is while its files are removed.
+    fn removed(&self) -> PathBuf {
+        self.beside("-removed").path
+    }
+
     fn beside(&self, suffix: &str) -> Self {
         let mut path = self.path.clone().into_os_string();
         path.push(suffix);
@@ -104,9 +109,15 @@ impl Home {
         corrupt(&self.path, 0, what)
     }
 
-    /// Removes the index.
+    /// Removes the index. It is renamed first, so that a crash never leaves a part of it to be read.
     pub(crate) fn remove(&self) -> Result<(), StoreError> {
-        remove_tree(&self.path)?;
+        let removed = self.removed();
+        remove_tree(&removed)?;
+        if self.path.exists() {
+            fs::rename(&self.path, &removed).map_err(io_error("renaming", &self.path))?;
+            sync_directory(&self.path.with_file_name(""))?;
+            remove_tree(&removed)?;
+        }
         remove_if_there(&self.damage_note())
     }
 
@@ -119,8 +130,8 @@ impl Home {
 
     /// After a crash, takes a draft that is complete and not above `tip`, and removes any other.
     pub(crate) fn resolve_drafts(&self, tip: Height) -> Result<(), StoreError> {
-        // Where it cannot be removed, it takes space only.
-        let _ = self.renewal().remove();
+        // Where they cannot be removed, they take space only.
+        let _ = (remove_tree(&self.removed()), self.renewal().remove());
         let draft = self.draft();
         match Manifest::read(&draft) {
             Ok(found) if (Height(1)..=tip).contains(&found.progress.height) => self.take(&draft),

@@ -51,7 +51,8 @@ struct Tree<'a> {
 impl<'a> Tree<'a> {
     fn open(home: &'a Home) -> Result<Self, StoreError> {
         let path = &home.path;
-        if !is_earlier(home) || home.damage_note().exists() {
+        // Without that file, the library would create a tree.
+        if !path.join("version").exists() || home.damage_note().exists() {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }
         let database = sorted::open(path, 8 * 1024 * 1024);

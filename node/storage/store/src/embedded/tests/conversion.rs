@@ -69,8 +69,8 @@ fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
         |data, new| {
             _ = fs::copy(new.join("manifest"), data.join("index-partial/manifest")).unwrap()
         },
-        |data, _| fs::remove_dir_all(data.join("index/keyspaces")).unwrap(),
-        |data, _| fs::remove_dir_all(data.join("index")).unwrap(),
+        |data, _| fs::rename(data.join("index"), data.join("index-removed")).unwrap(),
+        |data, _| fs::remove_dir_all(data.join("index-removed/keyspaces")).unwrap(),
         |data, _| fs::rename(data.join("index-partial"), data.join("index")).unwrap(),
     ];
     let killed = released.data(3);
@@ -78,6 +78,23 @@ fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
     for step in steps {
         step(&killed.0, &converted.0.join("index"));
         assert_same_state(&released.open(&Scratch::copy_of(&killed.0)).unwrap(), &whole);
+    }
+}
+
+#[test]
+fn a_store_with_all_blocks_needs_nothing_of_its_earlier_index() {
+    let released = Released::new();
+    let all = released.data(0);
+    let whole = released.open(&all).unwrap();
+    let harms: [fn(&Path); 2] = [
+        |data| fs::remove_file(data.join("index/version")).unwrap(),
+        |data| fs::rename(data.join("index"), data.join("index-removed")).unwrap(),
+    ];
+    for harm in harms {
+        let data = released.data(0);
+        harm(&data.0);
+        assert_same_state(&released.open(&data).unwrap(), &whole);
+        assert!(!data.0.join("index-removed").exists());
     }
 }
 
