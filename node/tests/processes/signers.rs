@@ -82,6 +82,8 @@ fn has_metric(node: &Node, line: &str) {
 fn connections_batches_votes_and_restarts_need_no_signer() {
     let Some((mut federation, token, shell)) = found(3, "signer-away") else { return };
     federation.start_all();
+    // A validator that serves may still have to sign for its first vote.
+    federation.each_commits();
     let calls = token.calls();
     federation.nodes[1].kill();
     federation.nodes[1].start_and_serve();
