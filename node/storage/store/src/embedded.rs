@@ -52,8 +52,15 @@ use crate::{
 };
 
 /// Its files and directories in the data directory.
-const FILES: [&str; 6] =
-    ["index-partial", "index-new", opening::INDEX, "index.damaged", conversion::SNAPSHOT, "blocks"];
+const FILES: [&str; 7] = [
+    "index-partial",
+    "index-new",
+    "index-removed",
+    opening::INDEX,
+    "index.damaged",
+    conversion::SNAPSHOT,
+    "blocks",
+];
 
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]

@@ -228,6 +228,7 @@ impl TikvStore {
             pinned::FILE,
             "rows-partial",
             "rows-new",
+            "rows-removed",
             INDEX,
             "rows.damaged",
             NOTE,

@@ -176,7 +176,7 @@ impl Replay<'_> {
     fn finish(&self, index: Index, state: StateHash) -> Result<Replayed, StoreError> {
         let (height, index) = (self.blocks.log.height(), Arc::new(index));
         if height == Height(0) {
-            let tip = Tip::genesis(self.blocks.genesis.chain());
+            let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
             return Ok(Replayed { head: Head { tip, header: None, state, index }, damaged: None });
         }
         let (header, damaged) = match (self.last(height), index.progress(|it| it.header.clone())) {

@@ -160,6 +160,18 @@ fn the_state_is_correct_after_many_restarts() {
 }
 
 #[test]
+fn the_past_survives_a_restart_before_the_first_block() {
+    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(1));
+    let store = open(&scratch.0, &federation).unwrap();
+    crate::add_past(&store).unwrap();
+    let tip = store.tip();
+    drop(store);
+    let store = open(&scratch.0, &federation).unwrap();
+    crate::add_past(&store).unwrap();
+    assert_eq!(store.tip(), tip);
+}
+
+#[test]
 fn a_truncated_index_is_completed_from_blocks() {
     let (scratch, scenario) = stored_scenario();
     for path in files(&scratch.0.join("index")).into_iter().chain([scratch.0.join("blocks/places")])
