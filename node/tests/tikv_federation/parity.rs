@@ -111,14 +111,17 @@ fn is_repaired_by_the_doctor(node: &mut Node, admin: &TikvAdmin) {
         serde_json::from_slice(&done.stdout).unwrap()
     };
     assert_eq!(doctor()["blocks_to_fetch"], serde_json::json!([]));
-    for table in fs::read_dir(node.data().join("rows/keyspaces/1/tables")).unwrap() {
-        let path = table.unwrap().path();
+    let files = fs::read_dir(node.data().join("rows")).unwrap().map(|it| it.unwrap().path());
+    for path in files.filter(|it| it.extension() == Some("run".as_ref())) {
         let mut bytes = fs::read(&path).unwrap();
         let middle = bytes.len() / 2;
         bytes[middle] ^= 1;
         fs::write(path, bytes).unwrap();
     }
-    assert_eq!(doctor()["findings"][0]["message"], "makes the index again");
+    assert_eq!(
+        doctor()["findings"][0]["message"],
+        "a file is damaged or missing: it is made again"
+    );
     admin.remove(admin.rows(&admin.state_prefix(&node.name), b'b', 1).remove(0).0);
     assert_eq!(doctor()["blocks_to_fetch"], serde_json::json!([1]));
     node.start_and_serve();
