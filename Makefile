@@ -295,7 +295,7 @@ test-clients: debug # the libraries for Python and TypeScript, built and install
 	clients/typescript/test.sh target/debug/cairn
 
 .PHONY: test-spec
-test-spec: debug # the same scenarios through all four clients, on four kinds of ledgers
+test-spec: debug s3-build # the same scenarios through all four clients, on four kinds of ledgers
 	clients/spec/test.sh target/debug/cairn
 
 .PHONY: test-installs
@@ -309,7 +309,7 @@ test-sinks: debug # the sinks and the outbox with real PostgreSQL, PgBouncer and
 .PHONY: test-backup
 test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it cannot be installed
 	e2e/backup/run.sh target/debug/cairn
-	python3 -B e2e/backup/history.py "$$(realpath target/debug/cairn)" "$$(e2e/backup/server.sh)" 30184
+	python3 -B e2e/backup/history.py "$$(realpath target/debug/cairn)" 30184
 
 .PHONY: test-openapi
 test-openapi: debug # API v2 does what its OpenAPI document says, asked properly and improperly

@@ -2,17 +2,18 @@
 
 import json
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from threading import Event
 from typing import Any
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
+import s3_server
 from cairn_client import voucher_id
+from waiting import until
 
 # The flags of `cairn dev` for each kind of ledger.
 KINDS = {
@@ -23,17 +24,6 @@ KINDS = {
 }
 BACKUP_PAUSE_S = 3
 KEPT_BLOCKS = 16
-PATIENCE_S = 300
-
-
-def wait_for(what: str, is_done: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while time.monotonic() < end:
-        with suppress(OSError):
-            if is_done():
-                return
-        time.sleep(0.2)
-    raise TimeoutError(what)
 
 
 def get(port: int, path: str) -> Any:
@@ -49,13 +39,16 @@ class Ledger:
     def __init__(self, kind: str, cairn: str, folder: Path, port: int) -> None:
         self.kind, self.cairn, self.folder = kind, cairn, folder
         self.ports = [port + 10 * at for at in range(4 if kind == "federation" else 1)]
+        self.s3_port = port + 9
+        self.backup = "s3://backups/history" if kind == "history" else f"{folder}/backup"
+        self.environment = s3_server.environment(self.s3_port)
 
     @contextmanager
     def running(self) -> Iterator[None]:
         with self._process(
             "dev", f"--data={self.folder}", f"--base-port={self.ports[0]}", *KINDS[self.kind].split()
         ) as log:
-            wait_for("the ledger is not ready", lambda: "ready" in log.read_text().splitlines())
+            until("the ledger is ready", lambda: "ready" in log.read_text().splitlines())
             if self.kind == "shards":
                 listed = json.loads((self.folder / "shards.json").read_text())["shards"]
                 self.ports = [int(it["urls"][0].rsplit(":", 1)[1]) for it in listed]
@@ -63,12 +56,14 @@ class Ledger:
                 yield
                 return
         config = self.folder / "validator-0/cairn.toml"
-        history = "backup" if self.kind == "history" else "none"
-        retention = f"retention = {{ size = '1 KB', backup = '../backup', history = '{history}' }}\n"
+        reads_backup = self.kind == "history"
+        history = "backup" if reads_backup else "none"
+        retention = f"retention = {{ size = '1 KB', backup = '{self.backup}', history = '{history}' }}\n"
         config.write_text(retention + config.read_text())
-        with self._process("node", f"--config={config}"):
-            wait_for("the validator is not ready", lambda: "height" in get(self.ports[0], "status?current=true"))
-            with self._backing_up() if self.kind == "history" else nullcontext():
+        bucket = s3_server.serving(self.folder.with_name("s3"), self.s3_port) if reads_backup else nullcontext()
+        with bucket, self._process("node", f"--config={config}"):
+            until("the validator is ready", lambda: "height" in get(self.ports[0], "status?current=true"))
+            with self._backing_up() if reads_backup else nullcontext():
                 yield
 
     def read(self, path: str) -> list[Any]:
@@ -93,15 +88,15 @@ class Ledger:
         for _ in range(KEPT_BLOCKS + 1):
             self._run(f"asset create --data={{}} --key={key} --url=http://127.0.0.1:{port}")
         self._back_up()
-        wait_for("nothing is pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")
+        until("the blocks are pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")
 
     def _run(self, line: str) -> None:
-        ran = subprocess.run([self.cairn, *line.split()], capture_output=True, check=False)
+        ran = subprocess.run([self.cairn, *line.split()], capture_output=True, env=self.environment, check=False)
         assert ran.returncode == 0, ran.stderr
 
     def _back_up(self) -> None:
-        self._run(f"backup create --to={self.folder}/backup --admin=127.0.0.1:{self.ports[0] + 2}")
-        self._run(f"backup verify {self.folder}/backup --genesis={self.folder}/genesis.json")
+        self._run(f"backup create --to={self.backup} --admin=127.0.0.1:{self.ports[0] + 2}")
+        self._run(f"backup verify {self.backup} --genesis={self.folder}/genesis.json")
 
     @contextmanager
     def _backing_up(self) -> Iterator[None]:
@@ -123,7 +118,11 @@ class Ledger:
     @contextmanager
     def _process(self, *arguments: str) -> Iterator[Path]:
         log = self.folder.with_suffix(".log")
-        with log.open("w") as file, subprocess.Popen([self.cairn, *arguments], stdout=file, stderr=file) as process:
+        command = [self.cairn, *arguments]
+        with (
+            log.open("w") as file,
+            subprocess.Popen(command, stdout=file, stderr=file, env=self.environment) as process,
+        ):
             try:
                 yield log
             except TimeoutError:

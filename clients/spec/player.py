@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from cairn_client import Client, SigningKey, Threshold, Transfer
+from waiting import until
 
-from ledgers import Ledger, wait_for
+from ledgers import Ledger
 from proxies import Network
 
 Step = dict[str, Any]
@@ -122,7 +123,7 @@ class Player:
                 bodies = {it for it in self.network.sent if step["text"].encode() in it}
                 assert len(bodies) == step["times"], f"{len(bodies)} transactions have it"
             case "erased":
-                wait_for("it is not erased", lambda: self.transaction(step["of"])["erased"])
+                until("it is erased", lambda: self.transaction(step["of"])["erased"])
                 history = json.dumps(self.ledger.read(f"assets/{step['asset']}/history?limit=1000"))
                 assert step["of"] in history and step["text"] not in history, "the history has a copy"
             case "distinct":

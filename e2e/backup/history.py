@@ -1,6 +1,6 @@
 """Nodes with `history = "backup"` answer every GET route like a node with all blocks, with the backup in S3.
 
-Usage: history.py PATH/TO/cairn PATH/TO/versitygw BASE_PORT
+Usage: history.py PATH/TO/cairn BASE_PORT
 """
 
 import gzip
@@ -11,39 +11,28 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 from urllib.request import ProxyHandler, build_opener
 
-CAIRN, VERSITYGW, PORT = sys.argv[1], sys.argv[2], int(sys.argv[3])
+import s3_server
+from waiting import until
+
+CAIRN, PORT = sys.argv[1], int(sys.argv[2])
+S3_PORT = PORT + 30
 PORTS = {"validator-0": PORT, "observer-0": PORT + 10, "observer-1": PORT + 20}
 VALIDATOR, FULL, LATE = PORTS
 PLACE = "s3://backups/history"
 RETENTION = f"retention = {{ size = '1 KB', backup = '{PLACE}', history = 'backup' }}\n"
 KEPT_BLOCKS = 16
-PATIENCE_S = 180
 # These describe the node itself, or do not end.
 NOT_COMPARED = {"/api/v2", "/api/v2/status", "/api/v2/stream"}
 # These differ between two answers of one node.
 VARYING = re.compile(rb'"request_id":"\w+"|,"time_ms":\d+,"signature":"\w+"')
-# Only the server that this script starts may get a request.
-ENVIRONMENT = {
-    k: v
-    for k, v in os.environ.items()
-    if not k.startswith(("AWS_", "CAIRN_")) and "proxy" not in k.lower()
-}
-ENVIRONMENT |= {
-    "AWS_CONFIG_FILE": os.devnull,
-    "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
-    "AWS_ACCESS_KEY_ID": "key",
-    "AWS_SECRET_ACCESS_KEY": "secret",
-    "AWS_ENDPOINT_URL": f"http://127.0.0.1:{PORT + 30}",
-    "CAIRN_URL": f"http://127.0.0.1:{PORT}",
-}
+ENVIRONMENT = s3_server.environment(S3_PORT) | {"CAIRN_URL": f"http://127.0.0.1:{PORT}"}
+s3 = ExitStack()
 running: dict[str, subprocess.Popen[bytes]] = {}
 
 
@@ -61,31 +50,12 @@ def stop(name: str) -> None:
 
 
 def start_s3() -> None:
-    start(
-        "s3",
-        VERSITYGW,
-        "--access=key",
-        "--secret=secret",
-        f"--port=127.0.0.1:{PORT + 30}",
-        "posix",
-        "s3",
-    )
-    until("the S3 server answers", lambda: fetch(PORT + 30, "/"))
+    s3.enter_context(s3_server.serving(Path("s3"), S3_PORT))
 
 
 def start_ready(name: str) -> None:
     start(name)
     until(f"{name} is ready", lambda: fetch(PORTS[name] + 2, "/readyz")[0] == 200)
-
-
-def until(what: str, is_done: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while time.monotonic() < end:
-        with suppress(OSError):
-            if is_done():
-                return
-        time.sleep(0.2)
-    raise TimeoutError(what)
 
 
 def fetch(port: int, path: str) -> tuple[int, bytes]:
@@ -199,7 +169,6 @@ def bucket_has(text: bytes) -> bool:
 
 
 def main() -> None:
-    Path("s3/backups").mkdir(parents=True)
     start_s3()
     start(
         "dev",
@@ -244,7 +213,7 @@ def main() -> None:
     compare(LATE, before)
 
     # Without the bucket the validator starts and commits, and only reads of old blocks fail.
-    stop("s3")
+    s3.close()
     stop(VALIDATOR)
     start_ready(VALIDATOR)
     new = cairn("asset create --data={} --key=alice.key")["asset_id"]
@@ -279,7 +248,7 @@ def main() -> None:
     print("nodes that read their history from S3 answer like one with all blocks")
 
 
-with tempfile.TemporaryDirectory() as folder:
+with tempfile.TemporaryDirectory() as folder, s3:
     os.chdir(folder)
     try:
         main()
