@@ -7,7 +7,17 @@ import threading
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-FAULTS = ("lost_request", "lost_answer", "outage", "busy", "duplicate", "first_down", "lagging_index", "hidden_demand")
+FAULTS = (
+    "lost_request",
+    "lost_answer",
+    "outage",
+    "busy",
+    "duplicate",
+    "first_down",
+    "lagging_index",
+    "hidden_demand",
+    "backup_away",
+)
 
 
 class Network:
@@ -57,6 +67,8 @@ class Proxy(BaseHTTPRequestHandler):
             self.answer(200, {"Cairn-Height": "0"}, empty)
         elif network.fault == "hidden_demand" and self.target == network.targets[0] and "/classes/" in self.path:
             self.answer(*self.without_demand())
+        elif network.fault == "backup_away" and not is_write:
+            self.answer(*self.without_backup(body))
         else:
             *_, (status, headers, text) = [self.forward(body) for _ in range(2 if fault == "duplicate" else 1)]
             if is_write and (height := re.search(rb'"height":(\d+)', text)):
@@ -88,6 +100,14 @@ class Proxy(BaseHTTPRequestHandler):
         answer = json.loads(text)
         answer.get("definition", {}).pop("sealed", None)
         return status, headers, json.dumps(answer).encode()
+
+    def without_backup(self, body: bytes) -> tuple[int, dict[str, str], bytes]:
+        """Makes a node that prunes answer like one whose backup is away."""
+        status, headers, text = self.forward(body)
+        if status != 410:
+            return status, headers, text
+        code = {} if self.path.startswith("/api/v1/") else {"code": "STORE_UNAVAILABLE"}
+        return 503, headers | {"Retry-After": "0"}, json.dumps({"status": 503, **code}).encode()
 
     def forward(self, body: bytes) -> tuple[int, dict[str, str], bytes]:
         with closing(http.client.HTTPConnection("127.0.0.1", self.target)) as connection:

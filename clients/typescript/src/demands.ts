@@ -1,6 +1,7 @@
 // The fields that the class of a write wants sealed.
 import type { Api } from './api.js'
 import type { ClassDefinition } from './create.js'
+import { unlessStoreUnavailable } from './errors.js'
 import type { Content } from './fields.js'
 import type { PublicKey } from './keys.js'
 import { agreed, classOfAsset, creation, currentIfAbsent, type Reads } from './reads.js'
@@ -49,15 +50,20 @@ export async function demandsOf(client: Reads, { asset, metadata }: Content): Pr
   const [id, named] = [asset?.id ?? metadata?.$cairn?.issue, metadata?.$cairn?.class]
   const name = id ?? `${named?.name} ${named?.version}`
   if (known.has(name)) return known.get(name) as Demands
-  const origin = id ? await creation(client, id) : undefined
-  // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
-  if (id && !origin) await client.voucher(id)
-  const demands = await (id && !origin
-    ? classOfAsset(client, id).then(demandsIn)
-    : ofVersion(client, origin ? origin.terms.class : named))
+  const demands = await (id ? unlessStoreUnavailable(ofAsset(client, id)) : ofVersion(client, named))
+  // This is not remembered, because the asset may not exist yet.
+  if (!demands) return demandsIn(await classOfAsset(client, name))
   if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, demands)
   return demands
+}
+
+async function ofAsset(client: Reads, id: string): Promise<Demands> {
+  const origin = await creation(client, id)
+  if (origin) return ofVersion(client, origin.terms.class)
+  // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
+  await client.voucher(id)
+  return demandsIn(await classOfAsset(client, id))
 }
 
 /** One validator alone could add a reader, or hide a demand to get the value in clear. */

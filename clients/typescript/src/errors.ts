@@ -87,6 +87,11 @@ export function unlessPruned<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((error) => (hasCode(error, 'PRUNED') ? undefined : Promise.reject(error)))
 }
 
+/** The same for a node that cannot read a block now, for example because its backup is away. */
+export function unlessStoreUnavailable<T>(read: Promise<T>): Promise<T | undefined> {
+  return read.catch((error) => (hasCode(error, 'STORE_UNAVAILABLE') ? undefined : Promise.reject(error)))
+}
+
 export function unlessAbsent<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((error) => (hasCode(error, 'NOT_FOUND') ? undefined : Promise.reject(error)))
 }

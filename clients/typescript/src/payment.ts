@@ -2,7 +2,7 @@
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import { allOf, type Condition, canSpend, conditionOf, keysOf, uriOf } from './conditions.js'
 import { metadataOf, type Template, type WriteOptions } from './create.js'
-import { InvalidAnswer, PaymentError, unlessPruned } from './errors.js'
+import { InvalidAnswer, PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
@@ -146,7 +146,7 @@ export class Payment {
     // A validator that lags could show a part as everything, or too little.
     await this.client.currentHeight()
     const { own, shared } = await this.#holdings(reserved)
-    if (own.length + shared.length === 0) await creation(this.client, asset)
+    if (own.length + shared.length === 0) await unlessStoreUnavailable(creation(this.client, asset))
     const held = this.#enough(this.#amount && sum(own) >= this.#amount ? own : [...own, ...shared])
     return select(held, this.#amount ?? sum(held), this.room)
   }
@@ -154,7 +154,7 @@ export class Payment {
   /** Compares listed outputs with their transactions, so that no validator can redirect the change. */
   async confirm(listed: Unspent[]): Promise<Made[]> {
     const outputs = listed.map((it) => it.output)
-    const made = await unlessPruned(madeOutputs(this.client, this.transfer.asset, outputs))
+    const made = await unlessStoreUnavailable(unlessPruned(madeOutputs(this.client, this.transfer.asset, outputs)))
     if (!made) return listed.map((it) => ({ ...it, terms: {}, isUnproven: true }))
     const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.terms, it.output))
     if (other)

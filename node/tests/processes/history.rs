@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::Value;
+
 use super::{
     commands::{Shell, text},
     federation::{Federation, Node, until},
@@ -81,6 +83,40 @@ fn a_node_that_reads_its_history_from_the_backup_answers_like_one_with_all_block
         assert!(!answer(node, &paths[0]).contains(NAME));
     }
     federation.nothing_alarming();
+}
+
+#[test]
+fn an_owner_pays_while_the_backup_is_away() {
+    let mut federation = Federation::found_changing("history-away", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
+    let [asset, other] = [1, 2].map(|n| {
+        let line = format!(r#"asset create --data {{"n":{n}}} --amount 9 --key alice.key"#);
+        text(&run(&shell, &line), "asset_id").to_owned()
+    });
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    let validator = &mut federation.nodes[0];
+    let old = validator.end().unwrap();
+    (0..17).for_each(|_| _ = validator.commits());
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+    run(&shell, "backup verify backup --genesis trusted.json");
+    validator.stop();
+    start_pruning(validator, old);
+    validator.stop();
+    fs::rename(home.join("backup"), home.join("away")).unwrap();
+    validator.start_and_serve();
+
+    let list = format!("/api/v2/outputs?public_key={alice}&spent=false&limit=1");
+    let page = |path: &str| serde_json::from_str::<Value>(&answer(validator, path)).unwrap();
+    let first = page(&list);
+    let second = page(&format!("{list}&cursor={}", text(&first, "next_cursor")));
+    for (page, id) in [(&first, &asset), (&second, &other)] {
+        assert_eq!(text(&page["items"][0], "asset_id"), id.as_str());
+        assert_eq!(page["items"][0]["pruned"], true);
+    }
+    run(&shell, &format!("asset transfer --asset {asset} --to {bob}:3 --key alice.key"));
 }
 
 #[test]

@@ -5,6 +5,8 @@ import time
 from . import reads
 from .canonical import Json
 from .effects import Flow
+from .errors import Transient
+from .response import STORE_UNAVAILABLE
 from .session import Session, with_query
 from .transaction import TERMS
 
@@ -19,7 +21,13 @@ def demands_of(session: Session, content: Json) -> Flow[dict[str, list[str]]]:
     asset = content["asset"].get("id") or terms.get("issue")
     name = asset or repr(terms.get("class"))
     if (known := session.demands.get(name)) is None:
-        origin = (yield from reads.creation(session, asset)) if asset else None
+        try:
+            origin = (yield from reads.creation(session, asset)) if asset else None
+        except Transient as error:
+            if error.code != STORE_UNAVAILABLE:
+                raise
+            # This is not remembered, because the asset may not exist yet.
+            return _demands_in((yield from reads.class_of_asset(session, asset)))
         terms = origin.terms if origin else terms
         if asset and not origin:
             known = _demands_in((yield from reads.class_of_asset(session, asset)))

@@ -11,6 +11,8 @@ from .transaction import reading
 # In place of a status: the request was not sent, or it may have arrived.
 UNREACHABLE, LOST = -1, 0
 PRUNED = 410
+# The code of a node that cannot read a block now, for example because its backup is away.
+STORE_UNAVAILABLE = "STORE_UNAVAILABLE"
 _REJECTIONS: dict[int, type[Rejected]] = {404: NotFound, PRUNED: Pruned}
 
 

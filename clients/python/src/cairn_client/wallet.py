@@ -10,8 +10,8 @@ from . import reads
 from .canonical import Json
 from .conditions import Condition, can_spend, condition_of, keys_of
 from .effects import Flow
-from .errors import Insufficient, InvalidAnswer, PaymentError, Pruned
-from .response import answer_of
+from .errors import Insufficient, InvalidAnswer, PaymentError, Pruned, Transient
+from .response import STORE_UNAVAILABLE, answer_of
 from .session import Session
 from .transaction import AMOUNT_MAX, TERMS, OutputReference, Parsed, Share, Unspent
 
@@ -40,7 +40,11 @@ class Wallet:
             held = yield from self._holdings(amount)
         amount = amount or total(held) or 1
         if total(held) < amount:
-            yield from reads.creation(self.session, self.asset)
+            try:
+                yield from reads.creation(self.session, self.asset)
+            except Transient as error:
+                if error.code != STORE_UNAVAILABLE:
+                    raise
             raise Insufficient(
                 f"{'+'.join(self.keys)} has only {total(held)} of {self.asset}, and {amount} are needed"
             )
@@ -57,6 +61,11 @@ class Wallet:
                 [made] = yield from self.named([it.output])
             except Pruned:
                 continue
+            except Transient as error:
+                if error.code != STORE_UNAVAILABLE:
+                    raise
+                # Each further read would wait for all its retries. The other outputs stay unproven too.
+                break
             if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
                 raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
         return chosen

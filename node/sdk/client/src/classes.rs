@@ -216,7 +216,7 @@ impl Client {
             origin.class.map(|it| Ok(self.declared(&it.name, Some(it.version))?.0)).transpose()
         });
         match declared {
-            Err(error) if error.needs_state() => self.class_from_state(asset),
+            Err(error) if error.allows_state() => self.class_from_state(asset),
             found => found,
         }
     }
@@ -259,7 +259,7 @@ impl Client {
             .ok_or_else(|| TermsError::UnknownClass(name.to_owned()).into())
     }
 
-    /// A class, and its declaration or the error that it is pruned.
+    /// A class, and its declaration or the error that it is pruned or cannot be read now.
     pub(crate) fn declared(
         &self,
         name: &str,
@@ -267,7 +267,7 @@ impl Client {
     ) -> Result<(Class, Result<Parsed>)> {
         let found @ ClassVersion { id, .. } = self.listed_class(name, version)?;
         let declaration = match self.transaction(&id) {
-            Err(error) if error.is_pruned() => {
+            Err(error) if error.is_pruned() || error.is_store_unavailable() => {
                 return Ok((self.confirmed_class(&found, name, version)?, Err(error)));
             }
             declaration => declaration?,

@@ -239,7 +239,9 @@ impl Client {
     ) -> Result<TransactionId> {
         let is_confirmed = |unique| self.confirms_unique(&class.name, unique, id);
         let (origin, creation) = match self.origin_and_creation(&id) {
-            Err(error) if error.needs_state() && unique.is_some_and(is_confirmed) => return Ok(id),
+            Err(error) if error.allows_state() && unique.is_some_and(is_confirmed) => {
+                return Ok(id);
+            }
             found => found?,
         };
         let has_value = match unique {

@@ -22,6 +22,17 @@ impl Error {
     pub fn needs_blocks(&self) -> bool {
         self.is_pruned() || self.code() == Some(&crate::ErrorCode::NotCertified)
     }
+
+    /// Whether a node cannot read a block now, for example because its backup is away.
+    pub(crate) fn is_store_unavailable(&self) -> bool {
+        self.code() == Some(&crate::ErrorCode::StoreUnavailable)
+    }
+
+    /// Whether the state may answer in place of a transaction. Unlike [`Self::needs_state`], it does not say that the
+    /// transaction exists.
+    pub(crate) fn allows_state(&self) -> bool {
+        self.needs_state() || self.is_store_unavailable()
+    }
 }
 
 impl Client {

@@ -62,6 +62,13 @@ impl Client {
         // Only API v1 has the bytes as they were sent, and only API v2 waits for a height.
         let path = format!("/api/v1/transactions/{id}");
         let answer = self.request(self.current(), &Request { path: &path, body: None })?;
+        if answer.status == 503 {
+            // Only API v2 has a code for the cause.
+            let path = format!("/api/v2/transactions/{id}");
+            let again = self.ask(self.current(), &Request { path: &path, body: None }, &mut false);
+            let named = again.map(|it| it.error()).filter(Error::is_store_unavailable);
+            return Err(named.unwrap_or_else(|| answer.error()));
+        }
         if answer.status != 404 {
             let answer = answer.success()?;
             return with_id(self, id, &answer.body, &answer);

@@ -31,6 +31,11 @@ impl Query {
         self.store.pruned_to()
     }
 
+    /// The height up to which the blocks are not in the node's own store. It may read them from a backup.
+    pub fn dropped_to(&self) -> Height {
+        self.store.dropped_to()
+    }
+
     /// The unspent outputs of a key, and perhaps some of later blocks at the end. `None` if there are more than
     /// [`Query::list_max`].
     pub fn unspent_rows(&self, owner: &PublicKey) -> Result<At<Option<StateOutputs>>, StoreError> {

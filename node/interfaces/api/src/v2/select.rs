@@ -145,7 +145,10 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
         if let Some(page) = super::state_outputs::page(&api, &parameters).await? {
             return Ok(page);
         }
-        list.page(&api, &uri, show.unwrap_or(output_at)).await
+        match list.page(&api, &uri, show.unwrap_or(output_at)).await {
+            Ok(page) => Ok(page),
+            Err(error) => super::state_outputs::page_after(error, &api, &parameters).await,
+        }
     };
     respond(answer.await)
 }

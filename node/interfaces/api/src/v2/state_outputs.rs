@@ -1,4 +1,5 @@
-//! Lists the unspent outputs of a key from the state, so that they stay spendable on a node that prunes.
+//! Lists the unspent outputs of a key from the state, so that they stay spendable on a node that prunes, or
+//! whose backup is away.
 //!
 //! The state has no past. The outputs that remain for later pages can only become fewer, so a cursor has the
 //! next one and their number. While both hold, a page is true at the height of the first.
@@ -33,10 +34,40 @@ pub(super) async fn page(
 ) -> Result<Option<Response>, ApiError> {
     let is_only_state = parameters.word("source", &[("state", ())])?.is_some()
         && !is_planted("certified-outputs-need-blocks");
-    let latest = certified::pinned();
-    if !is_only_state && (api.require_history().is_ok() || latest.is_some()) {
+    if !is_only_state && (api.require_history().is_ok() || certified::pinned().is_some()) {
         return Ok(None);
     }
+    from_state(api, parameters, is_only_state).await
+}
+
+/// Answers like a node that prunes, after the usual list has failed: it needs a block from a backup that is away, or
+/// its cursor may be one of the state. Otherwise it returns the error.
+pub(super) async fn page_after(
+    error: ApiError,
+    api: &Arc<Api>,
+    parameters: &QueryParameters,
+) -> Result<Response, ApiError> {
+    let has_other_cursor = matches!(error, ApiError::Cursor);
+    let may_help = (has_other_cursor || matches!(error, ApiError::StoreUnavailable(_)))
+        && api.query.dropped_to() > Height(0)
+        && certified::pinned().is_none();
+    if !may_help {
+        return Err(error);
+    }
+    match from_state(api, parameters, false).await {
+        Ok(Some(page)) => Ok(page),
+        Err(own) if has_other_cursor => Err(own),
+        Ok(None) | Err(_) => Err(error),
+    }
+}
+
+/// `None` if the state cannot answer the query.
+async fn from_state(
+    api: &Arc<Api>,
+    parameters: &QueryParameters,
+    is_only_state: bool,
+) -> Result<Option<Response>, ApiError> {
+    let latest = certified::pinned();
     let selection = Criteria::of(parameters, Selection::all(Rows::Outputs, Height(0)))?.selection;
     let is_plain = matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
         && matches!(
@@ -128,7 +159,10 @@ impl StateList {
                 Row { place, transaction, output: Some(output.index), spent_by: None, body: None };
             match output_at(query, &found, as_of) {
                 // Without its metadata, a statement would look like shares.
-                Err(StoreError::Pruned { .. }) if !without_shares.contains(&row.asset) => {
+                Err(StoreError::Pruned { .. } | StoreError::Unreachable(_))
+                    if place.height <= query.dropped_to()
+                        && !without_shares.contains(&row.asset) =>
+                {
                     items.push(query.pruned_output(unspent, place)?)
                 }
                 shown => {

@@ -59,7 +59,7 @@ impl Client {
         }
         // The id of an asset proves the name and the version in its CREATE.
         let reference = match self.origin(asset) {
-            Err(error) if error.needs_state() => return self.class_from_state(asset),
+            Err(error) if error.allows_state() => return self.class_from_state(asset),
             origin => origin?.class,
         };
         reference.map(|it| self.agreed_version(&it.name, it.version)).transpose()

@@ -107,13 +107,20 @@ impl Wallet<'_> {
 
     /// The same, each with whether it has shares outside an escrow.
     fn made(&self, outputs: &[OutputReference]) -> Result<Vec<(Unspent, bool)>> {
-        let (mut makers, mut state) = (HashMap::new(), Vec::new());
+        let (mut makers, mut state) = (HashMap::new(), Vec::<Unspent>::new());
+        let mut is_store_away = false;
         let one = |output: &OutputReference| {
             let (output, asset) = (*output, self.asset);
+            // Each further read would wait for all its retries.
+            if is_store_away && let Some(found) = state.iter().find(|it| it.spend.output == output)
+            {
+                return Ok((found.clone(), true));
+            }
             let maker = match makers.entry(output.transaction) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => match self.client.transaction(&output.transaction) {
-                    Err(error) if error.needs_state() => {
+                    Err(error) if error.allows_state() => {
+                        is_store_away = error.is_store_unavailable();
                         if state.is_empty() {
                             state = self.client.spendable_from_state(self.keys, &asset)?;
                         }
@@ -166,7 +173,7 @@ impl Wallet<'_> {
                 .client
                 .origin(&asset)
                 .err()
-                .filter(|it| !it.needs_state())
+                .filter(|it| !it.allows_state())
                 .unwrap_or(nothing.into());
         };
         let joint = sum(&held.locked);
