@@ -349,6 +349,17 @@ mod tests {
     }
 
     #[test]
+    fn an_interrupted_stream_has_the_cause_that_the_validator_names() {
+        let stub = Stub::raw(vec![stream("id: 4\n\n: error: the backup is away\n\n")]);
+        let impatient = Subscription::new().reconnect_timeout(Duration::ZERO);
+        let error = client_of(&[&stub]).stream(impatient).unwrap().next_raw().unwrap_err();
+        assert!(
+            error.is_transient() && error.to_string().ends_with("the backup is away"),
+            "{error}"
+        );
+    }
+
+    #[test]
     fn a_stream_that_cannot_be_opened_is_an_error() {
         let refusing = Stub::start(vec![(400, r#"{"detail":"from: a height is wanted"}"#)]);
         let invalid = Subscription::new().parameter("from", "x");

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use cairn_store::Maintenance as _;
 use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -167,6 +168,20 @@ async fn v1_streams_new_transactions_on_both_ports() {
         assert_eq!(closed(socket).await, None, "a goodbye is answered in kind");
     }
     served.until_nobody_follows().await;
+}
+
+#[tokio::test]
+async fn a_stream_whose_block_cannot_be_read_ends_with_the_cause() {
+    let served = Served::usual().await;
+    let mut stream = served.ask(served.api, "/api/v2/stream?from=1", "").await;
+    until(&mut stream, ": still here\n").await;
+    // The server shares this thread, so it finds the block pruned.
+    served.decide(&[&asset("a")]);
+    served.decide(&[&asset("b")]);
+    served.world.store.prune(Height(1)).unwrap();
+    let rest = to_the_end(&mut stream).await;
+    assert!(rest.contains("\n: error: the answer needs blocks up to 1"), "{rest}");
+    assert_eq!(served.dropped("trouble"), 1);
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! `GET /api/v2/stream`: decided transactions and blocks as Server-Sent Events or over a WebSocket,
 //! from any position of the chain.
 
-use std::{io, sync::Arc};
+use std::{convert::Infallible, sync::Arc};
 
 use axum::{
     body::Body,
@@ -280,10 +280,10 @@ struct EventBody {
     has_begun: bool,
 }
 
-type BodyChunk = Result<Bytes, io::Error>;
+type BodyChunk = Result<Bytes, Infallible>;
 
-/// The next part of the body. The body ends with its [`StreamStop`], and fails if a block cannot
-/// be read.
+/// The next part of the body. The body ends with its [`StreamStop`], or with a comment that says why a
+/// block cannot be read.
 async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventBody>)> {
     let mut body = body?;
     if !body.has_begun {
@@ -306,7 +306,8 @@ async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventB
         Err(error) => {
             tracing::warn!(target: LOG_TARGET, %error, "a stream ended");
             body.event_stream.end(DisconnectReason::ReadError);
-            Some((Err(io::Error::other("a block could not be read")), None))
+            let why = ApiError::from(error).to_string().replace(['\r', '\n'], " ");
+            Some((Ok(format!(": error: {why}\n\n").into()), None))
         }
     }
 }

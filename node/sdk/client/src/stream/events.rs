@@ -28,7 +28,8 @@ impl<R: BufRead> Events<R> {
     }
 
     /// The next complete event; `None` at the end. An incomplete event is dropped. An event
-    /// without data only reports the position in the stream.
+    /// without data only reports the position in the stream. The comment with which a server says
+    /// why it ends the stream is an error.
     pub(super) fn next(&mut self) -> io::Result<Option<RawEvent>> {
         let mut event = RawEvent::default();
         let mut lines = 0;
@@ -39,6 +40,9 @@ impl<R: BufRead> Events<R> {
                     return Ok(Some(event));
                 }
                 continue;
+            }
+            if let Some(why) = line.strip_prefix(": error: ") {
+                return Err(io::Error::other(why.to_owned()));
             }
             let (field, value) = line.split_once(':').unwrap_or((&line, ""));
             let value = value.strip_prefix(' ').unwrap_or(value);
