@@ -94,7 +94,8 @@ impl TieredStore {
     /// Reads the list of erasures, and nothing of the backup.
     pub fn new(TieredParts { store, genesis, data, history, backup }: TieredParts) -> Self {
         let erasures = KnownErasures::read(&data, &*store);
-        Self { store, genesis, history, files: Arc::new(Files::new(backup)), erasures }
+        let files = Arc::new(Files::new(backup, genesis.chain()));
+        Self { store, genesis, history, files, erasures }
     }
 
     /// Searches the next blocks for erasures, and adds the dropped ones to the store's index if it lacks them.

@@ -13,7 +13,10 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::{block::Block, ids::Height};
+use cairn_ledger::{
+    block::Block,
+    ids::{ChainId, Height},
+};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::{BackupAccess, BackupEvent};
@@ -37,6 +40,8 @@ const UNUSED_FOR: Duration = Duration::from_secs(300);
 /// While the backup does not answer, a read waits for one part in so many of its timeout.
 const OUTAGE_SHARE: u32 = 10;
 
+const OTHER_CHAIN_REMEDY: &str = "set `retention.backup` of this node to a backup of its own chain";
+
 /// Why a block is not served. Clients see the text, so it has no path and no error of a bucket.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Fault {
@@ -48,10 +53,26 @@ pub(super) enum Fault {
     Missing,
     #[error("where its file is damaged or missing")]
     Damaged,
+    #[error("which belongs to another chain: {OTHER_CHAIN_REMEDY}")]
+    OtherChain,
     #[error("and this node first searches all blocks for erasures: it is at block {0}")]
     ErasuresUnknown(Height),
     #[error("and this node cannot check it: {0}")]
     Unchecked(String),
+}
+
+/// A failed download, with its cause for the log.
+struct FailedDownload {
+    fault: Fault,
+    why: String,
+}
+
+impl From<Error> for FailedDownload {
+    fn from(error: Error) -> Self {
+        let is_damage = matches!(error, Error::Damaged { .. });
+        let fault = if is_damage { Fault::Damaged } else { Fault::Unreadable };
+        Self { fault, why: error.to_string() }
+    }
 }
 
 /// A block of a cached file.
@@ -140,13 +161,14 @@ impl State {
 
 pub(super) struct Files {
     access: BackupAccess,
+    chain: ChainId,
     state: Mutex<State>,
     download_ended: Condvar,
 }
 
 impl Files {
-    pub(super) fn new(access: BackupAccess) -> Self {
-        Self { access, state: Mutex::default(), download_ended: Condvar::new() }
+    pub(super) fn new(access: BackupAccess, chain: ChainId) -> Self {
+        Self { access, chain, state: Mutex::default(), download_ended: Condvar::new() }
     }
 
     pub(super) fn report(&self, event: BackupEvent<'_>) {
@@ -229,15 +251,11 @@ impl Files {
     }
 
     fn run(&self, download: &Arc<Download>) {
-        let height = download.height;
-        let (fault, why) = match self.download(height) {
-            Ok(Some(file)) => return self.end(download, Ok(Arc::new(file))),
-            Ok(None) => (Fault::Missing, format!("the backup ends before block {height}")),
-            Err(error @ Error::Damaged { .. }) => (Fault::Damaged, error.to_string()),
-            Err(error) => (Fault::Unreadable, error.to_string()),
-        };
-        self.report(BackupEvent::Failed(&why));
-        self.end(download, Err(fault));
+        let result = self.download(download.height).map_err(|FailedDownload { fault, why }| {
+            self.report(BackupEvent::Failed(&why));
+            fault
+        });
+        self.end(download, result.map(Arc::new));
     }
 
     fn end(&self, download: &Arc<Download>, result: Downloaded) {
@@ -251,19 +269,28 @@ impl Files {
         self.download_ended.notify_all();
     }
 
-    /// `None` if the backup does not list the block.
-    fn download(&self, height: u64) -> Result<Option<CachedFile>, Error> {
+    fn download(&self, height: u64) -> Result<CachedFile, FailedDownload> {
         // A bucket has a runtime of its own, which must neither run nor be dropped on a reader's thread.
         let place = Place::open(&self.access.place, |_, _| {})?;
         let listed = self.state.lock().file_with(height).cloned();
         match listed.map(|file| self.read(&place, &file)) {
             // An erasure or a repair may have replaced the file.
             None | Some(Err(Error::Damaged { .. })) => {}
-            Some(read) => return read.map(Some),
+            Some(read) => return read.map_err(FailedDownload::from),
         }
         let manifest = ManifestFile::read(&place)?.existing()?;
+        if manifest.chain_id != self.chain.to_string() {
+            let (found, own) = (&manifest.chain_id, self.chain);
+            let why = format!(
+                "the backup belongs to another chain, {found}, and this node to {own}: {OTHER_CHAIN_REMEDY}"
+            );
+            return Err(FailedDownload { fault: Fault::OtherChain, why });
+        }
         self.state.lock().manifest = Some(manifest.clone());
-        let Some(file) = manifest.file_with(height) else { return Ok(None) };
+        let Some(file) = manifest.file_with(height) else {
+            let why = format!("the backup ends before block {height}");
+            return Err(FailedDownload { fault: Fault::Missing, why });
+        };
         let read = self.read(&place, file);
         if matches!(read, Err(Error::Damaged { .. })) && !manifest.damaged.contains(&file.name) {
             // The record makes the next backup repair the file, and other nodes keep its blocks.
@@ -271,7 +298,7 @@ impl Files {
             let findings = Findings { place: &place, read: &manifest };
             let _ = findings.record(|it| it.mark_damaged(&file.name));
         }
-        read.map(Some)
+        read.map_err(FailedDownload::from)
     }
 
     fn read(&self, place: &Place, file: &BlocksFile) -> Result<CachedFile, Error> {

@@ -56,7 +56,11 @@ fn fails(store: &TieredStore, height: u64, cause: &str) {
 
 impl World {
     fn new() -> Self {
-        let (federation, scratch) = (Federation::newest(1), Scratch::in_memory());
+        Self::of(Federation::newest(1))
+    }
+
+    fn of(federation: Federation) -> Self {
+        let scratch = Scratch::in_memory();
         fs::create_dir_all(&scratch.0).unwrap();
         let store = Arc::new(MemoryStore::new(&federation.genesis));
         let history = Arc::new(History::read(&*store, &federation.genesis, &scratch.0).unwrap());
@@ -299,6 +303,22 @@ fn the_next_backup_repairs_a_file_that_a_read_has_found_damaged() {
     assert!(manifest.damaged.contains(&name));
     assert_eq!(manifest.certified, 0, "no node may rely on it for pruning");
     assert!(world.back_up().damaged.is_empty());
+    assert!(has_text(&store, 1, "Ann Lee"));
+}
+
+#[test]
+fn the_backup_of_another_chain_is_not_reported_as_damaged() {
+    let (mut world, mut other) = (World::new(), World::of(Federation::new(1)));
+    world.create("Ann Lee");
+    other.create("Bob");
+    other.back_up();
+    let store = world.filled(0);
+    world.prune();
+    fs::rename(other.backup(), world.backup()).unwrap();
+    fails(&store, 1, "belongs to another chain: set `retention.backup`");
+
+    fs::remove_dir_all(world.backup()).unwrap();
+    world.back_up();
     assert!(has_text(&store, 1, "Ann Lee"));
 }
 
