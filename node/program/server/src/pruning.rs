@@ -94,6 +94,7 @@ pub(crate) async fn run(
                 ranges,
                 all_answered,
                 is_observer: node.config.observer.is_some(),
+                takes_snapshots,
                 holds: &|to| holds(&node, &sinks, to),
             })
         });

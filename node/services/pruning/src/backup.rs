@@ -56,8 +56,11 @@ impl BackupClaim {
     }
 }
 
+/// When a reading began, and its result unless it has failed.
+type Reading = (Stopwatch, Option<BackupClaim>);
+
 /// The last reading of a backup. Its thread ends when this is dropped.
-pub(crate) struct BackupWatch(Arc<Mutex<Option<(Stopwatch, BackupClaim)>>>);
+pub(crate) struct BackupWatch(Arc<Mutex<Option<Reading>>>);
 
 impl BackupWatch {
     pub(crate) fn start(source: BackupSource) -> io::Result<Self> {
@@ -73,7 +76,7 @@ impl BackupWatch {
                 if let Some(why) = problem.as_ref().filter(|_| problem != logged) {
                     tracing::warn!(target: LOG_TARGET, why, "the backup of retention cannot be read");
                 }
-                (*last.lock(), logged) = (claim.ok().map(|it| (begun, it)), problem);
+                (*last.lock(), logged) = (Some((begun, claim.ok())), problem);
                 thread::sleep(pause);
             }
         })?;
@@ -83,6 +86,21 @@ impl BackupWatch {
     pub(crate) fn claim(&self) -> Result<BackupClaim, &'static str> {
         let last = self.0.lock();
         let valid = last.as_ref().filter(|(read, _)| read.elapsed() < VALID_FOR);
-        valid.map(|(_, claim)| claim.clone()).ok_or("the backup is missing or cannot be read")
+        valid.and_then(|(_, claim)| claim.clone()).ok_or("the backup is missing or cannot be read")
+    }
+
+    /// Whether the backup is not read yet, or claims to have this block verified. That allows no pruning.
+    pub(crate) fn may_have(&self, chain: ChainId, Height(height): Height) -> bool {
+        let is_unread = self.0.lock().is_none();
+        let has_block = |it: BackupClaim| {
+            it.chain_id == chain.to_string() && it.verified.min(it.certified) >= height
+        };
+        is_unread || self.claim().is_ok_and(has_block)
+    }
+
+    /// A watch that keeps this reading.
+    #[cfg(test)]
+    pub(crate) fn fixed(reading: Option<Reading>) -> Self {
+        Self(Arc::new(Mutex::new(reading)))
     }
 }

@@ -52,6 +52,8 @@ pub struct Facts<'a> {
     pub all_answered: bool,
     /// Whether the node is an observer. Without `retention` its purpose is the history, so it gives up no block.
     pub is_observer: bool,
+    /// Whether the node continues from a snapshot when the validators have pruned its next block.
+    pub takes_snapshots: bool,
     /// The holds of the readers of blocks inside the node. It is called only if there is something to drop,
     /// with the last block that would be dropped without them.
     pub holds: &'a dyn Fn(Height) -> Vec<Hold>,
@@ -144,7 +146,11 @@ impl Pruner {
         let lacking = self.first_absent().unwrap_or(next);
         let is_cut_off = copies.dropped_by_all(lacking).is_some();
         let will_drop = self.retention.is_some() && lacking <= progress.droppable(&copies);
-        let cut_off_because = (is_cut_off && !will_drop).then(|| {
+        // Only after its snapshot can the node compare the backup with the chain, and so rely on it.
+        let will_join = facts.takes_snapshots
+            && lacking == next
+            && self.backup.as_ref().is_some_and(|it| it.may_have(self.chain, lacking));
+        let cut_off_because = (is_cut_off && !will_drop && !will_join).then(|| {
             format!("this node lacks block {lacking}, which all connected validators have pruned: {REMEDY}")
         });
         let at_risk_because = cut_off_because.clone().or_else(|| {

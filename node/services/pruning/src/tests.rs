@@ -115,6 +115,7 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
         ranges: Vec::new(),
         all_answered: true,
         is_observer: false,
+        takes_snapshots: true,
         holds: &sink,
     };
     let total_power = federation.genesis.set().total_power();
@@ -134,6 +135,42 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
 }
 
 #[test]
+fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
+    let federation = Federation::newest(4);
+    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let range =
+        StoredRange { prunes: true, after: Height(9), last: Height(0), block: BlockId::default() };
+    let read = |chain_id: String| {
+        let claim = BackupClaim { chain_id, verified: 9, certified: 9, block: BlockId([7; 32]) };
+        Some((Stopwatch::start(), Some(claim)))
+    };
+    #[rustfmt::skip]
+    let table = [
+        (None,                             true,  false, "the backup is not read yet"),
+        (read(chain.to_string()),          true,  false, "the backup has the blocks"),
+        (read(chain.to_string()),          false, true,  "the node takes no snapshot"),
+        (read("another".to_owned()),       true,  true,  "the backup is of another chain"),
+        (Some((Stopwatch::start(), None)), true,  true,  "the backup cannot be read"),
+    ];
+    for (reading, takes_snapshots, is_reported, why) in table {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::new(&federation.genesis));
+        let (retention, metrics) = (Some(Retention::default()), Arc::new(Metrics::new()));
+        let mut pruner = Pruner::new(store, chain, retention, metrics).unwrap();
+        pruner.backup = Some(BackupWatch::fixed(reading));
+        let round = pruner.round(&Facts {
+            history: &history,
+            ranges: vec![(1, range), (2, range), (3, range)],
+            all_answered: true,
+            is_observer: true,
+            takes_snapshots,
+            holds: &|_| Vec::new(),
+        });
+        assert!(round.is_left_behind, "{why}");
+        assert_eq!(round.status.unwrap().at_risk_because.is_some(), is_reported, "{why}");
+    }
+}
+
+#[test]
 fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
     let federation = Federation::newest(4);
     let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
@@ -144,6 +181,7 @@ fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
         ranges: vec![(1, range), (2, range), (3, range)],
         all_answered: true,
         is_observer: false,
+        takes_snapshots: true,
         holds: &|_| Vec::new(),
     };
     for has_ids in [true, false] {
