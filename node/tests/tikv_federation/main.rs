@@ -21,6 +21,7 @@ mod crashes;
 #[expect(dead_code, reason = "other tests use the rest")]
 mod federation;
 mod full_disk;
+mod history;
 mod independence;
 mod leftovers;
 mod limits;
