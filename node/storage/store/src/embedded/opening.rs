@@ -81,7 +81,7 @@ impl Opened {
             Err(error @ StoreError::Corrupt { .. })
                 if pruned_to > Height(0) && damaged == DamagedBlocks::Fetch =>
             {
-                opening.forget_state(&error)?;
+                opening.forget_state(&error, pruned_to)?;
                 opening.read(&mut Height(0))
             }
             parts => parts,
@@ -103,12 +103,12 @@ pub(super) struct Opening<'a> {
 
 impl Opening<'_> {
     /// Removes the index of a pruned store. Its blocks stay.
-    fn forget_state(&self, error: &StoreError) -> Result<(), StoreError> {
+    fn forget_state(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
         tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
         self.findings.add(Problem::IrreplaceableFile, damaged_path(error, &self.home.path), error);
         conversion::remove_earlier_files(self)?;
         self.home.remove()?;
-        pruned::write(self.blocks, Height(0)).map(drop)
+        pruned::reset(self.blocks, pruned_to)
     }
 
     /// Raises `pruned_to` if the index knows of more pruned blocks.
@@ -122,8 +122,12 @@ impl Opening<'_> {
         let index = Index::open(&self.home, *pruned_to, self.findings)?;
         let saved = index.progress(Progress::clone);
         *pruned_to = saved.pruned_to.max(*pruned_to);
-        let (log, missing) = self.open_log(&saved, *pruned_to)?;
-        let Replayed { head, damaged } = self.replay(index, &log, *pruned_to)?;
+        let dropped_to = match self.damaged {
+            DamagedBlocks::Fetch => pruned::before_reset(self.blocks, saved.height)?,
+            DamagedBlocks::Refuse => Height(0),
+        };
+        let (log, missing) = self.open_log(&saved, dropped_to.max(*pruned_to))?;
+        let Replayed { head, damaged } = self.replay(index, &log, (*pruned_to, dropped_to))?;
         let kept = pruned_to.next()..=head.tip.height;
         let lacking = damaged.into_iter().chain(missing).filter(|it| kept.contains(it));
         // A validator starts with a damaged last block, but not with an absent one.
@@ -148,10 +152,15 @@ impl Opening<'_> {
     }
 
     /// Computes the state at the last block; with an empty index if the stored one does not match the blocks.
-    fn replay(&self, index: Index, log: &Log, pruned_to: Height) -> Result<Replayed, StoreError> {
+    fn replay(
+        &self,
+        index: Index,
+        log: &Log,
+        (pruned_to, dropped_to): (Height, Height),
+    ) -> Result<Replayed, StoreError> {
         let blocks = Blocks { genesis: &self.genesis, directory: self.blocks, log };
         let (limits, damaged, findings) = (self.options.index, self.damaged, self.findings);
-        let replay = Replay { blocks, limits, damaged, findings };
+        let replay = Replay { blocks, limits, damaged, dropped_to, findings };
         let (height, block, has_state) =
             index.progress(|it| (it.height, it.block, it.state.is_some()));
         let why = if height == Height(0) {

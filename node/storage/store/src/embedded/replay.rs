@@ -105,6 +105,8 @@ pub(super) struct Replay<'a> {
     pub(super) blocks: Blocks<'a>,
     pub(super) limits: Limits,
     pub(super) damaged: DamagedBlocks,
+    /// Blocks up to this height were pruned before the store lost its state. A missing one is not reported.
+    pub(super) dropped_to: Height,
     pub(super) findings: &'a Findings,
 }
 
@@ -123,9 +125,11 @@ impl Replay<'_> {
                     Err(error @ StoreError::Corrupt { .. })
                         if self.damaged == DamagedBlocks::Fetch =>
                     {
-                        tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
-                        let path = damaged_path(&error, self.blocks.directory);
-                        self.findings.add(Problem::DamagedBlock(height), path, &error);
+                        if height > self.dropped_to {
+                            tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
+                            let path = damaged_path(&error, self.blocks.directory);
+                            self.findings.add(Problem::DamagedBlock(height), path, &error);
+                        }
                         log.truncate(Height(height.0 - 1));
                         break;
                     }

@@ -1,5 +1,8 @@
 //! The file `pruned` has the last block that was dropped on purpose: height (u64) ‖ CRC-32. The query
 //! index has that height too, so that the loss of either is noticed.
+//!
+//! A store that loses its state begins at height 0. Until it is past that height again, the file is named
+//! `pruned-before`, so that the dropped blocks are not reported as damaged.
 
 use std::{
     fs,
@@ -12,13 +15,40 @@ use std::{
 use cairn_ledger::ids::Height;
 
 use super::{Log, index_of};
-use crate::{StoreError, files::replace};
+use crate::{
+    StoreError,
+    files::{remove_if_there, replace},
+};
 
 const NAME: &str = "pruned";
+const BEFORE: &str = "pruned-before";
 
 /// Reads the file; 0 if it is missing or damaged.
 pub(in crate::embedded) fn read(directory: &Path) -> Height {
-    let bytes = fs::read(directory.join(NAME)).unwrap_or_default();
+    read_file(&directory.join(NAME))
+}
+
+/// Records that a store which had pruned up to a height begins at height 0.
+pub(in crate::embedded) fn reset(directory: &Path, from: Height) -> Result<(), StoreError> {
+    replace(&directory.join(BEFORE), |file| file.write_all(&encode(from)))?;
+    write(directory, Height(0)).map(drop)
+}
+
+/// The last block that was pruned before a [`reset`]; 0 once the index has reached it.
+pub(in crate::embedded) fn before_reset(
+    directory: &Path,
+    indexed: Height,
+) -> Result<Height, StoreError> {
+    let path = directory.join(BEFORE);
+    match read_file(&path) {
+        Height(0) => Ok(Height(0)),
+        to if to <= indexed => remove_if_there(&path).map(|()| Height(0)),
+        to => Ok(to),
+    }
+}
+
+fn read_file(path: &Path) -> Height {
+    let bytes = fs::read(path).unwrap_or_default();
     let height = bytes.first_chunk().map(|height| Height(u64::from_be_bytes(*height)));
     height.filter(|height| encode(*height) == bytes).unwrap_or_default()
 }

@@ -52,6 +52,20 @@ fn a_damaged_block_that_the_index_needs_is_not_reported_as_repaired() {
 }
 
 #[test]
+fn pruned_blocks_are_not_reported_as_damaged_when_the_index_is_lost() {
+    let (scratch, scenario) = stored_scenario();
+    let store = open(&scratch.0, &scenario.federation).unwrap();
+    store.prune(Height(2)).unwrap();
+    // This removes the bytes of the pruned blocks.
+    store.erase(&[], &mut |_| ()).unwrap();
+    drop(store);
+    fs::remove_file(scratch.0.join("index/rows")).unwrap();
+    let found = examine(&scratch.0, &scenario, DamagedBlocks::Fetch);
+    assert_eq!(found, [(Problem::IrreplaceableFile, "index".to_owned(), false)]);
+    assert_eq!(examine(&scratch.0, &scenario, DamagedBlocks::Fetch), []);
+}
+
+#[test]
 fn findings_outlast_an_opening_that_fails() {
     let (scratch, scenario) = stored_scenario();
     damage_first_block(&scratch.0);
