@@ -122,6 +122,24 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
 }
 
 #[test]
+fn an_export_leaves_released_data_unconverted_and_the_doctor_says_that_it_converts() {
+    let federation = Federation::stored("released-export", &archive("89aec61a"));
+    let (node, shell) = (&federation.nodes[0], Shell::offline(&federation.scratch.0));
+    let config = node.config().to_str().unwrap().to_owned();
+    let label = || fs::read(node.data().join("store.json")).unwrap();
+    let before = label();
+    shell.says(&["export", "--config", &config, "--out", "exported-now"]);
+    assert_eq!(label(), before);
+    for converts in [true, false] {
+        let output = shell.run(&["doctor", "--config", &config]);
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{said}");
+        assert_eq!(said.contains("converts it"), converts, "{said}");
+    }
+    released_programs_refuse(node);
+}
+
+#[test]
 fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then_be_erased() {
     let mut federation = Federation::stored("released-3", &archive("89aec61a"));
     federation.start_all();

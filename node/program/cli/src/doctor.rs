@@ -30,6 +30,8 @@ validators. A running validator does all of this by itself: /status says what it
 The exit code is 0 if the validator can start; otherwise it is that of the start. A full disk and a frozen
 link are listed, and do not prevent a start.
 
+It converts the data of an earlier version, which that version then refuses.
+
 Example:
   cairn doctor --config /etc/cairn/cairn.toml")]
 pub(super) struct Arguments {
@@ -42,6 +44,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Failure> {
     let config = validator_config::load(&arguments.config, &arguments.overrides)?;
+    validator_config::note_conversion(&config.data);
     let Examination { findings, outcome } = examine(&config);
     let printed = printed(&findings, outcome.as_ref().ok());
     let Err(reason) = outcome else { return Ok(printed) };

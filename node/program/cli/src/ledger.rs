@@ -15,7 +15,8 @@ use cairn_base::{
     clock::Stopwatch,
     exit::{ExitCode, Failure},
 };
-use cairn_server::{config::Overrides, genesis_of, open_store};
+use cairn_server::{config::Overrides, genesis_of, open_store, store_failure};
+use cairn_store::embedded::TemporaryCopy;
 use clap::Args;
 use serde_json::json;
 
@@ -31,6 +32,9 @@ use crate::{
 The command verifies every certificate. FILE is identical on every validator up to the same height, byte
 for byte. FILE.certificates differs, because each validator keeps the first quorum of votes that it
 received; each version proves the chain. A stream (--out -) contains both. A failed export leaves no files.
+
+An embedded store of an earlier version stays as it is. One in TiKV is converted, and the earlier version
+then refuses it.
 
 Examples:
   cairn export --config validator-0/cairn.toml --out ledger.cairn
@@ -88,7 +92,11 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
         let data = config.data.display();
         return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")));
     }
-    let store = open_store(&config, &genesis)?;
+    let copy = TemporaryCopy::of(&config.data).map_err(store_failure)?;
+    if copy.is_none() {
+        validator_config::note_conversion(&config.data);
+    }
+    let store = open_store(&config, &genesis, copy.as_ref())?;
     let export = ledger::Export::new(&*store, &genesis, &config.data).map_err(failure)?;
     let terminal = Terminal::writing("exporting", Interrupt::listen()?);
     let printed = if arguments.out == Path::new("-") {

@@ -4,6 +4,7 @@ use std::{env, net::TcpListener, path::Path};
 
 use cairn_base::exit::Failure;
 use cairn_server::config::{Config, Overrides};
+use cairn_store::Directory;
 
 use crate::{dev, top::Admin};
 
@@ -35,6 +36,16 @@ pub(super) fn load(path: &Path, overrides: &Overrides) -> Result<Config, Failure
         "CAIRN_ADMIN={variable} is left to clients ({why}): this validator's admin port is {own}"
     );
     Ok(written)
+}
+
+/// Warns before a command converts the data of an earlier version.
+pub(super) fn note_conversion(data: &Path) {
+    if Directory::is_earlier(data) {
+        let data = data.display();
+        note!(
+            "{data} is of an earlier version: this command converts it, and that version then refuses it"
+        );
+    }
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ mod replay;
 mod scan;
 mod scrub;
 mod segments;
+mod temporary_copy;
 #[cfg(test)]
 mod tests;
 
@@ -41,6 +42,7 @@ use cairn_ledger::{
 use cairn_metrics::Histogram;
 use parking_lot::Mutex;
 
+pub use self::temporary_copy::TemporaryCopy;
 use self::{block_files::BlockFiles, opening::Opened, scrub::Scrub};
 use crate::{
     DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, Rows, SnapshotPart, Snapshots,

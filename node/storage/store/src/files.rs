@@ -168,6 +168,12 @@ impl Directory {
         Ok(Self { path: path.to_owned(), block_tree, _lock: lock })
     }
 
+    /// Whether a directory has the format of an earlier version. Opening its store converts it.
+    pub fn is_earlier(path: &Path) -> bool {
+        let text = fs::read(path.join("store.json")).unwrap_or_default();
+        serde_json::from_slice::<Label>(&text).is_ok_and(|it| it.format < FORMAT)
+    }
+
     pub(super) fn path(&self) -> &Path {
         &self.path
     }

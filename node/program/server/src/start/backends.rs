@@ -10,7 +10,7 @@ use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_store::{
     DamagedBlocks, Directory, Findings, Store, StoreError,
     change::{Backends, ChangingStore, Plan, Record},
-    embedded::Embedded,
+    embedded::{Embedded, TemporaryCopy},
     tikv::TikvStore,
 };
 use cairn_telemetry::metrics::Metrics;
@@ -24,13 +24,23 @@ use crate::{
 };
 
 /// Opens the store of a validator that does not run. During a change of the store it is the active one. With
-/// `history = "backup"` it reads dropped blocks from there.
+/// `history = "backup"` it reads dropped blocks from there. A store of an earlier version is converted, unless there
+/// is a copy of it.
 ///
 /// # Errors
 /// One sentence, and the exit code for it.
-pub fn open_store(config: &Config, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Failure> {
-    let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
-    let (store, _) = location.open(DamagedBlocks::Refuse, &Findings::ignored())?;
+pub fn open_store(
+    config: &Config,
+    genesis: &Arc<Genesis>,
+    copy: Option<&TemporaryCopy>,
+) -> Result<Arc<dyn Store>, Failure> {
+    let store: Arc<dyn Store> = if let Some(copy) = copy {
+        let store = Embedded::open(copy.path(), Arc::clone(genesis), DamagedBlocks::Refuse);
+        Arc::new(store.map_err(store_failure)?)
+    } else {
+        let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
+        location.open(DamagedBlocks::Refuse, &Findings::ignored())?.0
+    };
     crate::tiered::open_for_command(config, genesis, store)
 }
 

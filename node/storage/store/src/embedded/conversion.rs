@@ -12,6 +12,7 @@ use super::{
     opening::Opening,
     replay::Blocks,
     segments::{Span, places, pruned},
+    temporary_copy,
 };
 use crate::{
     DamagedBlocks, StoreError,
@@ -64,6 +65,7 @@ fn is_of_log(opening: &Opening<'_>, error: &StoreError) -> bool {
 /// Removes all but the earlier index.
 pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreError> {
     remove_tree(&opening.home.path.with_file_name(SNAPSHOT))?;
+    remove_tree(&opening.home.path.with_file_name(temporary_copy::NAME))?;
     remove_if_there(&opening.blocks.join(MOVED))
 }
 

@@ -420,7 +420,7 @@ pub(super) fn lengths(directory: &Path) -> Result<Vec<u64>, StoreError> {
         if lengths.len() <= number {
             lengths.resize(number + 1, 0);
         }
-        lengths[number] = match entry.metadata() {
+        lengths[number] = match fs::metadata(entry.path()) {
             // Another thread has removed it.
             Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
             file => file.map_err(listing())?.len(),

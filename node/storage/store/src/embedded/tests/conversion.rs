@@ -82,6 +82,32 @@ fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
 }
 
 #[test]
+fn a_temporary_copy_is_converted_and_no_file_of_the_original_changes() {
+    let released = Released::new();
+    let all = released.data(0);
+    let whole = released.open(&all).unwrap();
+    assert!(TemporaryCopy::of(&all.0).unwrap().is_none(), "it is of this version");
+    for data in [released.data(0), released.data(3)] {
+        let contents = || {
+            let hash = |path: PathBuf| (blake3::hash(&fs::read(&path).unwrap()), path);
+            Vec::from_iter(files_below(&data.0).into_iter().map(hash))
+        };
+        // This makes the file `lock`.
+        drop(Directory::hold(&data.0).unwrap());
+        let before = contents();
+        let copy = TemporaryCopy::of(&data.0).unwrap().unwrap();
+        let genesis = Arc::clone(&released.genesis);
+        let store = Embedded::open(copy.path(), genesis, DamagedBlocks::Refuse).unwrap();
+        assert_same_state(&store, &whole);
+        assert!(matches!(released.open(&data), Err(StoreError::InUse { .. })));
+        store.stop();
+        drop(store);
+        drop(copy);
+        assert_eq!(contents(), before);
+    }
+}
+
+#[test]
 fn a_store_with_all_blocks_needs_nothing_of_its_earlier_index() {
     let released = Released::new();
     let all = released.data(0);
