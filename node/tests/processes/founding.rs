@@ -16,9 +16,9 @@ use serde_json::Value;
 
 use super::federation::{Ended, Federation, Founders, Node, until};
 
-/// The identity that a validator publishes.
+/// The identity that a validator publishes; `None` while it opens its store.
 fn identity(node: &Node) -> Option<Value> {
-    let (status, text) = node.asks(node.admin, "/identity")?;
+    let (status, text) = node.asks(node.admin, "/identity").filter(|it| it.0 != 503)?;
     assert_eq!(status, 200, "{text}");
     Some(serde_json::from_str(&text).unwrap())
 }

@@ -296,7 +296,8 @@ fn member(index: usize) -> u16 {
 
 /// The values of counters at one moment; 0 for one that has no series yet.
 fn metrics<const N: usize>(node: &Node, series: [&str; N]) -> [usize; N] {
-    let (_, page) = until("it serves metrics", || node.asks(node.admin, "/metrics"));
+    let (_, page) =
+        until("it serves metrics", || node.asks(node.admin, "/metrics").filter(|it| it.0 == 200));
     series.map(|series| {
         let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         value.map_or(0, |value| value.parse().unwrap())

@@ -33,7 +33,8 @@ fn running(test: &str, nodes: usize, founders: usize) -> Federation {
 
 /// The table of a validator in the file of members, with the keys that it shows.
 fn entry(node: &Node) -> String {
-    let (_, shown) = until("it shows its keys", || node.asks(node.admin, "/identity"));
+    let (_, shown) =
+        until("it shows its keys", || node.asks(node.admin, "/identity").filter(|it| it.0 == 200));
     let shown: Value = serde_json::from_str(&shown).unwrap();
     format!(
         "[{}]\nconsensus_key = {}\nmember_key = {}\naddress = '127.0.0.1:{}'\n",

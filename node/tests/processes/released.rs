@@ -140,6 +140,23 @@ fn an_export_leaves_released_data_unconverted_and_the_doctor_says_that_it_conver
 }
 
 #[test]
+fn a_validator_is_live_and_not_ready_while_it_opens_released_data() {
+    let mut federation = Federation::stored("released-probes", &archive("89aec61a"));
+    let node = &mut federation.nodes[0];
+    // Opening reads this file, and a named pipe holds it up.
+    let pipe = node.data().join("blocks/pruned");
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    node.start();
+    assert_eq!(until("it answers", || node.asks(node.admin, "/livez")).0, 200);
+    let (status, why) = node.asks(node.admin, "/readyz").unwrap();
+    assert!(status == 503 && why.contains("opens the store"), "{status}: {why}");
+    let writer = fs::File::options().write(true).open(&pipe).unwrap();
+    fs::remove_file(&pipe).unwrap();
+    drop(writer);
+    node.serves();
+}
+
+#[test]
 fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then_be_erased() {
     let mut federation = Federation::stored("released-3", &archive("89aec61a"));
     federation.start_all();

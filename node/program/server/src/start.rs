@@ -9,6 +9,7 @@ pub(crate) mod listeners;
 mod opened;
 mod participation;
 mod pid_file;
+mod probes;
 mod running;
 mod shutdown;
 mod store;
@@ -25,7 +26,11 @@ pub use self::{
     genesis::genesis_of,
 };
 use self::{
-    founding::FoundedNode, listeners::Listeners, pid_file::PidFile, running::Running,
+    founding::FoundedNode,
+    http::HttpServices,
+    listeners::{Listeners, listen},
+    pid_file::PidFile,
+    running::Running,
     shutdown::ShutdownSignal,
 };
 pub(crate) use self::{
@@ -89,20 +94,27 @@ fn check_not_importing(data: &Path) -> Result<(), Failure> {
 async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failure> {
     let (http, admin, shutdown, answering) = match founded {
         Some(FoundedNode { http, admin, shutdown, answering }) => {
-            (Some(http), Some(admin), Some(shutdown), Some(answering))
+            (http, Some(admin), Some(shutdown), Some(answering))
         }
-        None => (None, None, None, None),
+        None => {
+            let http = HttpServices::open(&config)?;
+            // A busy port is reported below.
+            let admin = listen(config.listen.admin, "admin").ok();
+            let answering = admin.as_ref().map(|it| probes::answer(it, http.admin.clone()));
+            let answering = answering.transpose()?;
+            (http, admin, None, answering)
+        }
     };
-    let opened =
-        tokio::task::block_in_place(|| OpenedNode::open(&config, http, &Findings::ignored()))?;
+    let opened = tokio::task::block_in_place(|| {
+        OpenedNode::open(&config, Some(http), &Findings::ignored())
+    })?;
     // Before the signing state, which opening changes: a busy port must change no file. After the
     // store: a second process on one directory should report that, and not its ports.
-    let listeners = Listeners::take(&config, admin)?;
+    let listeners = Listeners::take(&config, admin, answering)?;
     let _pid = PidFile::write(&config.home);
     let signing = tokio::task::block_in_place(|| opened.signing(&config, &Findings::ignored()))?;
     // From the first answer on, a signal ends it in order.
     let shutdown = shutdown.map_or_else(ShutdownSignal::listen, Ok)?;
     let running = Running::start(config, opened, signing, listeners).await?;
-    drop(answering);
     running.run_until_shutdown(shutdown).await
 }

@@ -31,6 +31,7 @@ pub mod memory;
 mod packed_block;
 mod past;
 pub mod pool;
+mod progress_log;
 mod pruned;
 mod recent;
 pub mod retrying;

@@ -2,7 +2,10 @@
 
 use std::os::fd::AsFd;
 
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::{
+    net::{TcpListener, TcpSocket},
+    sync::watch,
+};
 
 use crate::config::Config;
 use cairn_base::exit::{ExitCode, Failure};
@@ -14,11 +17,17 @@ pub(super) struct Listeners {
     pub(super) api: TcpListener,
     pub(super) api_events: TcpListener,
     pub(super) admin: TcpListener,
+    /// The server that has answered at the admin port so far. It ends when this is dropped.
+    pub(super) answering: Option<watch::Sender<bool>>,
 }
 
 impl Listeners {
     /// The admin port may be open already.
-    pub(super) fn take(config: &Config, admin: Option<TcpListener>) -> Result<Self, Failure> {
+    pub(super) fn take(
+        config: &Config,
+        admin: Option<TcpListener>,
+        answering: Option<watch::Sender<bool>>,
+    ) -> Result<Self, Failure> {
         Ok(Self {
             mesh: config
                 .observer
@@ -31,6 +40,7 @@ impl Listeners {
                 Some(admin) => admin,
                 None => listen(config.listen.admin, "admin")?,
             },
+            answering,
         })
     }
 }

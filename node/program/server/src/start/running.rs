@@ -148,6 +148,7 @@ impl Running {
         node.certifier.attach(&api);
         api.link_with(Arc::clone(&node.linker));
         api.erase_with(Arc::clone(&node.eraser), Arc::clone(&node.certifier) as _);
+        drop(listeners.answering);
         let (stop_serving, stop) = watch::channel(false);
         let http = [
             (listeners.api, api.router(), http.api.clone()),

@@ -21,6 +21,7 @@ use crate::{
         Progress,
         conversion::{EmbeddedTree, guarded, is_earlier, saved_state::SavedState},
     },
+    progress_log::ProgressLog,
 };
 
 /// The name of the earlier directory with the state.
@@ -93,7 +94,12 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }
     log.set_pruned(*pruned_to);
-    if (1..=log.height().0).all(|height| log.read(Height(height)).is_ok()) {
+    let mut progress = ProgressLog::start("checking blocks", log.height().0);
+    let is_intact = |height: u64| {
+        progress.reached(height);
+        log.read(Height(height)).is_ok()
+    };
+    if (1..=log.height().0).all(is_intact) {
         return Ok(());
     }
     let blocks = Blocks { genesis: &opening.genesis, directory: opening.blocks, log: &log };

@@ -23,6 +23,7 @@ use crate::{
     files::{corrupt, damaged_path},
     index::{Encoded, Head, Index, Limits},
     past,
+    progress_log::ProgressLog,
 };
 
 /// The number of blocks that are read and parsed together, which limits the memory.
@@ -116,7 +117,9 @@ impl Replay<'_> {
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
         let (log, mut state) =
             (self.blocks.log, index.progress(|it| it.state.clone()).unwrap_or_default());
+        let mut progress = ProgressLog::start("reading blocks", log.height().0);
         while index.height() < log.height() {
+            progress.reached(index.height().0);
             let next = index.height().next();
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse(next, to)) {

@@ -19,6 +19,7 @@ use crate::{
     Rows, StoreError,
     chunk::Status,
     index::{Draft, Encoded, Home, Limits, Progress, unreadable},
+    progress_log::ProgressLog,
 };
 
 const MARK: &[u8] = b"mark";
@@ -96,7 +97,9 @@ impl<'a> EmbeddedTree<'a> {
                     .insert(*at, is_saved.then_some(*by));
             }
         }
+        let mut progress = ProgressLog::start("converting the earlier index", 256);
         for (byte, mut partition) in (0..=u8::MAX).zip(partitions) {
+            progress.reached(u64::from(byte));
             draft.add(self.read(byte, height, &mut partition)?)?;
             let spent = partition.spent.into_iter().filter_map(|(at, by)| Some((at, by?)));
             let rows = (Vec::from_iter(partition.committed), spent.collect());

@@ -20,6 +20,7 @@ use crate::{
         Draft, Encoded, Home, Limits, Progress,
         row::{Output, take_reference},
     },
+    progress_log::ProgressLog,
     varint::{take, take_u32},
 };
 
@@ -75,9 +76,11 @@ impl<'a> TikvTree<'a> {
     ) -> Result<(), StoreError> {
         let (home, height, snapshot) = (self.home, self.height, self.snapshot);
         let draft = Draft::create(home, limits)?;
-        for prefix in
-            [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]))
-        {
+        let prefixes =
+            [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]));
+        let mut progress = ProgressLog::start("converting the earlier index", 3 * 256);
+        for (step, prefix) in (0..).zip(prefixes) {
+            progress.reached(step);
             let mut rows = Encoded::default();
             self.tree.visit((&self.rows, &prefix), |key, value| match key {
                 b"reach" => Ok(()),

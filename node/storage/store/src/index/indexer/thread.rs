@@ -15,6 +15,7 @@ use crate::{
     Problem, StoreError,
     files::{corrupt, io_error},
     index::{Encoded, Index},
+    progress_log::ProgressLog,
     threads::lower_priority,
 };
 
@@ -188,7 +189,9 @@ impl Indexer {
     /// Adds up to so many blocks to the index in use, if it is below the tip.
     pub(crate) fn catch_up(&self, blocks: u64) -> Result<(), StoreError> {
         let (index, tip) = (self.index(), self.height());
-        for _ in (index.height().0..tip.0).take(blocks as usize) {
+        let mut progress = ProgressLog::start("reading blocks", tip.0);
+        for height in (index.height().0..tip.0).take(blocks as usize) {
+            progress.reached(height);
             self.read_next(&index)?;
             index.flush_above(self.limits.replay_weight())?;
         }
