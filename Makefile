@@ -311,6 +311,12 @@ test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it
 	e2e/backup/run.sh target/debug/cairn
 	python3 -B e2e/backup/history.py "$$(realpath target/debug/cairn)" 30184
 
+.PHONY: test-upgrade
+test-upgrade: debug tikv-build # a federation of commit 89aec61a, or of the program RELEASED, upgrades under writes; in no suite
+	released=$(or $(RELEASED),$$(e2e/released.sh 89aec61a)) && venv=$$(clients/python/tests/environment.sh) && \
+	  CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" PYTHONPATH=clients/python/src:clients/spec \
+	  "$$venv/bin/python" -uB e2e/upgrade.py "$$released" target/debug/cairn
+
 .PHONY: test-openapi
 test-openapi: debug # API v2 does what its OpenAPI document says, asked properly and improperly
 	e2e/openapi/run.sh target/debug/cairn

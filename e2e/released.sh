@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Prints the path of the released `cairn`, which it builds once from the history of this repository. Exits with 75 if
+# Prints the path of a released `cairn`, which it builds once from the history of this repository. Exits with 75 if
 # the clone lacks that commit.
+# Usage: released.sh [COMMIT]; the default is the first release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-commit=02436c9
+commit=${1:-02436c9}
 program=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/cairn-$commit
 if [ ! -x "$program" ]; then
   git cat-file -e "$commit^{commit}" 2>/dev/null || { echo "this clone lacks the commit $commit" >&2; exit 75; }
