@@ -46,7 +46,7 @@
 //!
 //! 1. Read configuration, genesis and member key. With `create_keys` and no chain, make the missing
 //!    keys and wait for the genesis with only the admin port open.
-//! 2. Open the store: open its index, and replay the blocks that this lacks. From here on the admin port answers probes.
+//! 2. Open the store: open its index, and replay the blocks that this lacks. If that takes long, the admin port answers probes.
 //! 3. Bind the other ports. A port in use must leave the signing state untouched, so this comes before the
 //!    next step.
 //! 4. Open the journal. It determines whether this validator may sign, and from which height on. A

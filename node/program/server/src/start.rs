@@ -26,12 +26,8 @@ pub use self::{
     genesis::genesis_of,
 };
 use self::{
-    founding::FoundedNode,
-    http::HttpServices,
-    listeners::{Listeners, listen},
-    pid_file::PidFile,
-    running::Running,
-    shutdown::ShutdownSignal,
+    founding::FoundedNode, http::HttpServices, listeners::Listeners, pid_file::PidFile,
+    probes::Probes, running::Running, shutdown::ShutdownSignal,
 };
 pub(crate) use self::{
     opened::OpenedNode,
@@ -92,22 +88,21 @@ fn check_not_importing(data: &Path) -> Result<(), Failure> {
 
 /// Opens, starts, and runs until a signal ends it.
 async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failure> {
-    let (http, admin, shutdown, answering) = match founded {
+    let (http, early, shutdown) = match founded {
         Some(FoundedNode { http, admin, shutdown, answering }) => {
-            (http, Some(admin), Some(shutdown), Some(answering))
+            (http, Some((admin, answering)), Some(shutdown))
         }
-        None => {
-            let http = HttpServices::open(&config)?;
-            // A busy port is reported below.
-            let admin = listen(config.listen.admin, "admin").ok();
-            let answering = admin.as_ref().map(|it| probes::answer(it, http.admin.clone()));
-            let answering = answering.transpose()?;
-            (http, admin, None, answering)
-        }
+        None => (HttpServices::open(&config)?, None, None),
     };
+    let probes = early.is_none().then(|| Probes::start(config.listen.admin, http.admin.clone()));
     let opened = tokio::task::block_in_place(|| {
         OpenedNode::open(&config, Some(http), &Findings::ignored())
     })?;
+    let (admin, answering) = match probes {
+        Some(probes) => probes.end().await,
+        None => early,
+    }
+    .unzip();
     // Before the signing state, which opening changes: a busy port must change no file. After the
     // store: a second process on one directory should report that, and not its ports.
     let listeners = Listeners::take(&config, admin, answering)?;
