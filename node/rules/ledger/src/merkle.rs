@@ -79,21 +79,31 @@ impl Tree {
 }
 
 fn parent_level(level: &[Hash]) -> Vec<Hash> {
-    level
-        .chunks(2)
-        .map(|pair| match pair {
-            [left, right] => hash_children(left, right),
-            [odd] => *odd,
-            _ => unreachable!("chunks(2) yields one or two elements"),
-        })
-        .collect()
+    let (pairs, unpaired) = level.as_chunks();
+    let nodes: Vec<_> = pairs.iter().map(|[left, right]| node(left, right)).collect();
+    let mut parents = hash_all(&Vec::from_iter(nodes.iter().map(|it| &it[..])));
+    parents.extend(unpaired);
+    parents
 }
 
 pub(crate) fn hash_children(left: &Hash, right: &Hash) -> Hash {
+    Hash(Sha256::digest(node(left, right)).into())
+}
+
+/// The bytes whose hash is an inner node.
+fn node(left: &Hash, right: &Hash) -> [u8; 65] {
     let mut bytes = [NODE_PREFIX; 65];
     bytes[1..33].copy_from_slice(&left.0);
     bytes[33..].copy_from_slice(&right.0);
-    Hash(Sha256::digest(bytes).into())
+    bytes
+}
+
+/// The SHA-256 of each text. Some processors hash several texts in the time of one.
+pub(crate) fn hash_all(texts: &[&[u8]]) -> Vec<Hash> {
+    match cairn_simd::sha256_all(texts) {
+        Some(digests) => digests.into_iter().map(Hash).collect(),
+        None => texts.iter().map(|text| Hash(Sha256::digest(text).into())).collect(),
+    }
 }
 
 #[cfg(test)]

@@ -55,6 +55,9 @@ use crate::{
 /// lanes of SIMD registers, and their texts fit into the processor's cache.
 const PARSED_TOGETHER: usize = 8;
 
+/// Number of transactions whose leaves are hashed together. With more, texts of similar length are easier to find.
+const HASHED_TOGETHER: usize = 32;
+
 /// An input of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Input {
@@ -295,8 +298,13 @@ impl Parsed {
         self.unsigned_input
     }
     pub(crate) fn part_hashes(&self) -> PartHashes {
+        let (bytes, spans, kept) = self.parts();
+        PartHashes::at(bytes, &spans, kept)
+    }
+    /// What its [`PartHashes`] are computed from.
+    fn parts(&self) -> (&[u8], DataSpans, Option<Hash>) {
         let spans = self.data_spans.clone().unwrap_or_else(|| data_spans(&self.bytes));
-        PartHashes::at(&self.bytes, &spans, self.kept_hash())
+        (&self.bytes, spans, self.kept_hash())
     }
 }
 
@@ -510,9 +518,13 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
         .collect();
     let mut answers = signature::all_hold(&claims).into_iter();
     drop(claims);
+    let hash =
+        |some: &[Parsed]| PartHashes::all_at(&Vec::from_iter(some.iter().map(Parsed::parts)));
+    let hashes: Vec<_> = parsed.chunks(HASHED_TOGETHER).flat_map(hash).collect();
     parsed
         .into_iter()
-        .map(|mut transaction| {
+        .zip(hashes)
+        .map(|(mut transaction, parts)| {
             let own = answers.by_ref().take(transaction.claims.len());
             // The fold must consume all results of this transaction, even after an invalid
             // signature.
@@ -522,7 +534,6 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
             let is_forged = || transaction.declaration().is_some_and(Declaration::is_forged);
             let bad = bad.or_else(|| (transaction.is_erased || is_forged()).then_some(0));
             if bad.is_none() {
-                let parts = transaction.part_hashes();
                 Ok(Admitted(transaction, parts))
             } else {
                 transaction.unsigned_input = bad;

@@ -1,13 +1,15 @@
-//! Vector code for batches of signatures and for the state hash, where it is much faster than the libraries.
+//! Vector code for batches of signatures and of hashes, and for the state hash, where it is much faster than the libraries.
 //!
 //! The instructions are chosen at run time, and no compiler flag is needed. The results are those of
-//! `curve25519-dalek` and `blake3`, with which the tests compare. Nothing here runs in constant
+//! `curve25519-dalek`, `sha2` and `blake3`, with which the tests compare. Nothing here runs in constant
 //! time, so no input may be secret.
 
 #[cfg(any(test, target_arch = "x86_64"))]
 mod curve;
 #[cfg(test)]
 mod model;
+#[cfg(any(test, target_arch = "x86_64"))]
+mod sha256;
 #[cfg(any(test, target_arch = "x86_64"))]
 mod xof;
 
@@ -35,6 +37,20 @@ pub fn sum_is_small_order(terms: &[Term]) -> Option<bool> {
         return Some(curve::sum_is_small_order(avx512, terms));
     }
     let _ = terms;
+    None
+}
+
+/// The SHA-256 of each text. `None` where the library is faster: for a few texts, on a processor with instructions
+/// for SHA-256, and on one without AVX2.
+pub fn sha256_all(texts: &[&[u8]]) -> Option<Vec<[u8; 32]>> {
+    #[cfg(all(not(test), target_arch = "x86_64"))]
+    if texts.len() >= 4
+        && !is_x86_feature_detected!("sha")
+        && let Some(avx2) = fearless_simd::Level::new().as_avx2()
+    {
+        return Some(sha256::digests(avx2, texts));
+    }
+    let _ = texts;
     None
 }
 

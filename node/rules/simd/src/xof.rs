@@ -5,8 +5,9 @@ use blake3::{BLOCK_LEN, CHUNK_LEN};
 
 use crate::instructions::*;
 
+/// BLAKE3 begins with the same words as SHA-256.
 #[rustfmt::skip]
-const IV: [u32; 8] = [
+pub(crate) const IV: [u32; 8] = [
     0x6A09_E667, 0xBB67_AE85, 0x3C6E_F372, 0xA54F_F53A, 0x510E_527F, 0x9B05_688C, 0x1F83_D9AB, 0x5BE0_CD19,
 ];
 /// The order of the message words in the next round.
@@ -16,7 +17,7 @@ const CHUNK_END: i32 = 2;
 const ROOT: i32 = 8;
 
 /// Eight words of eight independent computations.
-type Words = [__m256i; 8];
+pub(crate) type Words = [__m256i; 8];
 
 kernel!(
     pub(crate) fn expand(avx2: Avx2, input: &[u8], output: &mut [u8; 2048]) {
@@ -92,7 +93,7 @@ fn mix(state: &mut [__m256i; 16], [a, b, c, d]: [usize; 4], first: i32, second: 
 
 #[inline]
 #[cfg_attr(not(test), target_feature(enable = "avx2"))]
-fn rotate_right(words: __m256i, bits: i32) -> __m256i {
+pub(crate) fn rotate_right(words: __m256i, bits: i32) -> __m256i {
     let low = _mm256_srlv_epi32(words, _mm256_set1_epi32(bits));
     _mm256_or_si256(low, _mm256_sllv_epi32(words, _mm256_set1_epi32(32 - bits)))
 }
@@ -100,7 +101,7 @@ fn rotate_right(words: __m256i, bits: i32) -> __m256i {
 /// Lane `j` of vector `i` becomes lane `i` of vector `j`.
 #[inline]
 #[cfg_attr(not(test), target_feature(enable = "avx2"))]
-fn transpose(words: &Words) -> Words {
+pub(crate) fn transpose(words: &Words) -> Words {
     let mut rows = *words;
     for at in 0..4 {
         rows[at] = _mm256_permute2x128_si256::<0x20>(words[at], words[4 + at]);

@@ -129,6 +129,22 @@ impl PartHashes {
         Self { rest: rest.finalize().into(), data: Hash(data.finalize().into()), kept }
     }
 
+    /// The same as [`Self::at`] for each of several transactions, in less time.
+    pub(crate) fn all_at(transactions: &[(&[u8], DataSpans, Option<Hash>)]) -> Vec<Self> {
+        let mut bytes = Vec::with_capacity(transactions.iter().map(|it| it.0.len() + 16).sum());
+        let mut ends = vec![0];
+        for (transaction, spans, _) in transactions {
+            write_rest(transaction, spans, |piece| bytes.extend_from_slice(piece));
+            ends.push(bytes.len());
+            write_data(transaction, spans, |piece| bytes.extend_from_slice(piece));
+            ends.push(bytes.len());
+        }
+        let parts: Vec<_> = ends.windows(2).map(|it| &bytes[it[0]..it[1]]).collect();
+        let hashes = merkle::hash_all(&parts);
+        let pairs = hashes.as_chunks().0.iter().zip(transactions);
+        pairs.map(|([rest, data], it)| Self { rest: rest.0, data: *data, kept: it.2 }).collect()
+    }
+
     pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
         let (mut leaf, tag) = (Writer::with_capacity(128), self.kept.map_or(TAG_2, |_| TAG_3));
         leaf.u8(merkle::LEAF_PREFIX).raw(tag).u32(index).raw(&self.rest).raw(&self.data.0);
