@@ -21,6 +21,11 @@ pub(super) fn put_count(writer: &mut Writer, count: usize) {
     put(writer, count as u64);
 }
 
+/// Whether a number ends with this byte.
+pub(super) fn is_last_byte(byte: u8) -> bool {
+    byte < MORE
+}
+
 /// Reads a number. Each number has exactly one valid encoding.
 pub(super) fn take(reader: &mut Reader<'_>) -> Result<u64, DecodeError> {
     let mut number = 0;

@@ -31,7 +31,7 @@ use super::{
 use crate::{
     StoreError,
     files::corrupt,
-    varint::{put, put_count, take, take_count, take_u32},
+    varint::{is_last_byte, put, put_count, take, take_count, take_u32},
 };
 
 const CREATE: u8 = 0;
@@ -67,7 +67,7 @@ pub(super) struct TransactionRow {
     pub(super) id: TransactionId,
     pub(super) asset: TransactionId,
     pub(super) spent: Vec<OutputReference>,
-    pub(super) outputs: Vec<Output>,
+    outputs: Outputs,
 }
 
 /// An output in a row. The condition of a plain one is computed only when it is needed.
@@ -146,14 +146,54 @@ impl Output {
     }
 }
 
+/// The encoded outputs of a row. A payout may have hundreds, and a lookup decodes only the one that it needs.
+#[derive(Debug)]
+struct Outputs(Vec<u8>);
+
+impl Outputs {
+    /// Reads the number of outputs, and checks that the rest of the row has so many.
+    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let count = take_count(reader, TRANSACTION_BYTES_MAX)?;
+        let bytes = reader.rest();
+        match Self::skip(bytes, count) {
+            Some([]) => Ok(Self(bytes.to_vec())),
+            _ => Err(reader.malformed()),
+        }
+    }
+
+    /// The bytes after so many outputs.
+    fn skip(mut bytes: &[u8], count: usize) -> Option<&[u8]> {
+        for _ in 0..count {
+            let amount = bytes.iter().position(|byte| is_last_byte(*byte))? + 1;
+            let length = if *bytes.get(amount)? == PLAIN {
+                amount + 1 + size_of::<PublicKey>()
+            } else {
+                let mut reader = Reader::new("output in the index", bytes);
+                Output::read(&mut reader, TransactionId::default()).ok()?;
+                reader.at()
+            };
+            bytes = bytes.get(length..)?;
+        }
+        Some(bytes)
+    }
+
+    /// The outputs from an index on.
+    fn starting_at(&self, index: u32, asset: TransactionId) -> impl Iterator<Item = Output> {
+        let bytes = Self::skip(&self.0, index as usize).unwrap_or_default();
+        let mut reader = Reader::new("output in the index", bytes);
+        std::iter::from_fn(move || Output::read(&mut reader, asset).ok())
+    }
+}
+
 impl TransactionRow {
     pub(super) fn output(&self, index: u32) -> Option<OutputRow> {
-        self.outputs.get(index as usize)?.row(self.asset)
+        self.outputs.starting_at(index, self.asset).next()?.row(self.asset)
     }
 
     /// Its outputs with their references.
-    pub(super) fn outputs(&self) -> impl Iterator<Item = (OutputReference, &Output)> {
-        (0..).map(|index| OutputReference { transaction: self.id, index }).zip(&self.outputs)
+    pub(super) fn outputs(&self) -> impl Iterator<Item = (OutputReference, Output)> {
+        let references = (0..).map(|index| OutputReference { transaction: self.id, index });
+        references.zip(self.outputs.starting_at(0, self.asset))
     }
 }
 
@@ -174,7 +214,7 @@ impl Row {
             (Family::Transactions, Self::Transaction(row)) => id_key(&row.id) == key,
             (Family::Assets, Self::Transaction(row)) => id_key(&row.asset) == key,
             (Family::Owners, Self::Transaction(row)) => {
-                row.outputs.iter().flat_map(Output::owners).any(|it| owner_key(it) == key)
+                row.outputs().any(|(_, it)| it.owners().iter().any(|it| owner_key(it) == key))
             }
             (Family::Spenders, _) => self.spenders().any(|(at, _)| output_key(&at) == key),
             (Family::Refusals, Self::Refusal(id, _)) => id_key(id) == key,
@@ -198,7 +238,7 @@ impl Row {
                 let asset = if kind == CREATE { id } else { TransactionId(reader.array()?) };
                 let spent = 0..take_count(&mut reader, TRANSACTION_BYTES_MAX)?;
                 let spent = spent.map(|_| take_reference(&mut reader)).collect::<Result<_, _>>()?;
-                let outputs = Output::read_all(&mut reader, asset)?;
+                let outputs = Outputs::read(&mut reader)?;
                 Self::Transaction(TransactionRow { index, id, asset, spent, outputs })
             }
             SPENDER => Self::Spender(take_reference(&mut reader)?, TransactionId(reader.array()?)),
@@ -301,4 +341,38 @@ pub(super) fn check(file: File, path: &Path, end: u64, pace: &Pace<'_>) -> Resul
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_output_of_a_row_is_found_behind_outputs_of_every_kind() {
+        let (id, key) = (TransactionId([1; 32]), PublicKey([2; 32]));
+        let plain = |amount| Output::Plain(amount, key).row(id).unwrap();
+        let condition = Fingerprint { threshold: true, sha256: [PLAIN; 32], cost: 70_000 };
+        let joint = OutputRow { condition, owners: [key, key].into(), ..plain(300) };
+        let kinds = [Some(plain(1)), None, Some(joint), Some(plain(u64::MAX)), Some(plain(128))];
+        let outputs: Vec<_> = kinds.iter().cycle().take(200).map(Option::as_ref).collect();
+        let mut writer = RowWriter::default();
+        writer.transaction((0, &id, &id), &[], &outputs);
+        let bytes = writer.rows.finish();
+        let Ok(Row::Transaction(row)) = Row::read(&mut Reader::new("row", &bytes)) else {
+            panic!("it is the row of a transaction");
+        };
+        for (index, expected) in (0..).zip(&outputs) {
+            assert_eq!(row.output(index).as_ref(), *expected, "{index}");
+        }
+        assert_eq!((row.outputs().count(), row.output(200), row.output(201)), (200, None, None));
+    }
+
+    #[test]
+    fn a_row_with_another_number_of_outputs_than_it_names_is_malformed() {
+        let plain = [&[1, PLAIN][..], &[7; 32]].concat();
+        for (count, is_valid) in [(1, false), (2, true), (3, false)] {
+            let bytes = [&[count][..], &plain, &plain].concat();
+            assert_eq!(Outputs::read(&mut Reader::new("row", &bytes)).is_ok(), is_valid);
+        }
+    }
 }
