@@ -60,6 +60,12 @@ impl Family {
         cached.into_iter().any(|family| key.first() == Some(&(family as u8)))
     }
 
+    /// Whether a row is of a family that is read by ranges of keys.
+    pub(crate) fn is_scanned(key: &[u8]) -> bool {
+        let scanned = [Self::Movement, Self::MovementOfKey, Self::Version];
+        scanned.into_iter().any(|family| key.first() == Some(&(family as u8)))
+    }
+
     pub(crate) fn key(self, of: &impl Row) -> Vec<u8> {
         let mut writer = Writer::with_capacity(80);
         of.write(writer.u8(self as u8));

@@ -76,9 +76,9 @@ pub(crate) struct Table {
     directory: Option<PathBuf>,
     /// The first flush creates it.
     tree: OnceLock<(Keyspace, Database)>,
-    /// The new rows of the families that are not cached.
+    /// The new rows of the families that are [scanned](Family::is_scanned).
     recent: RwLock<BTreeMap<Slice, Slice>>,
-    /// See [`Family::is_cached`].
+    /// The other new rows, and those that [stay](Family::is_cached) after a flush.
     cache: RwLock<HashMap<Slice, Cached>>,
     /// By how much both have grown since the last flush.
     recent_bytes: AtomicUsize,
@@ -143,6 +143,7 @@ impl Table {
     ) -> Result<Vec<T>> {
         #[cfg(test)]
         self.reads.fetch_add(most, Relaxed);
+        assert!(Family::is_scanned(keys.start()), "only these rows are sorted in memory");
         if keys.is_empty() {
             return Ok(Vec::new());
         }
@@ -170,7 +171,7 @@ impl Table {
 
     /// Moves the rows in memory to the disk. After an error they stay in memory.
     pub(crate) fn flush(&self) -> Result<()> {
-        let has_rows = !self.recent.read().is_empty();
+        let has_rows = self.recent_bytes.load(Relaxed) > 0;
         let Some(directory) = self.directory.as_deref().filter(|_| has_rows) else { return Ok(()) };
         let volume = directory.ancestors().find(|it| it.exists()).unwrap_or(directory);
         check_room(volume, FREE_BYTES_MIN).map_err(|it| self.failed("writing", it.into()))?;
@@ -184,8 +185,9 @@ impl Table {
         let _flushed = std::mem::take(&mut *self.recent.write());
         let _evicted = {
             let mut cache = self.cache.write();
+            let others: Vec<_> = cache.extract_if(|key, _| !Family::is_cached(key)).collect();
             cache.values_mut().for_each(|it| it.is_new = false);
-            (cache.len() > CACHED_ROWS_MAX).then(|| std::mem::take(&mut *cache))
+            (others, (cache.len() > CACHED_ROWS_MAX).then(|| std::mem::take(&mut *cache)))
         };
         self.recent_bytes.store(0, Relaxed);
         Ok(())
@@ -214,9 +216,9 @@ impl Table {
     fn in_memory(&self, key: &[u8]) -> Option<Slice> {
         #[cfg(test)]
         self.reads.fetch_add(1, Relaxed);
-        match Family::is_cached(key) {
-            true => self.cache.read().get(key).map(|it| it.value.clone()),
-            false => self.recent.read().get(key).cloned(),
+        match Family::is_scanned(key) {
+            true => self.recent.read().get(key).cloned(),
+            false => self.cache.read().get(key).map(|it| it.value.clone()),
         }
     }
 
@@ -229,9 +231,9 @@ impl Table {
 
     fn insert(&self, key: &[u8], row: Cached) {
         let bytes = key.len() + row.value.len() + ROW_OVERHEAD_BYTES;
-        let is_added = match Family::is_cached(key) {
-            true => self.cache.write().insert(key.into(), row).is_none(),
-            false => self.recent.write().insert(key.into(), row.value).is_none(),
+        let is_added = match Family::is_scanned(key) {
+            true => self.recent.write().insert(key.into(), row.value).is_none(),
+            false => self.cache.write().insert(key.into(), row).is_none(),
         };
         if is_added {
             self.recent_bytes.fetch_add(bytes, Relaxed);
