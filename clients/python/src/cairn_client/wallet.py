@@ -56,7 +56,11 @@ class Wallet:
         if self.fitting(chosen) != chosen:
             chosen = _covering(sorted(held, key=lambda it: -it.amount), amount)
         # The change goes to the listed condition, which no signature covers.
+        is_store_away = False
         for it in chosen:
+            # Each further read would wait for all its retries. Such an output stays unproven.
+            if is_store_away and it.output.transaction_id not in self._makers:
+                continue
             try:
                 [made] = yield from self.named([it.output])
             except Pruned:
@@ -64,8 +68,8 @@ class Wallet:
             except Transient as error:
                 if error.code != STORE_UNAVAILABLE:
                     raise
-                # Each further read would wait for all its retries. The other outputs stay unproven too.
-                break
+                is_store_away = True
+                continue
             if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
                 raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
         return chosen
