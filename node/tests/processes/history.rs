@@ -139,7 +139,8 @@ fn a_node_keeps_the_blocks_that_its_backup_lacks_although_a_validator_has_them()
     let pruning = until("the backup holds it back", || {
         let pruning = observer.status()?["pruning"].clone();
         let why = pruning["held_back_because"].as_str()?.to_owned();
-        why.starts_with("the backup is verified only up to block").then_some(pruning)
+        let block = why.strip_prefix("the backup is verified only up to block ")?;
+        block.parse::<u64>().is_ok().then_some(pruning)
     });
     assert!(pruning["pruned_to"].as_u64() <= Some(backed_up), "{pruning}");
 }

@@ -33,7 +33,7 @@ The command verifies every certificate. FILE is identical on every validator up 
 for byte. FILE.certificates differs, because each validator keeps the first quorum of votes that it
 received; each version proves the chain. A stream (--out -) contains both. A failed export leaves no files.
 
-An embedded store of an earlier version stays as it is. One in TiKV is converted, and the earlier version
+An embedded store of an earlier version is not converted. One in TiKV is converted, and the earlier version
 then refuses it.
 
 Examples:
@@ -92,13 +92,15 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
         let data = config.data.display();
         return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")));
     }
+    // From here on a signal lets the copy be removed.
+    let interrupt = Interrupt::listen()?;
     let copy = TemporaryCopy::of(&config.data).map_err(store_failure)?;
     if copy.is_none() {
         validator_config::note_conversion(&config.data);
     }
     let store = open_store(&config, &genesis, copy.as_ref())?;
     let export = ledger::Export::new(&*store, &genesis, &config.data).map_err(failure)?;
-    let terminal = Terminal::writing("exporting", Interrupt::listen()?);
+    let terminal = Terminal::writing("exporting", interrupt);
     let printed = if arguments.out == Path::new("-") {
         to_stdout(&export, &terminal)
     } else {
