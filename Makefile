@@ -314,7 +314,7 @@ test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it
 .PHONY: test-upgrade
 test-upgrade: debug tikv-build # a federation of commit 89aec61a, or of the program RELEASED, upgrades under writes; in no suite
 	released=$(or $(RELEASED),$$(e2e/released.sh 89aec61a)) && venv=$$(clients/python/tests/environment.sh) && \
-	  CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" PYTHONPATH=clients/python/src:clients/spec \
+	  CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" PYTHONPATH=clients/python/src:clients/spec:e2e/backup \
 	  "$$venv/bin/python" -uB e2e/upgrade.py "$$released" target/debug/cairn
 
 .PHONY: test-openapi

@@ -3,7 +3,7 @@
 Each new process is killed at several steps of its conversion. Nothing may be lost.
 
 Usage: upgrade.py RELEASED NEW [--base-port PORT] [--store embedded|tikv]
-It needs clients/python/src and clients/spec in PYTHONPATH: `make test-upgrade` sets that.
+It needs clients/python/src, clients/spec and e2e/backup in PYTHONPATH: `make test-upgrade` sets that.
 """
 
 import argparse
@@ -33,7 +33,8 @@ from cairn_client import (
     Transient,
     Unspent,
 )
-from ledgers import KEPT_BLOCKS, PATIENCE_S, get, wait_for
+from ledgers import KEPT_BLOCKS, get
+from waiting import PATIENCE_S, until
 
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "cairn-tools"
 TIKV_DEV = os.environ.get("CAIRN_TIKV_DEV", str(TOOLS / "tikv/cairn-tikv-dev"))
@@ -143,7 +144,7 @@ class Writer:
         spent = list(self.unspent.items())[:transfers]
         batch = [self.transfer(*it) for it in spent]
         batch += [self.creation() for _ in range(creations)]
-        wait_for("a batch is not committed", lambda: self._commit(batch))
+        until("a batch is committed", lambda: self._commit(batch))
         ids = [Parsed.read(it).id for it in batch]
         assets = [self.unspent.pop(it) for it, _ in spent] + ids[len(spent) :]
         self.unspent.update(zip(ids, assets, strict=True))
@@ -160,7 +161,7 @@ class Writer:
 
     def wait_for_more(self) -> None:
         least = len(self.committed) + 20
-        wait_for("the writes have stopped", lambda: len(self.committed) >= least)
+        until("the writes go on", lambda: len(self.committed) >= least)
 
     @contextmanager
     def writing(self) -> Iterator[None]:
@@ -187,10 +188,10 @@ def found(
     if store == "tikv":
         up = ("up", f"{folder}/tikv", "--stores", "1", "--base-port", str(port + 100))
         tikv = Process(stack, folder / "tikv.log", TIKV_DEV, *up)
-        wait_for("TiKV is not ready", lambda: tikv.has_said("ready pd="))
+        until("TiKV is ready", lambda: tikv.has_said("ready pd="))
         flags += ["--order=tikv", "--store=tikv", f"--pd=127.0.0.1:{port + 100}"]
     dev = Process(stack, folder / "dev.log", released, "dev", *flags)
-    wait_for("the federation is not ready", lambda: dev.has_said("\nready\n"))
+    until("the federation is ready", lambda: dev.has_said("\nready\n"))
     dev.stop()
     homes = sorted(folder.glob("dev/validator-?"))
     validators = [Validator(stack, it, port + 10 * at) for at, it in enumerate(homes)]
@@ -203,7 +204,7 @@ def found(
 
 
 def wait_until_all_vote(validators: list[Validator]) -> None:
-    wait_for("not all vote", lambda: all(it.sees_all_vote() for it in validators))
+    until("all vote", lambda: all(it.sees_all_vote() for it in validators))
 
 
 def fill(writer: Writer) -> tuple[dict[str, bytes], str]:
@@ -227,7 +228,7 @@ def check(
     validator: Validator, writer: Writer, refused: dict[str, bytes], erased: str
 ) -> None:
     last = max(writer.committed.values())
-    wait_for("a validator lags", lambda: validator.status()["height"] >= last)
+    until("it has all blocks", lambda: validator.status()["height"] >= last)
     ids = list(writer.committed)
     for some in (ids[at : at + LOOKUP_IDS] for at in range(0, len(ids), LOOKUP_IDS)):
         url = f"{validator.url}/api/v2/lookups"
@@ -263,7 +264,7 @@ def upgrade(
     refused, erased = fill(writer)
     filled = max(writer.committed.values())
     with writer.writing():
-        wait_for("nothing is pruned", lambda: validators[-1].pruned_to() >= filled)
+        until("the last one prunes", lambda: validators[-1].pruned_to() >= filled)
         # The pruned one is second, so that it votes with both programs.
         for turn, validator in enumerate(validators[at] for at in (0, 3, 1, 2)):
             print(f"{store}: upgrades {validator.home.name}")
