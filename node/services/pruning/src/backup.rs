@@ -1,6 +1,13 @@
 //! Reads what a backup has, on a thread of its own, because a bucket may take minutes to answer.
 
-use std::{error::Error, io, path::Path, sync::Arc, thread, time::Duration};
+use std::{
+    error::Error,
+    io,
+    path::Path,
+    sync::{Arc, Weak},
+    thread::{self, Thread},
+    time::Duration,
+};
 
 use cairn_archive::backup::{self, Manifest, Place};
 use cairn_base::{clock::Stopwatch, text};
@@ -9,7 +16,7 @@ use cairn_store::Store;
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use crate::{BackupSource, LOG_TARGET, contradicts};
+use crate::{BackupSource, Hold, LOG_TARGET, contradicts};
 
 /// The intervals between readings.
 const FILES_EVERY: Duration = Duration::from_secs(2);
@@ -17,6 +24,9 @@ const BUCKET_EVERY: Duration = Duration::from_secs(60);
 
 /// An older reading counts for nothing.
 const VALID_FOR: Duration = Duration::from_secs(300);
+
+/// After this time, the files of blocks that are not dropped yet are checked again.
+const INTACT_FOR: Duration = Duration::from_secs(3600);
 
 /// What a backup says about itself. Damage lowers both heights.
 #[derive(Clone, Debug, Deserialize)]
@@ -30,13 +40,11 @@ pub(crate) struct BackupClaim {
 
 impl BackupClaim {
     fn read(source: &BackupSource) -> Result<Self, Box<dyn Error>> {
-        let place = match source {
-            BackupSource::ResultFile(file) => return Ok(serde_json::from_str(&text::read(file)?)?),
-            BackupSource::Directory(directory) => directory,
-            BackupSource::Bucket(url) => Path::new(url),
-        };
+        if let BackupSource::ResultFile(file) = source {
+            return Ok(serde_json::from_str(&text::read(file)?)?);
+        }
         let Manifest { chain_id, verified, certified, block, .. } =
-            backup::list(&Place::open(place, |_, _| {})?)?.manifest;
+            backup::list(&open(source)?)?.manifest;
         Ok(Self { chain_id, verified, certified, block })
     }
 
@@ -56,42 +64,88 @@ impl BackupClaim {
     }
 }
 
+fn open(source: &BackupSource) -> Result<Place, Box<dyn Error>> {
+    let place = match source {
+        BackupSource::ResultFile(_) => {
+            return Err("the result of a verification has no blocks".into());
+        }
+        BackupSource::Directory(directory) => directory,
+        BackupSource::Bucket(url) => Path::new(url),
+    };
+    Ok(Place::open(place, |_, _| {})?)
+}
+
 /// When a reading began, and its result unless it has failed.
 type Reading = (Stopwatch, Option<BackupClaim>);
 
-/// The last reading of a backup. Its thread ends when this is dropped.
-pub(crate) struct BackupWatch(Arc<Mutex<Option<Reading>>>);
+/// The checks of the files whose blocks the node is about to drop.
+#[derive(Default)]
+struct Checks {
+    dropped_to: Height,
+    wanted_to: Height,
+    /// When the first of consecutive checks began, and the last block that they cover.
+    intact: Option<(Stopwatch, Height)>,
+    /// Whether the last check has failed.
+    has_failed: bool,
+}
+
+impl Checks {
+    fn intact_to(&mut self) -> Height {
+        self.intact.take_if(|(since, to)| *to <= self.dropped_to || since.elapsed() >= INTACT_FOR);
+        self.intact.as_ref().map_or(self.dropped_to, |(_, to)| *to)
+    }
+
+    fn next(&mut self) -> Option<Height> {
+        Some(self.intact_to().next()).filter(|it| *it <= self.wanted_to)
+    }
+}
+
+#[derive(Default)]
+struct Shared {
+    reading: Mutex<Option<Reading>>,
+    checks: Mutex<Checks>,
+}
+
+/// The last reading of a backup, and the checks of its files. Its thread ends when this is dropped.
+pub(crate) struct BackupWatch {
+    shared: Arc<Shared>,
+    thread: Thread,
+}
 
 impl BackupWatch {
     pub(crate) fn start(source: BackupSource) -> io::Result<Self> {
-        let watch = Self(Arc::default());
-        let (shared, mut logged) = (Arc::downgrade(&watch.0), None);
-        let pause =
-            if matches!(source, BackupSource::Bucket(_)) { BUCKET_EVERY } else { FILES_EVERY };
-        thread::Builder::new().name("backup-watch".to_owned()).spawn(move || {
-            while let Some(last) = shared.upgrade() {
-                let (begun, claim) = (Stopwatch::start(), BackupClaim::read(&source));
-                // Clients see the status, so only the log has paths and the errors of a bucket.
-                let problem = claim.as_ref().err().map(ToString::to_string);
-                if let Some(why) = problem.as_ref().filter(|_| problem != logged) {
-                    tracing::warn!(target: LOG_TARGET, why, "the backup of retention cannot be read");
-                }
-                (*last.lock(), logged) = (Some((begun, claim.ok())), problem);
-                thread::sleep(pause);
-            }
-        })?;
-        Ok(watch)
+        let shared = Arc::<Shared>::default();
+        let weak = Arc::downgrade(&shared);
+        let thread = thread::Builder::new().name("backup-watch".to_owned());
+        let thread = thread.spawn(move || watch(&source, &weak))?.thread().clone();
+        Ok(Self { shared, thread })
     }
 
     pub(crate) fn claim(&self) -> Result<BackupClaim, &'static str> {
-        let last = self.0.lock();
+        let last = self.shared.reading.lock();
         let valid = last.as_ref().filter(|(read, _)| read.elapsed() < VALID_FOR);
         valid.and_then(|(_, claim)| claim.clone()).ok_or("the backup is missing or cannot be read")
     }
 
+    /// Has the files of the blocks after `dropped_to` checked, up to `wanted_to`. The hold ends with the last intact one.
+    pub(crate) fn check(&self, dropped_to: Height, wanted_to: Height) -> Hold {
+        let mut checks = self.shared.checks.lock();
+        (checks.dropped_to, checks.wanted_to) = (dropped_to, wanted_to);
+        if checks.next().is_some() {
+            self.thread.unpark();
+        }
+        let intact_to = checks.intact_to();
+        let file = format!("the backup's file with block {}", intact_to.next());
+        let why = match checks.has_failed {
+            true => format!("{file} is damaged or cannot be read; the log has the reason"),
+            false => format!("{file} is being checked"),
+        };
+        (intact_to, why)
+    }
+
     /// Whether the backup is not read yet, or claims to have this block verified. That allows no pruning.
     pub(crate) fn may_have(&self, chain: ChainId, Height(height): Height) -> bool {
-        let is_unread = self.0.lock().is_none();
+        let is_unread = self.shared.reading.lock().is_none();
         let has_block = |it: BackupClaim| {
             it.chain_id == chain.to_string() && it.verified.min(it.certified) >= height
         };
@@ -101,6 +155,56 @@ impl BackupWatch {
     /// A watch that keeps this reading.
     #[cfg(test)]
     pub(crate) fn fixed(reading: Option<Reading>) -> Self {
-        Self(Arc::new(Mutex::new(reading)))
+        let shared = Shared { reading: Mutex::new(reading), ..Shared::default() };
+        Self { shared: Arc::new(shared), thread: thread::current() }
     }
+}
+
+/// Reads the backup regularly, and checks its files in between. A failed check is repeated after the next reading.
+fn watch(source: &BackupSource, shared: &Weak<Shared>) {
+    let pause = if matches!(source, BackupSource::Bucket(_)) { BUCKET_EVERY } else { FILES_EVERY };
+    let (mut unread_because, mut unchecked_because) = (None, None);
+    while let Some(shared) = shared.upgrade() {
+        let (begun, claim) = (Stopwatch::start(), BackupClaim::read(source));
+        let claim = logged(claim, &mut unread_because, "the backup of retention cannot be read");
+        let (mut may_check, read) = (claim.is_some(), Stopwatch::start());
+        *shared.reading.lock() = Some((begun, claim));
+        while let Some(left) = pause.checked_sub(read.elapsed()) {
+            let next = shared.checks.lock().next().filter(|_| may_check);
+            let Some(Height(height)) = next else {
+                thread::park_timeout(left);
+                continue;
+            };
+            let begun = Stopwatch::start();
+            let last = open(source).and_then(|place| {
+                Ok(backup::check_file(&place, height)?.ok_or("the backup has become shorter")?)
+            });
+            let last = logged(
+                last,
+                &mut unchecked_because,
+                "keeps blocks, because their file in the backup has failed a check",
+            );
+            may_check = last.is_some();
+            let mut checks = shared.checks.lock();
+            checks.has_failed = last.is_none();
+            // The earlier checks may have expired meanwhile.
+            if let Some(last) = last.filter(|_| checks.intact_to().next().0 >= height) {
+                checks.intact.get_or_insert((begun, Height(last))).1 = Height(last);
+            }
+        }
+    }
+}
+
+/// Logs an error unless it is the last one again. Clients see the status, so only the log has paths and the errors of a bucket.
+fn logged<T>(
+    result: Result<T, Box<dyn Error>>,
+    last_error: &mut Option<String>,
+    message: &str,
+) -> Option<T> {
+    let error = result.as_ref().err().map(ToString::to_string);
+    if let Some(why) = error.as_ref().filter(|_| error != *last_error) {
+        tracing::warn!(target: LOG_TARGET, why, "{message}");
+    }
+    *last_error = error;
+    result.ok()
 }

@@ -6,6 +6,7 @@
 
 mod abandoned;
 mod certified;
+mod check;
 mod copy;
 mod create;
 mod credentials;
@@ -32,6 +33,7 @@ mod verify;
 pub(crate) use self::manifest::FORMAT;
 pub use self::{
     abandoned::{Abandoned, AbandonedErasure},
+    check::check_file,
     copy::{Copied, Uncopyable},
     create::create,
     damage::mark_visible,

@@ -100,6 +100,15 @@ impl Findings<'_> {
         manifest_damaged(self.place, ManifestDefect::ContradictsFile(file.name.clone()))
     }
 
+    /// Records the damage that the unpacking of a file has shown. The next backup then repairs the file, and nodes
+    /// keep its blocks.
+    pub(super) fn record_if_damaged(&self, error: &Error, file: &BlocksFile) {
+        if matches!(error, Error::Damaged { .. }) && !self.read.damaged.contains(&file.name) {
+            // Ignore errors: the place may be read-only, and a verification finds this damage too.
+            let _ = self.record(|it| it.mark_damaged(&file.name));
+        }
+    }
+
     /// Changes the manifest, if its files still are those that were read. It may have grown.
     pub(super) fn record(&self, change: impl Fn(&mut Manifest)) -> Result<Manifest, Error> {
         ManifestFile::update(self.place, |file| {

@@ -291,14 +291,8 @@ impl Files {
             let why = format!("the backup ends before block {height}");
             return Err(FailedDownload { fault: Fault::Missing, why });
         };
-        let read = self.read(&place, file);
-        if matches!(read, Err(Error::Damaged { .. })) && !manifest.damaged.contains(&file.name) {
-            // The record makes the next backup repair the file, and other nodes keep its blocks.
-            // Ignore errors: the place may be read-only, and a verification finds this damage too.
-            let findings = Findings { place: &place, read: &manifest };
-            let _ = findings.record(|it| it.mark_damaged(&file.name));
-        }
-        read.map_err(FailedDownload::from)
+        let findings = Findings { place: &place, read: &manifest };
+        Ok(self.read(&place, file).inspect_err(|error| findings.record_if_damaged(error, file))?)
     }
 
     fn read(&self, place: &Place, file: &BlocksFile) -> Result<CachedFile, Error> {
