@@ -14,9 +14,17 @@ use super::{
 const NAME: &str = "Quillfeather";
 
 fn start_pruning(node: &mut Node, beyond: u64) {
+    start_with_retention(node);
+    until_pruned(node, beyond);
+}
+
+fn start_with_retention(node: &mut Node) {
     let line = "retention = { size = '1 KB', backup = '../backup', history = 'backup' }\n";
     node.edit_config(|config| line.to_owned() + &config);
     node.start_and_serve();
+}
+
+fn until_pruned(node: &Node, beyond: u64) {
     until(&format!("{} prunes", node.name), || {
         node.status()?["pruning"]["pruned_to"].as_u64().filter(|it| *it >= beyond)
     });
@@ -117,6 +125,57 @@ fn an_owner_pays_while_the_backup_is_away() {
         assert_eq!(page["items"][0]["pruned"], true);
     }
     run(&shell, &format!("asset transfer --asset {asset} --to {bob}:3 --key alice.key"));
+
+    // The indexes need the asset's first transaction, and say where that is.
+    let paid = validator.end().unwrap();
+    let search = format!("/api/v2/assets?filter=asset.n%20=%201&min_height={paid}");
+    for (path, index) in [
+        (search.clone(), "search index stays"),
+        (format!("/api/v2/accounts/{bob}/balances"), "index of accounts"),
+    ] {
+        until(&format!("{path} names the backup"), || {
+            let (status, body) = validator.asks(validator.api, &path)?;
+            (status == 503 && body.contains(index) && body.contains("backup")).then_some(())
+        });
+    }
+    fs::rename(home.join("away"), home.join("backup")).unwrap();
+    answer(validator, &search);
+}
+
+#[test]
+fn a_node_keeps_the_blocks_of_a_file_that_was_damaged_after_its_verification() {
+    let mut federation = Federation::found_changing("history-damaged", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    let back_up = || {
+        run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+        run(&shell, "backup verify backup --genesis trusted.json");
+    };
+    let validator = &mut federation.nodes[0];
+    (0..20).for_each(|_| _ = validator.commits());
+    back_up();
+    validator.stop();
+
+    // The size stays, so only a reader of the file notices the wrong checksum.
+    let manifest = fs::read(home.join("backup/manifest.json")).unwrap();
+    let manifest: Value = serde_json::from_slice(&manifest).unwrap();
+    let file = home.join("backup").join(text(&manifest["files"][0], "name"));
+    let mut bytes = fs::read(&file).unwrap();
+    let checksum = bytes.len() - 8;
+    bytes[checksum] ^= 1;
+    fs::write(&file, bytes).unwrap();
+
+    start_with_retention(validator);
+    until("the damage holds it back", || {
+        let pruning = validator.status()?["pruning"].clone();
+        assert_eq!(pruning["pruned_to"].as_u64().unwrap_or(0), 0, "{pruning}");
+        (pruning["held_back_because"] == "the backup is empty or damaged").then_some(())
+    });
+    back_up();
+    until_pruned(validator, 1);
+    answer(validator, "/api/v1/blocks/1");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! Requests wake it, and commits do not, so that an unused index costs nothing. That is why it has its own loop.
 
 use std::{
+    fmt::Display,
     fs,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
@@ -36,6 +37,8 @@ const IN_USE: Duration = Duration::from_secs(60);
 
 /// The pause between two looks for new blocks, and before a retry. A request ends the former.
 const POLL: Duration = Duration::from_millis(500);
+
+const SEE_LOG: &str = "cannot advance; the validator's log has the reason";
 
 /// Lets the threads of the commit path run first.
 const NICE: i32 = 5;
@@ -119,7 +122,7 @@ impl Cursor {
                         .replace(Stopwatch::start())
                         .is_some_and(|it| it.elapsed() < IN_USE)
                     {
-                        self.back_off(&StoreError::Unreachable(why));
+                        self.block(SEE_LOG, &why);
                     }
                 }
             }
@@ -184,7 +187,6 @@ impl Cursor {
         }
     }
 
-    /// Publishes why no block can be added, and pauses. Clients get the text, so it names no file.
     fn back_off(&self, error: &StoreError) {
         let why = match (error, self.store.incomplete_because()) {
             (StoreError::Full { .. }, _) => {
@@ -194,8 +196,14 @@ impl Cursor {
             (StoreError::Damaged { height }, _) => {
                 format!("waits for the repair of block {height}")
             }
-            _ => "cannot advance; the validator's log has the reason".to_owned(),
+            (StoreError::Unreachable(why), _) => format!("cannot advance: {why}"),
+            _ => SEE_LOG.to_owned(),
         };
+        self.block(&why, error);
+    }
+
+    /// Publishes why no block can be added, and pauses. Clients get `why`, so it names no file.
+    fn block(&self, why: &str, error: &dyn Display) {
         let why = format!("the index of accounts {why}");
         let mut is_new = false;
         self.shared.progress.send_modify(|it| is_new = it.blocked_because.replace(why).is_none());
@@ -218,6 +226,11 @@ impl Cursor {
 /// Opens a table whose last block is a block of the store, and returns that height.
 fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Height)> {
     let table = Table::open(directory)?;
+    // Other formats begin this row with their number too, and continue differently.
+    let format = table.bytes(LAST_BLOCK)?.and_then(|row| row.first().copied());
+    if let Some(format) = format.filter(|it| *it != FORMAT) {
+        return Err(table.unusable(format_args!("it has format {format}, not {FORMAT}")));
+    }
     let Some(last) = table.get::<LastBlock>(LAST_BLOCK)? else {
         // Every flush writes the last block.
         return match directory.is_some_and(Path::exists) {
@@ -225,9 +238,6 @@ fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Hei
             false => Ok((table, Height(0))),
         };
     };
-    if last.format != FORMAT {
-        return Err(table.unusable(format_args!("it has format {}, not {FORMAT}", last.format)));
-    }
     if store.header(last.height)?.is_none_or(|it| (it.chain, it.id()) != (last.chain, last.block)) {
         return Err(table.unusable(format_args!("its block {} is not in this ledger", last.height)));
     }

@@ -107,12 +107,12 @@ impl Table {
     }
 
     pub(crate) fn get<T: Row>(&self, key: &[u8]) -> Result<Option<T>> {
+        self.bytes(key)?.map(|bytes| self.decode(&bytes)).transpose()
+    }
+
+    pub(crate) fn bytes(&self, key: &[u8]) -> Result<Option<Slice>> {
         // Memory comes first, so that a concurrent flush hides no row.
-        let value = match self.in_memory(key) {
-            None => self.in_tree(key)?,
-            found => found,
-        };
-        value.map(|bytes| self.decode(&bytes)).transpose()
+        self.in_memory(key).map_or_else(|| self.in_tree(key), |found| Ok(Some(found)))
     }
 
     /// Like [`Self::get`], but a row of a cached family stays in memory. Only the writer calls it: another thread

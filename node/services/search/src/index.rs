@@ -96,6 +96,8 @@ struct IndexState {
     /// The last block that was read; `None` while the files are checked at the start. Blocks become
     /// searchable soon after a caller waits for them.
     read: RwLock<Option<Height>>,
+    /// Why the store does not give what the next block needs.
+    stalled_because: RwLock<Option<String>>,
     /// The number of callers that wait.
     waiting: watch::Sender<usize>,
     asked: watch::Sender<Asked>,
@@ -180,6 +182,7 @@ impl Index {
             snapshot: RwLock::new(None),
             heights: watch::Sender::new(Height(0)),
             read: RwLock::new(None),
+            stalled_because: RwLock::new(None),
             waiting: watch::Sender::new(0),
             asked: watch::Sender::new(Asked::Follow),
             purges: PurgeRequests::default(),
@@ -217,6 +220,10 @@ impl Index {
     /// The last block that was read, if that is known.
     pub(super) fn has_read(&self) -> Option<Height> {
         *self.state.read.read()
+    }
+
+    pub(super) fn stalled_because(&self) -> Option<String> {
+        self.state.stalled_because.read().clone()
     }
 
     /// Registers a caller that waits for new blocks.

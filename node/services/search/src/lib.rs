@@ -297,6 +297,11 @@ impl Search {
         }
     }
 
+    /// Why the index takes no blocks, while the store or the backup that has an old asset is unreachable.
+    pub fn stalled_because(&self) -> Option<String> {
+        self.index.as_ref()?.stalled_because()
+    }
+
     /// Notifies of changes of [`Search::height`]. The value is 0 while the index is not complete.
     pub fn heights(&self) -> watch::Receiver<Height> {
         match &self.index {

@@ -155,7 +155,10 @@ pub(super) async fn searchable(api: &Arc<Api>, wanted: Height) -> Result<(), Api
     if api.search.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }
-    Err(ApiError::HeightNotReached { wanted, stands: api.search.height()? })
+    let stands = api.search.height()?;
+    Err(api.search.stalled_because().map_or(ApiError::HeightNotReached { wanted, stands }, |why| {
+        ApiError::StoreUnavailable(format!("its search index stays at block {stands}: {why}"))
+    }))
 }
 
 pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {

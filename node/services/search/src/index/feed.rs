@@ -317,7 +317,12 @@ impl Feed {
             self.purge(opened, writer)?;
             while opened.watermark.height < tip && self.is_asked_to(Asked::Follow) {
                 self.purge(opened, writer)?;
-                let documents = match self.take_next(opened, &mut paths) {
+                let taken = self.take_next(opened, &mut paths);
+                *self.state.stalled_because.write() = match &taken {
+                    Err(FeedError::Store(StoreError::Unreachable(why))) => Some(why.clone()),
+                    _ => None,
+                };
+                let documents = match taken {
                     // The earlier blocks become searchable meanwhile.
                     Err(error) if error.is_transient() => {
                         if opened.watermark.height > self.committed {
