@@ -45,7 +45,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
 
 /// Default log levels of libraries. They log every vote; the node itself logs what operators need.
 const LIBRARY_LEVELS: &str =
-    "arc_malachitebft_core_consensus=warn,openraft=off,fjall=warn,lsm_tree=warn";
+    "arc_malachitebft_core_consensus=warn,openraft=off,fjall=warn,lsm_tree=warn,object_store=warn";
 
 fn filter(log: &str) -> String {
     // The last directive for a library wins, so the configuration can raise its level again.

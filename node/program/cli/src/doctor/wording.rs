@@ -75,7 +75,7 @@ impl<'a> Wording<'a> {
             Store::IndexStopped =>
                 self.says("the index takes no more blocks").cause("error"),
             Store::IrreplaceableFile =>
-                self.says("a pruned store cannot rebuild this: it has to come from peers or a backup").path("path").cause("why"),
+                self.says("a pruned store cannot rebuild its index: the node joins again from its peers, or needs a restore").path("path").cause("why"),
             Store::KeysOfEarlierVolume =>
                 self.says("keys of a volume that this validator had before: they may be removed").path("prefix"),
             Store::RolledBack { expected, found } =>

@@ -275,8 +275,8 @@ pub(crate) fn notice(notice: &Notice<'_>) {
             note!("waiting for {}: {progress:.200}", answer.url);
         }
         Notice::Reconnecting { cause, after, url } => {
-            let (why, behind) = (harmless(&cause.to_string()), after.unwrap_or("nothing yet"));
-            note!("{why}; going on behind {behind} at {url}");
+            let position = after.map(|it| format!(" after {it}")).unwrap_or_default();
+            note!("{}; continuing{position} at {url}", harmless(&cause.to_string()));
         }
         _ => {}
     }
