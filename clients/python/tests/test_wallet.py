@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+
 from cairn_client import reads
 from cairn_client.conditions import Threshold
 from cairn_client.errors import InvalidAnswer, Transient
