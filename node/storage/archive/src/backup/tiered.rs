@@ -226,7 +226,14 @@ impl TieredStore {
             Entry::Encoded { chain, certificate } => Block::join(chain, certificate),
         };
         let leaf = self.store.block_tree().roots(height.0 - 1..height.0);
-        let leaf = leaf.map_err(|error| Fault::Unchecked(error.to_string()))?;
+        let leaf = leaf.map_err(|error| match error {
+            StoreError::Unreachable(why) => Fault::Unchecked(why),
+            // It may name a path.
+            error => {
+                self.files.report(BackupEvent::Failed(&error.to_string()));
+                Fault::Unchecked("its log has the cause".to_owned())
+            }
+        })?;
         let history = (self.history)().ok_or_else(|| Fault::Unchecked("it stops".to_owned()))?;
         let reject = |why: String| self.files.reject(file, &format!("block {height}: {why}"));
         let block = whole.and_then(|it| Block::decode(&it, self.genesis.validators().len()));
