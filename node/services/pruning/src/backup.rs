@@ -10,7 +10,7 @@ use std::{
 };
 
 use cairn_archive::backup::{self, Manifest, Place};
-use cairn_base::{clock::Stopwatch, text};
+use cairn_base::{backoff::Backoff, clock::Stopwatch, text};
 use cairn_ledger::ids::{BlockId, ChainId, Height};
 use cairn_store::Store;
 use parking_lot::Mutex;
@@ -27,6 +27,9 @@ const VALID_FOR: Duration = Duration::from_secs(300);
 
 /// After this time, the files of blocks that are not dropped yet are checked again.
 const INTACT_FOR: Duration = Duration::from_secs(3600);
+
+/// The longest pause before a failed check is repeated. Each check downloads a whole file.
+const RETRY_MAX: Duration = Duration::from_secs(900);
 
 /// What a backup says about itself. Damage lowers both heights.
 #[derive(Clone, Debug, Deserialize)]
@@ -128,9 +131,17 @@ impl BackupWatch {
     }
 
     /// Has the files of the blocks after `dropped_to` checked, up to `wanted_to`. The hold ends with the last intact one.
-    pub(crate) fn check(&self, dropped_to: Height, wanted_to: Height) -> Hold {
+    ///
+    /// A joining node has nothing to lose from the first block that it is `lacking`.
+    pub(crate) fn check(
+        &self,
+        dropped_to: Height,
+        wanted_to: Height,
+        lacking: Option<Height>,
+    ) -> Option<Hold> {
+        let own_to = Height(lacking.map_or(u64::MAX, |it| it.0.saturating_sub(1)));
         let mut checks = self.shared.checks.lock();
-        (checks.dropped_to, checks.wanted_to) = (dropped_to, wanted_to);
+        (checks.dropped_to, checks.wanted_to) = (dropped_to, wanted_to.min(own_to));
         if checks.next().is_some() {
             self.thread.unpark();
         }
@@ -140,7 +151,7 @@ impl BackupWatch {
             true => format!("{file} is damaged or cannot be read; the log has the reason"),
             false => format!("{file} is being checked"),
         };
-        (intact_to, why)
+        (intact_to < own_to).then_some((intact_to, why))
     }
 
     /// Whether the backup is not read yet, or claims to have this block verified. That allows no pruning.
@@ -160,17 +171,22 @@ impl BackupWatch {
     }
 }
 
-/// Reads the backup regularly, and checks its files in between. A failed check is repeated after the next reading.
+/// Reads the backup regularly, and checks its files in between.
 fn watch(source: &BackupSource, shared: &Weak<Shared>) {
     let pause = if matches!(source, BackupSource::Bucket(_)) { BUCKET_EVERY } else { FILES_EVERY };
     let (mut unread_because, mut unchecked_because) = (None, None);
+    let (mut backoff, mut retry) = (Backoff::new(pause, RETRY_MAX), None::<(Stopwatch, Duration)>);
     while let Some(shared) = shared.upgrade() {
         let (begun, claim) = (Stopwatch::start(), BackupClaim::read(source));
-        let claim = logged(claim, &mut unread_because, "the backup of retention cannot be read");
-        let (mut may_check, read) = (claim.is_some(), Stopwatch::start());
+        if let Some(why) = new_error(&claim, &mut unread_because) {
+            tracing::warn!(target: LOG_TARGET, why, "the backup of retention cannot be read");
+        }
+        let claim = claim.ok();
+        let (is_readable, read) = (claim.is_some(), Stopwatch::start());
         *shared.reading.lock() = Some((begun, claim));
         while let Some(left) = pause.checked_sub(read.elapsed()) {
-            let next = shared.checks.lock().next().filter(|_| may_check);
+            let is_due = retry.as_ref().is_none_or(|(failed, after)| failed.elapsed() >= *after);
+            let next = shared.checks.lock().next().filter(|_| is_readable && is_due);
             let Some(Height(height)) = next else {
                 thread::park_timeout(left);
                 continue;
@@ -179,12 +195,14 @@ fn watch(source: &BackupSource, shared: &Weak<Shared>) {
             let last = open(source).and_then(|place| {
                 Ok(backup::check_file(&place, height)?.ok_or("the backup has become shorter")?)
             });
-            let last = logged(
-                last,
-                &mut unchecked_because,
-                "keeps blocks, because their file in the backup has failed a check",
-            );
-            may_check = last.is_some();
+            if let Some(why) = new_error(&last, &mut unchecked_because) {
+                tracing::warn!(target: LOG_TARGET, why, "keeps blocks whose file in the backup has failed a check");
+            }
+            let last = last.ok();
+            if last.is_some() {
+                backoff.reset();
+            }
+            retry = last.is_none().then(|| (Stopwatch::start(), backoff.next_pause()));
             let mut checks = shared.checks.lock();
             checks.has_failed = last.is_none();
             // The earlier checks may have expired meanwhile.
@@ -195,16 +213,10 @@ fn watch(source: &BackupSource, shared: &Weak<Shared>) {
     }
 }
 
-/// Logs an error unless it is the last one again. Clients see the status, so only the log has paths and the errors of a bucket.
-fn logged<T>(
-    result: Result<T, Box<dyn Error>>,
-    last_error: &mut Option<String>,
-    message: &str,
-) -> Option<T> {
+/// The error, unless it is the last one again. It is for the log only: clients see the status, and must not learn paths.
+fn new_error<T>(result: &Result<T, Box<dyn Error>>, last: &mut Option<String>) -> Option<String> {
     let error = result.as_ref().err().map(ToString::to_string);
-    if let Some(why) = error.as_ref().filter(|_| error != *last_error) {
-        tracing::warn!(target: LOG_TARGET, why, "{message}");
-    }
-    *last_error = error;
-    result.ok()
+    let is_new = error != *last;
+    last.clone_from(&error);
+    error.filter(|_| is_new)
 }

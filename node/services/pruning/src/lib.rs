@@ -233,12 +233,11 @@ impl Pruner {
             let needed = (facts.holds)(wanted.min(droppable)).into_iter();
             holds.extend(needed.map(|(to, why)| (to.max(unavailable_to), why)));
         }
-        // The backup becomes this node's only source, and may be damaged since its verification. A joining node has no
-        // earlier blocks to lose.
-        let reads_backup = retention.history_backup.is_some() && joined_after.is_none();
-        if let Some(backup) = self.backup.as_ref().filter(|_| reads_backup) {
+        // The backup becomes this node's only source, and may be damaged since its verification.
+        if let Some(backup) = self.backup.as_ref().filter(|_| retention.history_backup.is_some()) {
             let allowed = holds.iter().map(|it| it.0).fold(wanted, Ord::min);
-            holds.push(backup.check(pruned_to.max(unavailable_to), allowed));
+            let lacking = joined_after.and_then(|_| self.first_absent());
+            holds.extend(backup.check(pruned_to.max(unavailable_to), allowed, lacking));
         }
         // Of equal holds, the first gives the reason.
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");

@@ -91,6 +91,22 @@ fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
 }
 
 #[test]
+fn a_joining_node_waits_for_the_check_of_its_own_blocks_only() {
+    #[rustfmt::skip]
+    let table = [
+        (0,  None,     Some(0),  "it does not join"),
+        (0,  Some(1),  None,     "it is empty"),
+        (10, Some(50), Some(10), "it returns with the blocks 11 to 49"),
+        (49, Some(50), None,     "it has dropped all of its own"),
+    ];
+    for (dropped_to, lacking, expected, why) in table {
+        let hold =
+            BackupWatch::fixed(None).check(Height(dropped_to), Height(90), lacking.map(Height));
+        assert_eq!(hold.map(|it| it.0), expected.map(Height), "{why}");
+    }
+}
+
+#[test]
 fn changes_of_the_federation_are_no_history_to_keep() {
     let federation = Federation::newest(4);
     for is_change in [false, true] {
