@@ -3,11 +3,19 @@
 //! A CREATE declares a version of a class in its `asset.data`. A version never changes. The first one takes
 //! the name, and the administrators of each sign the next.
 
+mod decimals;
+mod figures;
 mod privacy;
+mod register;
 mod schema;
+mod unique;
 
+pub use decimals::{AmountError, Decimals};
+pub use figures::Figures;
 pub use privacy::{ErasureRule, SealedField};
-pub use schema::Schema;
+pub use register::{Authority, Power, RegisterRules};
+pub use schema::{Number, Schema};
+pub use unique::{Comparison, UniqueField, unique_form};
 
 use crate::{
     erasure::Ground,
@@ -15,13 +23,15 @@ use crate::{
     ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
     limits::{
-        CLASS_KEYS_MAX, CONDITION_KEYS_MAX, NAME_BYTES_MAX, SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX,
+        CLASS_BYTES_MAX, CLASS_KEYS_MAX, CONDITION_KEYS_MAX, DECLARATION_BYTES_MAX, NAME_BYTES_MAX,
+        SEALED_FIELDS_MAX, UNIQUE_FIELDS_MAX,
     },
+    protocol::Protocol,
     refusal::Refusal,
     terms::ClassReference,
 };
 
-/// A version of a class.
+/// A version of a class, without its [`RegisterRules`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Class {
     /// The name, which no other class of the chain has.
@@ -38,7 +48,7 @@ pub struct Class {
     pub data_schema: Option<Schema>,
     /// The shape of the metadata of every transaction of an asset, without `$cairn`.
     pub metadata_schema: Option<Schema>,
-    /// The fields of `asset.data` in each of which no two assets have the same value, sorted.
+    /// The fields of `asset.data` in each of which no two assets have the same value, sorted. See [`UniqueField`].
     pub unique: Vec<String>,
     /// With unique fields: the only chain that creates its assets; by default the one that has declared it.
     pub home: Option<ChainId>,
@@ -58,12 +68,26 @@ impl Class {
     /// # Errors
     /// Which field is invalid.
     pub fn parse(text: &[u8]) -> Result<Self, Refusal> {
-        Self::read(&json::parse(text, Strictness::Strict).map_err(Refusal::Json)?)
+        Ok(Self::parse_by(text, Protocol::NEWEST)?.0)
     }
 
-    pub(crate) fn read(data: &Value<'_>) -> Result<Self, Refusal> {
-        let data = Field::root(data, "asset.data");
-        data.only(&[
+    /// The same as a chain of some protocol reads it, and with the rules of a register.
+    ///
+    /// # Errors
+    /// Which field is invalid.
+    pub fn parse_by(text: &[u8], rules: Protocol) -> Result<(Self, RegisterRules), Refusal> {
+        let data = json::parse(text, Strictness::Strict).map_err(Refusal::Json)?;
+        let data = Field::root(&data, "asset.data");
+        let (size, most) = (text.len(), bytes_max(rules));
+        // A declaration has the canonical text, which others may have given white space.
+        if size > most && canonical_size(data.value) > most {
+            return Err(data.must_be(format_args!("at most {most} bytes long, and has {size}")));
+        }
+        Self::read(data, rules)
+    }
+
+    fn read(data: Field<'_>, rules: Protocol) -> Result<(Self, RegisterRules), Refusal> {
+        let members = &[
             "name",
             "version",
             "description",
@@ -78,7 +102,11 @@ impl Class {
             "salted",
             "sealed",
             "erasure",
-        ])?;
+        ];
+        let [repeated, others] =
+            if rules.has_registers() { register::MEMBERS } else { [&[][..]; 2] };
+        data.only_of(&[members, repeated, others])?;
+        let register = RegisterRules::read(data)?;
         data.optional("description", |it| it.text())?;
         let administrators =
             data.required("administrators")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
@@ -90,16 +118,18 @@ impl Class {
             threshold: threshold.unwrap_or(administrators.len().max(1)),
             administrators,
             issuers: data.required("issuers")?.list(CLASS_KEYS_MAX, |it| it.key())?,
-            data_schema: data.optional("data_schema", Schema::read)?,
-            metadata_schema: data.optional("metadata_schema", Schema::read)?,
-            unique: data.optional("unique", read_unique)?.unwrap_or_default(),
+            data_schema: data.optional("data_schema", |it| Schema::read(it, rules))?,
+            metadata_schema: data.optional("metadata_schema", |it| Schema::read(it, rules))?,
+            unique: data
+                .optional("unique", |it| read_unique(it, register.compare))?
+                .unwrap_or_default(),
             home: data.optional("home", |it| it.hash())?,
             reissuable: data.flag("reissuable")?,
             salted: data.flag("salted")?,
             sealed: sealed.unwrap_or_default(),
             erasure: data.optional("erasure", ErasureRule::read)?.unwrap_or_default(),
         };
-        if let Some(schema) = &class.data_schema
+        if let (Some(schema), None) = (&class.data_schema, register.compare)
             && !class.unique.iter().all(|name| schema.allows_member(name))
         {
             return Err(data.required("unique")?.must_be("fields that `data_schema` allows"));
@@ -117,7 +147,10 @@ impl Class {
                 "without `owner` in a reissuable class: nobody can show that they own all shares";
             return Err(data.required("erasure")?.must_be(expected));
         }
-        Ok(class)
+        if !register.is_empty() {
+            register.check_with(&class, data)?;
+        }
+        Ok((class, register))
     }
 
     /// Checks the sealed fields in the value of `root`, and all others against `schema`.
@@ -157,16 +190,15 @@ pub fn is_name(name: &str) -> bool {
         && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
 }
 
-/// The form in which values of a unique field are compared: `17` equals `"17"`, and neither the case of
-/// ASCII letters nor white space at the ends makes a value new. `None` if the value cannot be unique.
-pub fn unique_form(value: &Value<'_>) -> Option<String> {
-    let text = match value {
-        Value::String(text) => text.trim_ascii(),
-        Value::Number("-0") => "0",
-        Value::Number(digits) if value.is_integer() => digits,
-        Value::Number(_) | Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => "",
-    };
-    (!text.is_empty()).then(|| text.to_ascii_lowercase())
+/// The greatest size of a declaration's `asset.data`.
+pub fn bytes_max(rules: Protocol) -> usize {
+    if rules.has_full_schemas() { CLASS_BYTES_MAX } else { DECLARATION_BYTES_MAX }
+}
+
+fn canonical_size(value: &Value<'_>) -> usize {
+    let mut text = Vec::new();
+    json::write_canonical(value, &mut text);
+    text.len()
 }
 
 pub(crate) fn read_name(field: Field<'_>) -> Result<String, Refusal> {
@@ -186,11 +218,28 @@ fn is_member_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0'])
 }
 
-pub(crate) fn read_unique(field: Field<'_>) -> Result<Vec<String>, Refusal> {
+/// Whether it is names of members, with dots between them.
+fn is_path(path: &str) -> bool {
+    path.split('.').all(is_member_name)
+}
+
+fn value_at<'v, 'a>(data: &'v Value<'a>, path: &str) -> Option<&'v Value<'a>> {
+    path.split('.').try_fold(data, Value::get)
+}
+
+pub(crate) fn read_unique(
+    field: Field<'_>,
+    compare: Option<Comparison>,
+) -> Result<Vec<String>, Refusal> {
+    let expected = match compare {
+        None => "a field at the top of `asset.data`",
+        Some(_) => {
+            "up to 8 paths such as `bike.serial`, joined by `+`, with `?` at the end if they may be absent"
+        }
+    };
     let mut names = field.list(UNIQUE_FIELDS_MAX, |it| {
-        let name = it.text()?;
-        let is_valid = is_member_name(&name);
-        is_valid.then_some(name).ok_or_else(|| it.must_be("a field at the top of `asset.data`"))
+        let name = Some(it.text()?).filter(|name| UniqueField::new(name, compare).is_valid());
+        name.ok_or_else(|| it.must_be(expected))
     })?;
     names.sort_unstable();
     Ok(names)

@@ -35,6 +35,7 @@
 //! 14. [`erasure`]: how data leaves a block that still verifies.
 //! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
 //! 16. [`link`]: how shares move to another ledger. [`motion`]: how members close a class or freeze a link.
+//! 17. [`register`]: records, the authority of a class, and custodians.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -78,6 +79,7 @@ pub mod quorum;
 pub mod receipt;
 pub mod recovery;
 pub mod refusal;
+pub mod register;
 pub mod registry;
 pub mod rules;
 pub mod signature;

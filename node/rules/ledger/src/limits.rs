@@ -24,9 +24,24 @@ pub const AMOUNT_MAX: u64 = 9_000_000_000_000_000_000;
 /// Maximum number of transactions in a group.
 pub const GROUP_MEMBERS_MAX: usize = 16;
 
-/// Maximum size of the canonical `asset.data` of a class or a policy, in bytes. Reading it from the registry
-/// costs as much as the inputs of the largest transaction.
+/// Maximum size of the canonical `asset.data` of a policy, a link, or a class of protocol 3, in bytes. Reading it from
+/// the registry costs as much as the inputs of the largest transaction.
 pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
+
+/// The same for a class from protocol 4 on. Its delivery to a shard, with a certificate, still fits a transaction.
+pub const CLASS_BYTES_MAX: usize = 32 * 1024;
+
+/// The steps that the check of any value against a schema may take.
+pub const SCHEMA_STEPS_BASE: usize = 10_000;
+
+/// The further steps for each byte of the value. So the size of a block bounds the work of its checks.
+pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
+
+/// Maximum number of schemas that apply within each other. The check is recursive.
+pub const SCHEMA_DEPTH_MAX: usize = 256;
+
+/// Maximum size of all patterns of a schema, in about one state for each character with its repetitions.
+pub const PATTERN_STATES_MAX: usize = 20_000;
 
 /// Maximum number of issuers of a class, and of makers of classes in a policy. So many fit into a declaration.
 pub const CLASS_KEYS_MAX: usize = 128;

@@ -148,6 +148,16 @@ impl Protocol {
         self >= Self::V4
     }
 
+    /// Classes can have the [rules of a register](crate::class::RegisterRules).
+    pub fn has_registers(self) -> bool {
+        self >= Self::V4
+    }
+
+    /// Schemas have references, combinations and patterns, and a class has room for those of real standards.
+    pub fn has_full_schemas(self) -> bool {
+        self >= Self::V4
+    }
+
     /// The revocation of a statement meets the demands of its class on metadata.
     pub fn checks_revocations(self) -> bool {
         self >= Self::V4

@@ -2,7 +2,7 @@
 
 mod rule;
 
-pub use rule::Rule;
+pub use rule::{RegisterRule, Rule};
 
 use crate::{
     ids::{ChainId, Height, PublicKey, TransactionId},
@@ -252,7 +252,8 @@ pub enum Refusal {
         /// The rest of the sentence.
         why: String,
     },
-    /// A certified block has this refusal, and the data from which it followed is erased.
+    /// A refusal by its number and its text: that of a certified block, where the data from which it followed is
+    /// erased, or that of a [`RegisterRule`], for which this released type has no variant.
     #[error("{}", .0.text)]
     Certified(RecordedRefusal),
 }
@@ -363,6 +364,15 @@ const CODES: &[(u16, &str)] = &[
     (101, "MOVE_DONE"),
     (102, "NOTICE_FALSE"),
     (103, "CLASS_SHARD"),
+    (104, "FROZEN"),
+    (105, "ASSET_EXPIRED"),
+    (106, "AUTHORITY_SIGNER"),
+    (107, "AUTHORITY_POWER"),
+    (108, "REVISION_CONFLICT"),
+    (109, "CLASS_SHARES"),
+    (110, "CLASS_CONSERVED"),
+    (111, "CUSTODY_SIGNER"),
+    (112, "NUMBER_TAKEN"),
 ];
 
 fn code_of(number: u16) -> &'static str {

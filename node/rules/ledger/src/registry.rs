@@ -13,14 +13,17 @@
 //! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
+//! | a revision, a claim, a freeze, a handover | see [`crate::register`] |
+
+mod classes;
 
 use std::{collections::HashMap, rc::Rc};
 
 use crate::{
-    class::Class,
+    class::{Class, RegisterRules},
     ids::{Hash, OutputReference, PublicKey, TransactionId},
-    limits::DECLARATION_BYTES_MAX,
-    link::{Link, Slot},
+    limits::CLASS_BYTES_MAX,
+    link::Link,
     policy::Policy,
     rules::{OutputState, Reads, View},
 };
@@ -151,7 +154,7 @@ pub enum Kind {
 pub struct Registry<'r> {
     read: &'r mut dyn FnMut(&Reads) -> View,
     loaded: HashMap<OutputReference, OutputState>,
-    classes: HashMap<OutputReference, Rc<Class>>,
+    classes: HashMap<OutputReference, classes::Version>,
     links: HashMap<OutputReference, Rc<Link>>,
     policy: Option<Rc<Policy>>,
 }
@@ -221,7 +224,7 @@ impl Registry<'_> {
     /// The `asset.data` of the declaration with a [`class_key`] or [`policy_key`].
     pub fn text(&mut self, view: &View, key: OutputReference) -> Option<Vec<u8>> {
         let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
-        let length = length.min(DECLARATION_BYTES_MAX as u64) as usize;
+        let length = length.min(CLASS_BYTES_MAX as u64) as usize;
         let keys = (TEXT..).take(length.div_ceil(32)).map(|index| OutputReference { index, ..key });
         self.load(keys.clone().collect());
         let mut text = Vec::with_capacity(length.next_multiple_of(32));
@@ -235,15 +238,19 @@ impl Registry<'_> {
 
     /// The version of a class with a [`class_key`].
     pub fn class(&mut self, view: &View, key: OutputReference) -> Option<Rc<Class>> {
-        if let Some(class) = self.classes.get(&key) {
-            return Some(Rc::clone(class));
-        }
-        // The rules ask next where classes come from, which then costs no further read.
-        let length = OutputReference { index: LENGTH, ..key };
-        self.prefetch(view, [length, Slot::ClassSource.of([0; 32])]);
-        let class = Rc::new(Class::parse(&self.text(view, key)?).ok()?);
-        self.classes.insert(key, Rc::clone(&class));
-        Some(class)
+        self.class_version(view, key).map(|it| Rc::clone(&it.class))
+    }
+
+    /// The rules of a register in the version with a [`class_key`]. `None` if it has none.
+    pub fn rules_at(&mut self, view: &View, key: OutputReference) -> Option<Rc<RegisterRules>> {
+        self.class_version(view, key)?.rules.clone()
+    }
+
+    /// The same for the version with which an asset with shares was created.
+    pub fn rules_of(&mut self, view: &View, asset: TransactionId) -> Option<Rc<RegisterRules>> {
+        let transaction =
+            self.get(view, kind_key(asset)).filter(|it| ![STATEMENT, DECLARATION].contains(it))?;
+        self.rules_at(view, OutputReference { transaction, index: HASHED })
     }
 
     /// The version of a link with a [`Link::key`].

@@ -1,5 +1,6 @@
 //! Validation against the state: which rows a transaction needs, then the checks on these rows.
 
+mod authority;
 mod creation;
 mod erasures;
 mod exempt;
@@ -8,6 +9,8 @@ mod links;
 mod motions;
 mod moves;
 mod notices;
+mod records;
+mod registers;
 mod transfer;
 
 use std::collections::HashMap;
@@ -82,6 +85,7 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     if let Some(reserved) = transaction.reserved() {
         reads.outputs.extend(reserved.exclusive_keys());
         moves::reads(transaction, reads);
+        registers::reads(transaction, reserved, reads);
         if let Some(Subject::Asset(asset)) = reserved.terms.about {
             reads.transactions.push(asset);
         }
@@ -175,13 +179,20 @@ impl Checker<'_, '_> {
         if transaction.group().is_some() {
             return Err(groups::incomplete());
         }
-        self.check_operation(view, transaction)
+        self.check_operation(view, transaction)?;
+        self.check_other_records(view, transaction, &[])
     }
 
     /// Checks a transaction without regard to its group. That is not enough to commit it.
     pub fn check_member(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_open(view, transaction)?;
-        self.check_operation(view, transaction)
+        self.check_operation(view, transaction)?;
+        // Another member of its group may release a unique value.
+        if transaction.group().is_some() {
+            Ok(())
+        } else {
+            self.check_other_records(view, transaction, &[])
+        }
     }
 
     /// Checks that this chain can still commit it. Duplicates come before the deadline, and the times of

@@ -95,12 +95,17 @@ impl ClassReference {
         registry::class_key(&self.name, self.version)
     }
 
-    pub(crate) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+    pub(crate) fn read(
+        field: Field<'_>,
+        compare: Option<class::Comparison>,
+    ) -> Result<Self, Refusal> {
         field.only(&["name", "version", "unique"])?;
         Ok(Self {
             name: class::read_name(field.required("name")?)?,
             version: class::read_version(field.required("version")?)?,
-            unique: field.optional("unique", class::read_unique)?.unwrap_or_default(),
+            unique: field
+                .optional("unique", |it| class::read_unique(it, compare))?
+                .unwrap_or_default(),
         })
     }
 }

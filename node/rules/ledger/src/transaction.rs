@@ -34,6 +34,7 @@ pub use stored::{parse_all_stored, parse_stored};
 
 use crate::{
     block::{DataSpans, PartHashes, data_spans},
+    class::RegisterRules,
     condition::{Condition, Fingerprint},
     erasure::{Mark, form::KeptHashes, mark_of},
     execution::Outcome,
@@ -45,6 +46,7 @@ use crate::{
     motion::Motion,
     protocol::Protocol,
     refusal::Refusal,
+    register::RegisterTerms,
     registry::Entry,
     signature::{self, Claim},
     sponge,
@@ -194,10 +196,13 @@ impl Parsed {
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
-    /// The first protocol that has its syntax.
+    /// The first protocol that certainly has its syntax. Only the parser of an earlier one knows whether a class fits it.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
-            Some(Reserved { motion: Some(_), .. }) => Protocol::V4,
+            Some(Reserved { motion: Some(_), .. } | Reserved { register: Some(_), .. }) => {
+                Protocol::V4
+            }
+            Some(reserved) if reserved.has_classes() => Protocol::V4,
             reserved if reserved.is_some() || self.is_salted => Protocol::V3,
             _ if self.needs_protocol_2 => Protocol::V2,
             _ => Protocol::V1,
@@ -206,6 +211,18 @@ impl Parsed {
     /// The motion for which a statement votes, or which a declaration carries out.
     pub fn motion(&self) -> Option<&Motion> {
         self.reserved()?.motion.as_ref()
+    }
+    /// The terms of a register in its metadata.
+    pub fn register_terms(&self) -> Option<&RegisterTerms> {
+        self.reserved()?.register.as_deref()
+    }
+    /// The rules of a register in the class that it declares.
+    pub fn declared_rules(&self) -> Option<&RegisterRules> {
+        self.reserved()?.declared_rules.as_deref()
+    }
+    /// The keys of its unique values, in the order of the fields.
+    pub fn unique_keys(&self) -> &[OutputReference] {
+        self.reserved().map_or(&[], |reserved| &reserved.unique_keys)
     }
     /// The metadata and the hashes of its erased form.
     pub(crate) fn kept(&self) -> (&[u8], KeptHashes) {
@@ -442,7 +459,10 @@ fn check(
     let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
     let reserved = reserved::member(value);
     match reserved {
-        Some(_) => free_form::check_other_names(value)?,
+        Some(terms) => {
+            let is_class = terms.get("declares").and_then(Value::as_str) == Some("class");
+            free_form::check_other_names(value, is_class && rules.has_full_schemas())?;
+        }
         None => free_form::check_names(value)?,
     }
     let (body, data_spans) = match scanned {

@@ -51,7 +51,7 @@ impl SealedField {
         entry.only(&["field", "readers"])?;
         let field = entry.required("field")?.text()?;
         let names = field.strip_prefix("data.").or_else(|| field.strip_prefix("metadata."));
-        if !names.is_some_and(|names| names.split('.').all(super::is_member_name)) {
+        if !names.is_some_and(super::is_path) {
             let expected = "a path such as `data.price` or `metadata.sale.price`";
             return Err(entry.required("field")?.must_be(expected));
         }

@@ -38,6 +38,9 @@ pub(crate) struct KeptHashes {
     pub(crate) member_hash: Option<Hash>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unique: Vec<Hash>,
+    /// The encoded [`crate::class::Figures`] of an asset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) figures: Option<Hash>,
     /// The Merkle root over its notices.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) notices: Option<Hash>,
@@ -60,6 +63,10 @@ impl KeptHashes {
             for one in list {
                 hash.update(&one.0);
             }
+        }
+        // No metadata begins with a zero byte.
+        if let Some(figures) = self.figures {
+            hash.update(&[0]).update(&figures.0);
         }
         Hash(hash.update(metadata).finalize().into())
     }

@@ -70,6 +70,20 @@ pub enum Plant {
     MotionTwice,
     /// A class or a link gets further versions although a motion against it is elected.
     MotionStopsNothing,
+    /// Any key acts as the authority of a class.
+    AnybodyIsAuthority,
+    /// A power that a version adds applies to the assets of earlier versions.
+    PowerOverOldAssets,
+    /// Frozen shares can be spent.
+    FrozenMoves,
+    /// Expired shares change their owner.
+    ExpiredMoves,
+    /// A number of a series can be taken again, so an update replaces a revision that is not the last.
+    NumberTwice,
+    /// A transaction is committed although a record that it has read has changed.
+    ChangedReadCounts,
+    /// The parts of a split have more of a conserved field than their parents.
+    SplitGains,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

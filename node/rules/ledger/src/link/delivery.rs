@@ -1,7 +1,9 @@
 //! The declaration that brings notices of another ledger.
 
 use super::{Count, Direction, Evidence, Move, Notice, Tally};
-use crate::{field::Field, ids::ChainId, limits::NOTICES_MAX, refusal::Refusal};
+use crate::{
+    field::Field, ids::ChainId, limits::NOTICES_MAX, protocol::Protocol, refusal::Refusal,
+};
 
 /// It settles the moves that have arrived, puts classes and policies in force, and records locks and expiries
 /// for the arrivals and refunds that name it.
@@ -42,14 +44,18 @@ impl Delivery {
     }
 
     /// Reads the data of a delivery to `chain`.
-    pub(crate) fn read(data: Field<'_>, chain: Option<ChainId>) -> Result<Self, Refusal> {
+    pub(crate) fn read(
+        data: Field<'_>,
+        chain: Option<ChainId>,
+        rules: Protocol,
+    ) -> Result<Self, Refusal> {
         data.only(&["link", "proof", "settles", "classes"])?;
         let (proof, settles) = (data.required("proof")?, data.required("settles")?);
-        let delivery = Self {
-            link: data.required("link")?.integer(1..=u32::MAX)?,
-            evidence: proof.binary(Evidence::decode)?,
-            settles: settles.elements(NOTICES_MAX)?.map(Tally::read).collect::<Result<_, _>>()?,
-        };
+        let link = data.required("link")?.integer(1..=u32::MAX)?;
+        let evidence = proof.binary(Evidence::decode)?;
+        Notice::check_protocol(evidence.notices.iter().map(|it| &it.notice), rules, proof)?;
+        let tallies = settles.elements(NOTICES_MAX)?.map(Tally::read).collect::<Result<_, _>>()?;
+        let delivery = Self { link, evidence, settles: tallies };
         if !(1..=NOTICES_MAX).contains(&delivery.evidence.notices.len())
             || delivery.notices().filter_map(Notice::audience).any(|it| Some(it) != chain)
         {

@@ -6,10 +6,13 @@ use super::Move;
 use crate::{
     class::Class,
     encoding::{DecodeError, Reader, Writer},
+    field::Field,
     ids::{ChainId, Hash, OutputReference},
-    limits::{DECLARATION_BYTES_MAX, NOTICES_MAX},
+    limits::{CLASS_BYTES_MAX, DECLARATION_BYTES_MAX, NOTICES_MAX},
     merkle,
     policy::Policy,
+    protocol::Protocol,
+    refusal::Refusal,
     registry::{class_key, policy_key},
 };
 
@@ -74,11 +77,30 @@ impl Notice {
             1 => return Move::take(reader).map(Self::Locked),
             2 => return Move::take(reader).map(Self::Arrived),
             3 => return Move::take(reader).map(Self::Expired),
-            4 => Self::Class(reader.bytes(DECLARATION_BYTES_MAX)?.to_vec()),
+            4 => Self::Class(reader.bytes(CLASS_BYTES_MAX)?.to_vec()),
             5 => Self::Policy(reader.bytes(DECLARATION_BYTES_MAX)?.to_vec()),
             _ => return Err(reader.malformed()),
         };
         notice.keys().map(|_| notice).ok_or_else(|| reader.malformed())
+    }
+
+    /// Refuses the notices in a field if one has a class that needs a later protocol.
+    pub(crate) fn check_protocol<'n>(
+        mut all: impl Iterator<Item = &'n Self>,
+        rules: Protocol,
+        field: Field<'_>,
+    ) -> Result<(), Refusal> {
+        let is_later = |text: &[u8]| {
+            text.len() > crate::class::bytes_max(rules) || Class::parse_by(text, rules).is_err()
+        };
+        if rules != Protocol::NEWEST
+            && all.any(|it| matches!(it, Self::Class(text) if is_later(text)))
+        {
+            return Err(field.must_be(format_args!(
+                "without classes that protocol {rules} lacks: upgrade this ledger"
+            )));
+        }
+        Ok(())
     }
 
     /// The key of a valid class or policy, and that of the version before it.

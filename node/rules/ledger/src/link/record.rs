@@ -245,7 +245,7 @@ impl Payout {
 
 fn read_class(field: Field<'_>) -> Result<ClassReference, Refusal> {
     field.only(&["name", "version"])?;
-    ClassReference::read(field)
+    ClassReference::read(field, None)
 }
 
 fn take_class(reader: &mut Reader<'_>) -> Result<Option<ClassReference>, DecodeError> {

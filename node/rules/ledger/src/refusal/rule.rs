@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::Refusal;
+use super::{RecordedRefusal, Refusal};
 use crate::json::truncated;
 
 /// A broken rule. Its value is the number that blocks record.
@@ -121,5 +121,39 @@ impl Rule {
     pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
         let field = truncated(&field.to_string(), 200).to_owned();
         Refusal::Rule { rule: self, field, why: why.to_string() }
+    }
+}
+
+/// A broken rule of a register. Its value is the number that blocks record. [`Rule`] is released, and cannot grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum RegisterRule {
+    /// The authority of the class has frozen the asset, an owner, or the receiver of new shares.
+    Frozen = 104,
+    /// The asset has expired.
+    AssetExpired = 105,
+    /// Too few keys of the authority have signed.
+    AuthoritySigner = 106,
+    /// No authority has this power over the asset, or the transaction does more than the power allows.
+    AuthorityPower = 107,
+    /// A record has changed since it was read.
+    RevisionConflict = 108,
+    /// An asset of the class has exactly one share.
+    ClassShares = 109,
+    /// A split would raise the sum of a conserved field.
+    ClassConserved = 110,
+    /// Neither the custodian nor the owners have signed a handover.
+    CustodySigner = 111,
+    /// A freeze, a handover or a claim does not have the next number.
+    NumberTaken = 112,
+}
+
+impl RegisterRule {
+    /// The refusal of a field. `why` continues a sentence that begins with the field.
+    pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
+        Refusal::Certified(RecordedRefusal {
+            number: self as u16,
+            text: format!("`{field}` {why}"),
+        })
     }
 }

@@ -2,13 +2,14 @@
 
 use std::rc::Rc;
 
-use super::{Checker, SIGNERS, View};
+use super::{Checker, SIGNERS, View, registers};
 use crate::{
     class::Class,
     ids::{OutputReference, PublicKey, TransactionId},
     json::{self, Strictness, Value},
     policy::Policy,
     refusal::{Refusal, Rule},
+    register::{DOCUMENT, RegisterTerms},
     registry::{self, Kind},
     terms::{ClassReference, Subject, Terms},
     transaction::{Declaration, Parsed, RESERVED, Reserved},
@@ -30,12 +31,20 @@ pub(super) fn check_metadata(class: &Class, transaction: &Parsed) -> Result<(), 
     }
     let value = transaction.value();
     let members = value.get("metadata").and_then(Value::as_object).unwrap_or_default();
-    let members: Vec<_> = members.iter().filter(|(name, _)| name != RESERVED).cloned().collect();
+    let of_register = transaction.register_terms();
+    // The document of a revision is the asset's data.
+    let is_document =
+        |name: &str| name == DOCUMENT && of_register.is_some_and(|it| it.revision.is_some());
+    let members = members.iter().filter(|(name, _)| name != RESERVED && !is_document(name));
+    let members: Vec<_> = members.cloned().collect();
     let has_data = value.get("asset").and_then(|it| it.get("data")).is_some_and(|it| !it.is_null());
     let has_files = transaction.terms().is_some_and(|terms| !terms.files.is_empty());
     if lacks_salt && (has_data || has_files || !members.is_empty()) {
         let why = format_args!("is missing: the class `{}` demands it with any data", class.name);
         return Err(Rule::ClassSalt.at("metadata.$cairn.salt", why));
+    }
+    if of_register.is_some_and(|it| it.authority.is_some()) {
+        return Ok(());
     }
     class.check("metadata", &Value::Object(members), schema)
 }
@@ -48,6 +57,15 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         if let Some(motion) = transaction.motion() {
             return self.check_motion(view, transaction, motion);
+        }
+        match transaction.register_terms() {
+            Some(RegisterTerms { freeze: Some(it), .. }) => {
+                return self.check_freeze(view, transaction, it);
+            }
+            Some(RegisterTerms { custody: Some(it), .. }) => {
+                return self.check_handover(view, transaction, it);
+            }
+            Some(_) | None => {}
         }
         match transaction.declaration() {
             Some(Declaration::Class(class)) => return self.check_version(view, transaction, class),
@@ -164,13 +182,19 @@ impl Checker<'_, '_> {
         if reserved.terms.class.as_ref().is_some_and(|named| named.unique != class.unique) {
             return Err(other_unique_fields("metadata.$cairn.class.unique", class));
         }
+        let rules = reserved.class_keys.and_then(|[key, _]| self.registry.rules_at(view, key));
+        self.check_registered(view, transaction, class, rules.as_deref())?;
         if (class.data_schema.is_some() || !class.sealed.is_empty()) && !transaction.is_erased {
             let data = json::parse(&reserved.data, Strictness::Lenient).map_err(Refusal::Json)?;
             class.check("asset.data", &data, class.data_schema.as_ref())?;
         }
         check_metadata(class, transaction)?;
-        for (field, key) in class.unique.iter().zip(&reserved.unique_keys) {
-            if let Some(by) = self.registry.get(view, *key).filter(|_| !planted!(UniqueTwice)) {
+        // Records release their values, and have a rule of their own.
+        for (at, key, _) in
+            reserved.claims().filter(|_| rules.as_ref().is_none_or(|it| !it.records))
+        {
+            if let Some(by) = self.registry.get(view, key).filter(|_| !planted!(UniqueTwice)) {
+                let field = &class.unique[at];
                 let why =
                     format_args!("is unique in `{}`, and asset {by} has this value", class.name);
                 return Err(Rule::ClassUnique.at(format_args!("asset.data.{field}"), why));
@@ -205,6 +229,7 @@ impl Checker<'_, '_> {
                 format_args!("has a fixed supply: version {version} of `{name}` is not reissuable");
             return Err(Rule::SupplyFixed.at(FIELD, why));
         }
+        self.check_reissued(view, transaction, &own)?;
         check_metadata(&own, transaction)
     }
 
@@ -250,7 +275,9 @@ impl Checker<'_, '_> {
         if new.home.or(chain) != old.home.or(chain) {
             return Err(Rule::ClassMismatch.at("asset.data.home", "must stay as in version 1"));
         }
-        Ok(())
+        let old =
+            self.registry.rules_at(view, registry::class_key(name, current)).unwrap_or_default();
+        registers::check_version(&old, transaction.declared_rules().unwrap_or(&old))
     }
 
     fn check_number(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {

@@ -24,7 +24,9 @@ impl Checker<'_, '_> {
         let check = |(index, member): (usize, &&Parsed)| {
             self.check_member(view, member)?;
             check_conflicts(index, member, &mut taken)?;
-            check_parents(member, members)
+            check_parents(member, members)?;
+            self.check_other_records(view, member, members)?;
+            self.check_conserved(view, member, members)
         };
         let results: Vec<_> = members.iter().enumerate().map(check).collect();
         let cause = results.iter().enumerate().find_map(|(index, result)| {

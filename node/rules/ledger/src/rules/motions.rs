@@ -59,9 +59,13 @@ impl Checker<'_, '_> {
         }
         let (issuers, administrators, version) = (Vec::new(), Vec::new(), version + 1);
         let last = Class { version, issuers, administrators, threshold: 1, ..(*current).clone() };
+        let rules = self
+            .registry
+            .rules_at(view, registry::class_key(name, version - 1))
+            .unwrap_or_default();
         match sent.declaration() {
             None => Ok(()),
-            Some(Declaration::Class(it)) if **it == last => Ok(()),
+            Some(Declaration::Class(it)) if **it == last && sent.declared_rules() == Some(&rules) => Ok(()),
             Some(_) => Err(Rule::ClassMismatch.at(
                 "asset.data",
                 format_args!(

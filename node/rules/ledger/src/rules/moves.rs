@@ -72,17 +72,22 @@ impl Checker<'_, '_> {
     fn check_movable(&mut self, view: &View, link: &Link, record: &Move) -> Result<(), Refusal> {
         let asset = record.asset_on(record.from);
         let class = self.registry.class_of(view, asset);
-        let named = record.class.as_ref();
+        let (named, rules) = (record.class.as_ref(), self.registry.rules_of(view, asset));
         let why = if !record.goes_home() && self.registry.is_voucher(view, asset) {
             "has a voucher, which only goes to its home, with `home_asset`"
         } else if named.map(|it| (&it.name, it.version))
             != class.as_ref().map(|it| (&it.name, it.version))
         {
             "must have in `class` the version with which the asset was created, if it has one here"
+        } else if rules.as_ref().is_some_and(|it| it.stays_at_home()) {
+            "has a record, or an asset with an expiry or a custodian, which stays on the ledger that created it"
         } else if link.shard {
             return named.map_or(Ok(()), |it| self.check_shared(view, it.key(), LOCK));
         } else if class.is_some_and(|it| it.restricts_transfers()) {
             "has an asset whose class has rules on metadata or salt, which only a shard enforces"
+        } else if rules.is_some_and(|it| it.authority.as_ref().is_some_and(|it| !it.may.is_empty()))
+        {
+            "has an asset with an authority, which only reaches shards"
         } else {
             return Ok(());
         };

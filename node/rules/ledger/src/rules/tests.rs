@@ -6,6 +6,8 @@ mod erasures;
 mod exchange;
 mod exempt;
 mod motions;
+mod records;
+mod registers;
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The rules for spending outputs: double spends, amounts, owners, escrow.
 
-use super::{Checker, OutputRow, OutputState, View, creation::check_metadata, spent};
+use super::{Checker, OutputRow, OutputState, View, creation::check_metadata, records, spent};
 use crate::{
     condition::Fingerprint,
     election::Electorate,
@@ -19,7 +19,16 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let rows = spent(transaction)
             .map(|spent| unspent(view, spent))
-            .collect::<Result<Vec<&OutputRow>, Refusal>>()?;
+            .collect::<Result<Vec<&OutputRow>, Refusal>>();
+        let of_register = transaction.register_terms();
+        let rows = match rows {
+            Err(Refusal::DoubleSpend { .. })
+                if of_register.is_some_and(|it| it.revision.is_some()) =>
+            {
+                return Err(records::conflict());
+            }
+            rows => rows?,
+        };
         let mut references: Vec<OutputReference> = spent(transaction).collect();
         references.sort_unstable();
         if references.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -38,13 +47,31 @@ impl Checker<'_, '_> {
         if inputs != outputs {
             return Err(Refusal::AmountMismatch { inputs, outputs });
         }
-        for (at, (input, row)) in transaction.inputs().iter().zip(&rows).enumerate() {
+        match of_register.and_then(|it| it.authority.as_ref()) {
+            Some(act) => self.check_act(view, transaction, act, &rows)?,
+            None => self.check_owners(view, transaction, &rows)?,
+        }
+        if self.electorate.rules().has_terms() {
+            self.check_kind(view, transaction, &rows)?;
+            transaction.moved().map_or(Ok(()), |record| self.check_lock(view, transaction, record))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_owners(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        rows: &[&OutputRow],
+    ) -> Result<(), Refusal> {
+        for (at, (input, row)) in transaction.inputs().iter().zip(rows).enumerate() {
             if input.fulfils != row.condition {
                 self.check_escrow(view, at, input, row)?;
             }
         }
         if transaction.strictness() == Strictness::Strict {
-            for (at, (input, row)) in transaction.inputs().iter().zip(&rows).enumerate() {
+            for (at, (input, row)) in transaction.inputs().iter().zip(rows).enumerate() {
                 if input.fulfils == row.condition
                     && !are_owners(&input.owners_before, row, self.electorate)
                 {
@@ -52,12 +79,7 @@ impl Checker<'_, '_> {
                 }
             }
         }
-        if self.electorate.rules().has_terms() {
-            self.check_kind(view, transaction)?;
-            transaction.moved().map_or(Ok(()), |record| self.check_lock(view, transaction, record))
-        } else {
-            Ok(())
-        }
+        Ok(())
     }
 
     /// Checks an input that does not fulfil the condition of its output: one party of an escrow may sign alone.
@@ -89,8 +111,19 @@ impl Checker<'_, '_> {
         Err(rule.at(format_args!("inputs[{at}]"), why))
     }
 
-    fn check_kind(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        let why = match self.registry.kind(view, transaction.asset()) {
+    fn check_kind(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        rows: &[&OutputRow],
+    ) -> Result<(), Refusal> {
+        let kind = self.registry.kind(view, transaction.asset());
+        if self.electorate.rules().has_registers()
+            && (matches!(kind, Kind::OfClass(_)) || transaction.register_terms().is_some())
+        {
+            self.check_registered_transfer(view, transaction, rows)?;
+        }
+        let why = match kind {
             Kind::Plain => return Ok(()),
             Kind::OfClass(class) => return check_metadata(&class, transaction),
             Kind::Statement if transaction.retired().is_some() => {

@@ -48,10 +48,17 @@ pub(super) fn check_names(transaction: &Value<'_>) -> Result<(), Refusal> {
         .try_for_each(|(object, value)| visit(value, &|key, _| check_name(key, object)))
 }
 
-/// Checks the key names as [`check_names`] does, except the reserved member of the metadata.
-pub(super) fn check_other_names(transaction: &Value<'_>) -> Result<(), Refusal> {
+/// Checks the key names as [`check_names`] does, except the reserved member of the metadata. With `has_schemas`, the
+/// names in `asset.data` may be those of JSON Schema, such as `$ref`.
+pub(super) fn check_other_names(transaction: &Value<'_>, has_schemas: bool) -> Result<(), Refusal> {
     parts(transaction).try_for_each(|(object, value)| {
-        let check = |key: &Text<'_>, _: &Value<'_>| check_name(key, object);
+        let check = |key: &Text<'_>, _: &Value<'_>| match has_schemas
+            && object == "asset"
+            && !key.contains('\0')
+        {
+            true => Ok(()),
+            false => check_name(key, object),
+        };
         let members = value.as_object().into_iter().flatten();
         members
             .filter(|(key, _)| object != "metadata" || key != RESERVED)

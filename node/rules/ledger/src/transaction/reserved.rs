@@ -2,6 +2,7 @@
 //! protocols 1 and 2 refuse the name, so no ledger ignores it. These are the checks that need no state.
 
 mod links;
+mod register;
 mod syntax;
 
 use super::{
@@ -9,7 +10,7 @@ use super::{
     hash_as_written, read, schema,
 };
 use crate::{
-    class::{Class, unique_form},
+    class::{self, Class, Figures, RegisterRules, UniqueField},
     erasure::{self, Erasure, form::KeptHashes},
     federation::ObserverChange,
     field::{Field, check_keys},
@@ -22,7 +23,8 @@ use crate::{
     motion::Motion,
     policy::Policy,
     protocol::Protocol,
-    refusal::{Refusal, Rule, SchemaFault},
+    refusal::{Refusal, SchemaFault},
+    register::{RegisterTerms, Series},
     registry::{self, Entry, Lock},
     terms::{Declares, Terms},
 };
@@ -36,13 +38,18 @@ pub(crate) struct Reserved {
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<IdempotencyKey>,
     pub(crate) motion: Option<Motion>,
+    pub(crate) register: Option<Box<RegisterTerms>>,
+    /// The encoded [`Figures`] of an asset.
+    pub(crate) figures: Option<Hash>,
     pub(crate) declaration: Option<Box<Declaration>>,
+    /// The rest of the class that it declares.
+    pub(crate) declared_rules: Option<Box<RegisterRules>>,
     pub(crate) body_hash: Option<Hash>,
     /// What it adds to the hash of its group.
     pub(crate) member_hash: Option<Hash>,
     /// The key of the version of its class, and that of the next version.
     pub(crate) class_keys: Option<[OutputReference; 2]>,
-    /// The keys of its unique values, in the order of the fields.
+    /// The keys of its unique values, in the order of the fields. An absent one has a key of zeros.
     pub(crate) unique_keys: Vec<OutputReference>,
     /// The canonical `asset.data`, if a class or the registry needs it.
     pub(crate) data: Vec<u8>,
@@ -82,7 +89,7 @@ pub enum Declaration {
     Delivery(Box<Delivery>),
 }
 
-/// Whether [`DECLARATION_BYTES_MAX`] applies.
+/// Whether the registry keeps its text, whose size is therefore limited.
 fn is_short(kind: Declares) -> bool {
     !matches!(
         kind,
@@ -150,8 +157,10 @@ impl Reserved {
             read.data.reserve(1024);
             json::write_canonical(data, &mut read.data);
         }
-        read.add_unique(data)?;
-        read.add_declaration(data, transaction)?;
+        if let Some(data) = read.described(value, data)? {
+            read.add_values(data)?;
+        }
+        read.add_declaration(data, transaction, rules)?;
         read.add_entries(transaction);
         Ok(read)
     }
@@ -170,6 +179,7 @@ impl Reserved {
         };
         let unique = kept.unique.into_iter().filter(|_| !planted!(ErasedUniqueForgotten));
         read.unique_keys = unique.map(registry::body_key).collect();
+        read.figures = kept.figures;
         read.member_hash = kept.member_hash;
         let is_create = transaction.operation == Operation::Create;
         read.body_hash = kept.body_hash.filter(|_| !is_create);
@@ -189,8 +199,11 @@ impl Reserved {
         rules: Protocol,
     ) -> Result<Self, Refusal> {
         let field = Field::root(reserved, "metadata.$cairn");
-        let terms = syntax::terms(field, transaction, rules)?;
+        let (terms, register) = syntax::terms(field, transaction, rules)?;
         check_combination(field, &terms, transaction, data)?;
+        register
+            .as_ref()
+            .map_or(Ok(()), |it| register::check_terms(field, it, &terms, transaction))?;
         links::check_payout(field, &terms, transaction)?;
         let idempotency_key =
             field.optional("idempotency", |it| syntax::idempotency_key(it, transaction))?;
@@ -199,14 +212,29 @@ impl Reserved {
             class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
         let kept_metadata = kept_metadata(reserved, idempotency_key);
         let motion = field.optional("motion", Motion::read)?;
-        Ok(Self { terms, idempotency_key, motion, class_keys, kept_metadata, ..Self::default() })
+        Ok(Self {
+            terms,
+            idempotency_key,
+            motion,
+            register,
+            class_keys,
+            kept_metadata,
+            ..Self::default()
+        })
+    }
+
+    /// Whether it declares, states or delivers a class.
+    pub(super) fn has_classes(&self) -> bool {
+        self.notices.iter().any(|it| matches!(it, Notice::Class(_)))
+            || matches!(self.declaration.as_deref(), Some(Declaration::Delivery(it)) if it.has_classes())
     }
 
     pub(super) fn kept_hashes(&self) -> KeptHashes {
         let unique = self.unique_keys.iter().map(|key| Hash(key.transaction.0)).collect();
         let leaves: Vec<_> = self.notices.iter().map(Notice::leaf).collect();
         let notices = (!leaves.is_empty()).then(|| merkle::root(&leaves)).or(self.erased_notices);
-        KeptHashes { body_hash: self.body_hash, member_hash: self.member_hash, unique, notices }
+        let Self { body_hash, member_hash, figures, .. } = *self;
+        KeptHashes { body_hash, member_hash, unique, figures, notices }
     }
 
     /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
@@ -226,33 +254,48 @@ impl Reserved {
     pub(crate) fn exclusive_keys(&self) -> impl Iterator<Item = OutputReference> {
         let single =
             [self.idempotency_key.map(|it| it.row()), self.body_hash.map(registry::body_key)];
-        single.into_iter().flatten().chain(self.unique_keys.iter().copied())
+        let claims = self.claims().filter(|(.., number)| *number > 0);
+        single
+            .into_iter()
+            .flatten()
+            .chain(claims.map(|(_, key, number)| Series::Claims(key).key(number)))
     }
 
-    fn add_unique(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
-        let Some(class) = &self.terms.class else { return Ok(()) };
-        for name in &class.unique {
-            let Some(form) = data.get(name).and_then(unique_form) else {
-                let why = "must be an integer or a string that is not blank, because it is unique";
-                return Err(Rule::ClassSchema.at(format_args!("asset.data.{name}"), why));
-            };
-            self.unique_keys.push(registry::unique_key(&class.name, name, &form));
-        }
+    /// Adds what the registry keeps of an asset's data.
+    fn add_values(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
+        let Some(class) = self.class() else { return Ok(()) };
+        let rules = self.register.as_ref().and_then(|it| it.register.as_ref());
+        let key = |name: &String| {
+            let field = UniqueField::new(name, rules.and_then(|it| it.compare));
+            Ok(field.form(data)?.map_or(register::ABSENT, |form| field.key(&class.name, &form)))
+        };
+        let keys = class.unique.iter().map(key).collect::<Result<_, Refusal>>()?;
+        let figures = rules.map_or(Ok(None), |it| Figures::of(it, data))?;
+        (self.unique_keys, self.figures) = (keys, figures.map(Figures::encode));
         Ok(())
     }
 
-    fn add_declaration(&mut self, data: &Value<'_>, transaction: &Parsed) -> Result<(), Refusal> {
+    fn add_declaration(
+        &mut self,
+        data: &Value<'_>,
+        transaction: &Parsed,
+        rules: Protocol,
+    ) -> Result<(), Refusal> {
         let (Some(kind), id) = (self.terms.declares, transaction.id) else { return Ok(()) };
-        if self.data.len() > DECLARATION_BYTES_MAX {
+        let most =
+            if kind == Declares::Class { class::bytes_max(rules) } else { DECLARATION_BYTES_MAX };
+        if self.data.len() > most {
             let size = self.data.len();
-            let limit = format_args!("at most {DECLARATION_BYTES_MAX} bytes long, and has {size}");
+            let limit = format_args!("at most {most} bytes long, and has {size}");
             return Err(Field::root(data, "asset.data").must_be(limit));
         }
         let field = Field::root(data, "asset.data");
         // Classes and policies are read from the text that the registry keeps, so that it is always valid.
         let declaration = match kind {
             Declares::Class => {
-                let class = Class::parse(&self.data)?;
+                let (class, register) = Class::parse_by(&self.data, rules)?;
+                check_keys(register.authority.iter().flat_map(|it| &it.keys))?;
+                self.declared_rules = Some(Box::new(register));
                 check_keys(class.administrators.iter().chain(&class.issuers))?;
                 check_keys(class.sealed.iter().flat_map(|it| &it.readers))?;
                 let key = registry::class_key(&class.name, class.version);
@@ -289,8 +332,8 @@ impl Reserved {
             }
             Declares::Link => self.add_link(field, id)?,
             Declares::LinkProof => self.add_link_proof(field, id)?,
-            Declares::Notices => self.add_notices(field)?,
-            Declares::Delivery => self.add_delivery(field, id)?,
+            Declares::Notices => self.add_notices(field, rules)?,
+            Declares::Delivery => self.add_delivery(field, id, rules)?,
         };
         self.declaration = Some(Box::new(declaration));
         Ok(())
@@ -309,6 +352,7 @@ impl Reserved {
                 Lock { until: escrow.until, receiver: (owners[1] == escrow.receiver).into() };
             lock.entry(OutputReference { transaction: id, index: escrow.output })
         }));
+        self.add_register_entries(transaction, &mut entries);
         self.entries = entries;
     }
 
@@ -335,12 +379,36 @@ impl Reserved {
         match self.terms {
             // A vote cannot be withdrawn, so it cannot be revoked either.
             _ if self.motion.is_some() => Some(registry::DECLARATION),
+            // The next number of its series ends a freeze or a custody.
+            _ if self
+                .register
+                .as_ref()
+                .is_some_and(|it| it.freeze.is_some() || it.custody.is_some()) =>
+            {
+                Some(registry::DECLARATION)
+            }
             Terms { about: Some(_), .. } => Some(registry::STATEMENT),
             Terms { declares: Some(_), .. } => Some(registry::DECLARATION),
             Terms { issue: Some(_), .. } => None,
             Terms { .. } => self.class_keys.map(|[key, _]| key.transaction),
         }
     }
+}
+
+/// Each row has a member, those that it needs, and those that it excludes.
+fn check_members(field: Field<'_>, rows: &[(&str, &[&str], &[&str])]) -> Result<(), Refusal> {
+    let has = |name: &str| field.get(name).is_some();
+    for (name, needed, excluded) in rows.iter().filter(|(name, ..)| has(name)) {
+        if let Some(other) = needed.iter().find(|other| !has(other)) {
+            let why = format_args!("lacks `{other}`, which `{name}` needs");
+            return Err(field.fault(SchemaFault::Missing, why));
+        }
+        if let Some(other) = excluded.iter().find(|other| has(other)) {
+            let why = format_args!("cannot have both `{name}` and `{other}`");
+            return Err(field.fault(SchemaFault::Value, why));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the members fit each other, and the rest of the transaction.
@@ -350,7 +418,6 @@ fn check_combination(
     transaction: &Parsed,
     data: &Value<'_>,
 ) -> Result<(), Refusal> {
-    /// Each member with those that it needs, and those that it excludes.
     const COMBINATIONS: [(&str, &[&str], &[&str]); 8] = [
         ("move", &["chain"], &["group", "retire"]),
         ("class", &["chain"], &[]),
@@ -361,18 +428,9 @@ fn check_combination(
         ("declares", &["chain"], &["group", "class", "about", "escrow"]),
         ("motion", &["chain"], &["group", "class"]),
     ];
-    let has = |name: &str| field.get(name).is_some();
+    check_members(field, &COMBINATIONS)?;
     let invalid = |why: &str| Err(field.fault(SchemaFault::Value, why));
-    for (name, needed, excluded) in COMBINATIONS.into_iter().filter(|(name, ..)| has(name)) {
-        if let Some(other) = needed.iter().find(|other| !has(other)) {
-            let why = format_args!("lacks `{other}`, which `{name}` needs");
-            return Err(field.fault(SchemaFault::Missing, why));
-        }
-        if let Some(other) = excluded.iter().find(|other| has(other)) {
-            return invalid(&format!("cannot have both `{name}` and `{other}`"));
-        }
-    }
-    if has("motion") && terms.has_shares() {
+    if field.get("motion").is_some() && terms.has_shares() {
         return invalid("has `motion`, so it needs `about` in a vote, or `declares`");
     }
     let mut outputs: Vec<_> = terms.escrow.iter().map(|it| it.output).chain(terms.retire).collect();

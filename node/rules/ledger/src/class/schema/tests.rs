@@ -1,9 +1,8 @@
 use super::*;
-use crate::json::Strictness;
 
 fn read(schema: &str) -> Result<Schema, Refusal> {
     let value = json::parse(schema.as_bytes(), Strictness::Strict).unwrap();
-    Schema::read(Field::root(&value, "schema"))
+    Schema::read(Field::root(&value, "schema"), Protocol::V3)
 }
 
 #[test]
@@ -27,11 +26,7 @@ fn each_keyword_accepts_and_refuses_as_json_schema_does() {
         for (values, fits) in [(valid, true), (invalid, false)] {
             let values = json::parse(values.as_bytes(), Strictness::Strict).unwrap();
             for value in values.as_array().unwrap() {
-                assert_eq!(
-                    schema.check_at(value, &Path::Root("it"), &[]).is_ok(),
-                    fits,
-                    "{text} {value:?}"
-                );
+                assert_eq!(schema.check_value(value, "it").is_ok(), fits, "{text} {value:?}");
             }
         }
     }
@@ -50,7 +45,7 @@ fn a_refusal_names_the_field_and_the_keyword() {
 }
 
 #[test]
-fn a_keyword_that_would_not_be_enforced_is_refused() {
+fn protocol_3_refuses_a_keyword_that_it_would_not_enforce() {
     for (text, expected) in [
         (
             r#"{"properties":{"a":{"pattern":"x"}}}"#,
@@ -65,4 +60,111 @@ fn a_keyword_that_would_not_be_enforced_is_refused() {
         let refusal = read(text).unwrap_err().to_string();
         assert!(refusal.starts_with(expected), "{refusal}");
     }
+}
+
+fn verdict(schema: &str, value: &str) -> Result<(), String> {
+    let value = json::parse(value.as_bytes(), Strictness::Strict).unwrap();
+    Schema::parse(schema.as_bytes()).unwrap().check_value(&value, "it").map_err(|it| it.to_string())
+}
+
+#[test]
+fn the_keywords_of_protocol_4_accept_and_refuse_as_json_schema_does() {
+    #[rustfmt::skip]
+    let table = [
+        (r#"{"multipleOf":0.01}"#,                                   "[19.99, 0, -0.07, 1e300]", "[0.075, 1e-300]"),
+        (r#"{"maximum":9223372036854775807}"#,                       "[9223372036854775807]",    "[9223372036854775808]"),
+        (r#"{"minimum":1,"exclusiveMinimum":true}"#,                 "[1.5]",                    "[1]"),
+        (r#"{"enum":["a","a",{"b":[1]}]}"#,                          r#"["a", {"b":[1.0]}]"#,    r#"[{"b":[true]}]"#),
+        (r#"{"oneOf":[{"type":"integer"},{"minimum":2}]}"#,          "[1, 2.5]",                 "[3, 1.5]"),
+        (r#"{"if":{"const":1},"then":false,"else":{"not":{"const":2}}}"#, "[3]",                 "[1, 2]"),
+        (r##"{"items":{"$ref":"#"},"type":"array","uniqueItems":true}"##, "[[[], [[]]]]",        "[[[1]], [[], []]]"),
+        (r#"{"items":[{"const":1}],"additionalItems":false}"#,       "[[], [1]]",                "[[2], [1, 1]]"),
+        (r#"{"contains":{"const":1},"maxContains":1}"#,              "[[2, 1]]",                 "[[], [1, 1]]"),
+        (r#"{"dependencies":{"a":["b"],"c":{"maxProperties":1}}}"#,  r#"[{"b":1}, {"c":1}]"#,    r#"[{"a":1}, {"b":1,"c":1}]"#),
+        (r#"{"patternProperties":{"^x":true},"additionalProperties":false}"#, r#"[{"xy":1}]"#,   r#"[{"yx":1}]"#),
+        (r#"{"format":"decimal","x-unit":"kg"}"#,                    r#"["-9.50", 9]"#,          r#"["9,50", "1e3", ""]"#),
+        (r##"{"$schema":"http://json-schema.org/draft-07/schema#","$ref":"#/definitions/a%20b","type":"null","definitions":{"a b":{"type":"integer"}}}"##, "[1]", "[null]"),
+    ];
+    for (schema, valid, invalid) in table {
+        for (values, fits) in [(valid, true), (invalid, false)] {
+            for value in
+                serde_json::from_str::<Vec<Box<serde_json::value::RawValue>>>(values).unwrap()
+            {
+                assert_eq!(verdict(schema, value.get()).is_ok(), fits, "{schema} {value}");
+            }
+        }
+    }
+}
+
+#[test]
+fn patterns_match_as_in_javascript() {
+    #[rustfmt::skip]
+    let table: [(&str, &[&str], &[&str]); 9] = [
+        (r"^\d{13}$",                              &["0123456789012"],    &["012345678901", "0123456789012\n", "٠123456789012"]),
+        (r"b+|^$",                                 &["abba", ""],         &["a"]),
+        (r"^(?!^[-+.]*$)[+-]?0*\d*\.?\d*$",        &["-9.50", ".5"],      &["", "-.", "1.2.3"]),
+        (r"^(?!\.)(?!.*\.\.)[\w.-]+@(?:a|bc){1,2}$", &["a.b@bca"],        &[".a@a", "a..b@a", "a@aaa"]),
+        (r"(?<=€)\d(?<!€0)",                       &["€1"],               &["€0", "$1"]),
+        (r"^[^\s\]]\u{1F48E}\uD83D\uDC8E.$",       &["a💎💎💎"],           &["]💎💎a", "a💎💎\n"]),
+        (r"\bcat\B",                               &["a cats"],           &["cat", "scats"]),
+        (r"^(a*)*(?<n>b?){2}?x{$",                 &["aabx{", "x{"],      &["abbbx{"]),
+        (r"^[\w-.]{2,}$",                          &["a-."],              &["a", "a,"]),
+    ];
+    for (pattern, matching, others) in table {
+        let schema = serde_json::json!({"pattern": pattern}).to_string();
+        for (texts, fits) in [(matching, true), (others, false)] {
+            for text in texts {
+                let found = verdict(&schema, &serde_json::json!(text).to_string());
+                assert_eq!(found.is_ok(), fits, "{pattern} {text:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_work_of_a_check_is_bounded() {
+    let level = |at: usize| {
+        format!(
+            r##""{at}":{{"allOf":[{{"$ref":"#/$defs/{0}"}},{{"$ref":"#/$defs/{0}"}}]}}"##,
+            at + 1
+        )
+    };
+    let levels = Vec::from_iter((0..60).map(level)).join(",");
+    let doubling = format!(r##"{{"$ref":"#/$defs/0","$defs":{{{levels},"60":true}}}}"##);
+    for schema in [&doubling, r##"{"not":{"$ref":"#"}}"##] {
+        assert!(verdict(schema, "1").unwrap_err().contains("too many steps"), "{schema}");
+    }
+    let long = format!("\"{}\"", "a".repeat(60_000));
+    assert!(verdict(r#"{"pattern":"^(a+)+b$"}"#, &long).unwrap_err().contains("must match"));
+    let refusal = Schema::parse(br#"{"pattern":"((){999}){999}"}"#).unwrap_err();
+    assert!(refusal.to_string().contains("so many repetitions"), "{refusal}");
+}
+
+#[test]
+fn one_refusal_names_all_that_is_unsupported() {
+    let schema = br##"{"unevaluatedProperties":false,"$schema":"https://example.org/own","properties":{
+        "a":{"$ref":"other.json"},"b":{"pattern":"(a)\\1"},"c":{"$ref":"#/$defs/c"}},"$defs":{"c":{"requierd":[]}}}"##;
+    let refusal = Schema::parse(schema).unwrap_err().to_string();
+    #[rustfmt::skip]
+    let named = [
+        "`schema.unevaluatedProperties`", "a dialect of its own", "another file in `schema.properties.a.$ref`",
+        "a back-reference in `schema.properties.b.pattern`", "`schema.$defs.c.requierd`",
+    ];
+    assert_eq!(named.map(|it| refusal.contains(it)), [true; 5], "{refusal}");
+}
+
+#[test]
+fn an_optional_model_is_refused_by_its_own_field() {
+    let schema =
+        r##"{"anyOf":[{"$ref":"#/$defs/a"},{"type":"null"}],"$defs":{"a":{"required":["zip"]}}}"##;
+    assert!(verdict(schema, "{}").unwrap_err().starts_with("`it.zip` must be present"));
+}
+
+#[test]
+fn numbers_are_ordered_exactly() {
+    let rising = ["-10", "-9.50", "-0.001", "0", "0.0999999999999999999999", "0.1", "9.5", "10.00"];
+    let numbers = rising.map(|it| Number::parse(it).unwrap());
+    assert!(numbers.is_sorted_by(|a, b| a < b));
+    assert_eq!(numbers.map(|it| it.to_string())[1..4], ["-9.5", "-0.001", "0"]);
+    assert_eq!(Number::parse("-0.0"), Number::parse("+00"));
 }

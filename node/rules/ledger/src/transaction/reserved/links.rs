@@ -7,6 +7,7 @@ use crate::{
     json::Value,
     limits::LINKS_MAX,
     link::{Delivery, Direction, Link, LinkProof, Notice, Slot, frozen_by_key},
+    protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     terms::Terms,
 };
@@ -47,14 +48,20 @@ impl Reserved {
         Ok(Declaration::LinkProof(Box::new(link), Box::new(proof)))
     }
 
-    pub(super) fn add_notices(&mut self, data: Field<'_>) -> Declared {
+    pub(super) fn add_notices(&mut self, data: Field<'_>, rules: Protocol) -> Declared {
         data.only(&["notices"])?;
         self.notices = data.required("notices")?.binary(Notice::decode_all)?;
+        Notice::check_protocol(self.notices.iter(), rules, data.required("notices")?)?;
         Ok(Declaration::Notices)
     }
 
-    pub(super) fn add_delivery(&mut self, data: Field<'_>, id: TransactionId) -> Declared {
-        let delivery = Delivery::read(data, self.terms.chain)?;
+    pub(super) fn add_delivery(
+        &mut self,
+        data: Field<'_>,
+        id: TransactionId,
+        rules: Protocol,
+    ) -> Declared {
+        let delivery = Delivery::read(data, self.terms.chain, rules)?;
         self.counts = delivery.counts().collect();
         self.entries = delivery.entries(id);
         self.entries.extend(self.counts.iter().map(|it| it.entry()));

@@ -9,6 +9,7 @@ use crate::{
     link::{MoveTerm, Payout},
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
+    register::{RegisterTerms, TERMS_OF_CREATE, TERMS_OF_TRANSFER},
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
     transaction::{Operation, Output, Parsed},
 };
@@ -17,7 +18,7 @@ pub(super) fn terms(
     reserved: Field<'_>,
     transaction: &Parsed,
     rules: Protocol,
-) -> Result<Terms, Refusal> {
+) -> Result<(Terms, Option<Box<RegisterTerms>>), Refusal> {
     #[rustfmt::skip]
     let names: &[&str] = match transaction.operation {
         Operation::Create => &[
@@ -30,23 +31,29 @@ pub(super) fn terms(
         }
     };
     // Blocks of an earlier protocol record a later term as unknown.
-    match transaction.operation == Operation::Create && rules.has_motions() {
-        true => reserved.only_of(&[names, &["motion"]])?,
-        false => reserved.only(names)?,
-    }
+    let is_create = transaction.operation == Operation::Create;
+    let motion: &[&str] = if is_create && rules.has_motions() { &["motion"] } else { &[] };
+    let of_registers: &[&str] = match rules.has_registers() {
+        true if is_create => &TERMS_OF_CREATE,
+        true if transaction.operation == Operation::Transfer => &TERMS_OF_TRANSFER,
+        true | false => &[],
+    };
+    reserved.only_of(&[names, motion, of_registers])?;
     if reserved.members()?.next().is_none() {
         return Err(reserved.fault(SchemaFault::Missing, "is empty: leave it out"));
     }
+    let register = RegisterTerms::read(reserved)?;
+    let compare = register.as_ref().and_then(|it| it.register.as_ref()?.compare);
     let outputs = transaction.outputs();
     let parents =
         reserved.optional("parents", |it| it.list(GROUP_MEMBERS_MAX - 1, |it| it.hash()))?;
     let escrow =
         reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, transaction)))?;
-    Ok(Terms {
+    let terms = Terms {
         chain: reserved.optional("chain", |it| it.hash())?,
         until: reserved.optional("until", |it| it.time())?,
         group: reserved.optional("group", group)?,
-        class: reserved.optional("class", ClassReference::read)?,
+        class: reserved.optional("class", |it| ClassReference::read(it, compare))?,
         issue: reserved.optional("issue", |it| it.hash())?,
         retire: reserved.optional("retire", |it| it.output_index(outputs.len()))?,
         parents: parents.unwrap_or_default(),
@@ -60,7 +67,8 @@ pub(super) fn terms(
         refund: reserved
             .optional("refund", |it| Payout::read(it, &["move", "delivery", "tally"]))?,
         files: reserved.optional("files", |it| it.list(FILES_MAX, file))?.unwrap_or_default(),
-    })
+    };
+    Ok((terms, register))
 }
 
 pub(super) fn idempotency_key(

@@ -1,0 +1,149 @@
+//! The values of an asset's data that the rules need after its CREATE. The registry keeps them, so they outlast
+//! erasure and pruning.
+
+use super::{RegisterRules, schema::Number, value_at};
+use crate::{
+    ids::Hash,
+    json::Value,
+    refusal::{Refusal, Rule},
+};
+
+/// The decimal places of a conserved value.
+const PLACES: u8 = 18;
+
+/// Conserved values are below 10^19, so the sum of a group fits 128 bits.
+const QUANTITY_END: u128 = 10_u128.pow(19 + PLACES as u32);
+
+const DAY_MS: i64 = 86_400_000;
+
+/// The values of the fields that `expires_field` and `conserved_field` name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Figures {
+    /// The first moment at which the asset is expired, in milliseconds since 1970.
+    pub expires_ms: Option<u64>,
+    /// The conserved value, times 10^18.
+    pub quantity: Option<u128>,
+}
+
+impl Figures {
+    /// Reads them from the data of an asset. `None` if its class names no such field.
+    pub(crate) fn of(rules: &RegisterRules, data: &Value<'_>) -> Result<Option<Self>, Refusal> {
+        let broken = |path: &str, why| Rule::ClassSchema.at(format_args!("asset.data.{path}"), why);
+        let expires_ms = rules.expires_field.as_deref().map(|path| {
+            let why = "must be a day such as 2027-12-31, or a time with a zone such as 2027-12-31T18:00:00+01:00, because the asset expires then";
+            value_at(data, path).and_then(Value::as_str).and_then(expiry).ok_or_else(|| broken(path, why))
+        });
+        let quantity = rules.conserved_field.as_deref().map(|path| {
+            let why = "must be a number or a decimal string, from 0 to below 10^19 and with at most 18 decimal places, because it is conserved";
+            value_at(data, path).and_then(quantity).ok_or_else(|| broken(path, why))
+        });
+        let figures = Self { expires_ms: expires_ms.transpose()?, quantity: quantity.transpose()? };
+        Ok((figures != Self::default()).then_some(figures))
+    }
+
+    /// The value of its entry: for each figure a byte that says whether it is there, and the figure in big-endian.
+    pub(crate) fn encode(self) -> Hash {
+        let mut bytes = [0; 32];
+        bytes[0] = self.expires_ms.is_some().into();
+        bytes[1..9].copy_from_slice(&self.expires_ms.unwrap_or(0).to_be_bytes());
+        bytes[9] = self.quantity.is_some().into();
+        bytes[10..26].copy_from_slice(&self.quantity.unwrap_or(0).to_be_bytes());
+        Hash(bytes)
+    }
+
+    pub(crate) fn decode(Hash(bytes): Hash) -> Self {
+        let expires_ms = bytes[1..].first_chunk().filter(|_| bytes[0] == 1);
+        let quantity = bytes[10..].first_chunk().filter(|_| bytes[9] == 1);
+        Self {
+            expires_ms: expires_ms.copied().map(u64::from_be_bytes),
+            quantity: quantity.copied().map(u128::from_be_bytes),
+        }
+    }
+}
+
+fn quantity(value: &Value<'_>) -> Option<u128> {
+    let number = match value {
+        Value::Number(digits) => Number::of_json(digits),
+        Value::String(text) => Number::parse(text)?,
+        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => return None,
+    };
+    number.in_units(PLACES).filter(|it| *it < QUANTITY_END)
+}
+
+/// The end of a day in UTC, or a time of RFC 3339.
+fn expiry(text: &str) -> Option<u64> {
+    let (day, time) = text.split_at_checked(10)?;
+    let [year, month, day] = numbers(day, '-', [4, 2, 2])?;
+    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    let lengths = [31, 28 + i64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let before = usize::try_from(month - 1).ok()?;
+    if year < 1970 || !(1..=*lengths.get(before)?).contains(&day) {
+        return None;
+    }
+    let leap_days = |last_year: i64| last_year / 4 - last_year / 100 + last_year / 400;
+    let years = 365 * (year - 1970) + leap_days(year - 1) - leap_days(1969);
+    let midnight = (years + lengths[..before].iter().sum::<i64>() + day - 1) * DAY_MS;
+    let ms =
+        if time.is_empty() { DAY_MS } else { time_in_utc(time.strip_prefix(['T', 't', ' '])?)? };
+    (midnight + ms).try_into().ok()
+}
+
+/// The milliseconds from midnight in UTC to a time such as `18:00:00.5+01:00`.
+fn time_in_utc(text: &str) -> Option<i64> {
+    let (clock, zone) = text.split_at(text.find(['Z', 'z', '+', '-'])?);
+    let offset = match zone.split_at(1) {
+        ("Z" | "z", "") => 0,
+        (sign @ ("+" | "-"), offset) => match numbers(offset, ':', [2, 2])? {
+            [hours @ ..24, minutes @ ..60] => {
+                (hours * 60 + minutes) * if sign == "-" { -1 } else { 1 }
+            }
+            _ => return None,
+        },
+        _ => return None,
+    };
+    let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
+    let [hours @ ..24, minutes @ ..60, seconds @ ..=60] = numbers(clock, ':', [2, 2, 2])? else {
+        return None;
+    };
+    if fraction.is_empty() || !fraction.bytes().all(|it| it.is_ascii_digit()) {
+        return None;
+    }
+    let ms: i64 = format!("{fraction:0<3}")[..3].parse().ok()?;
+    Some(((hours * 60 + minutes - offset) * 60 + seconds) * 1000 + ms)
+}
+
+/// Reads numbers with exactly these counts of digits.
+fn numbers<const N: usize>(text: &str, separator: char, lengths: [usize; N]) -> Option<[i64; N]> {
+    let (mut parts, mut found) = (text.split(separator), [0; N]);
+    for (number, length) in found.iter_mut().zip(lengths) {
+        let is_valid =
+            |part: &&str| part.len() == length && part.bytes().all(|it| it.is_ascii_digit());
+        *number = parts.next().filter(is_valid)?.parse().ok()?;
+    }
+    parts.next().is_none().then_some(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_lasts_to_its_end_and_a_time_needs_a_zone() {
+        for (text, ms) in [
+            ("1970-01-01", 86_400_000),
+            ("2028-02-29", 1_835_481_600_000),
+            ("2027-12-31T18:00:00+01:00", 1_830_272_400_000),
+            ("2027-12-31 11:29:59.9999-05:30", 1_830_272_399_999),
+            ("9999-12-31T23:59:59Z", 253_402_300_799_000),
+        ] {
+            assert_eq!(expiry(text), Some(ms), "{text}");
+        }
+        #[rustfmt::skip]
+        let invalid = [
+            "2027-02-29", "2100-02-29", "31.12.2027", "2027-13-01", "2027-00-10", "1969-12-31", "2027-12-31T18:00:00",
+            "2027-12-31T24:00:00Z", "2027-12-31T18:00Z", "2027-12-31T18:00:00.Z", "2027-12-31Z", "2027-12-3é",
+        ];
+        assert_eq!(invalid.map(expiry), invalid.map(|_| None));
+    }
+}

@@ -1,0 +1,255 @@
+//! The members of a class that protocol 4 adds for registers. [`Class`] is released, and cannot gain a field.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Class, Comparison, Decimals, UniqueField, is_path};
+use crate::{
+    field::Field,
+    ids::PublicKey,
+    limits::{CONDITION_KEYS_MAX, UNIQUE_FIELDS_MAX},
+    refusal::Refusal,
+};
+
+/// The members that the term `register` repeats, and the others.
+const REPEATED: [&str; 4] = ["records", "compare", "expires_field", "conserved_field"];
+pub(super) const MEMBERS: [&[&str]; 2] =
+    [&REPEATED, &["authority", "decimals", "one_share", "custody"]];
+
+/// The rules of a register. Each is off unless the class asks for it, and an asset keeps those of its own version.
+///
+/// `Deserialize` is for clients, and checks less than the rules do.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RegisterRules {
+    /// Who can act in place of the owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<Authority>,
+    /// The scale of its amounts. It never changes.
+    #[serde(skip_serializing_if = "Decimals::is_zero")]
+    pub decimals: Decimals,
+    /// Whether its assets are records, which their owners update. It never changes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub records: bool,
+    /// Whether each asset has exactly one share.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub one_share: bool,
+    /// Whether an asset can have a custodian apart from its owner.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub custody: bool,
+    /// How unique values are compared; it also gives `unique` the syntax of [`UniqueField`]. It never changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compare: Option<Comparison>,
+    /// The path of the field of the data that says when an asset expires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires_field: Option<String>,
+    /// The path of the field of the data whose sum a split cannot raise. It never changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conserved_field: Option<String>,
+}
+
+/// The authority of a class. Its keys are those of the current version. Over an asset it has the powers that both the
+/// current version and the asset's own list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Authority {
+    /// Its keys.
+    pub keys: Vec<PublicKey>,
+    /// How many of them must sign; `None` for all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub threshold: Option<usize>,
+    /// Its powers.
+    pub may: Vec<Power>,
+    /// The powers that an earlier version had, and this one lacks. They never return.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<Power>,
+}
+
+/// What an authority may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Power {
+    /// Stop an asset, or the outputs of a key, from being spent.
+    Freeze,
+    /// Give shares to another owner.
+    Reassign,
+    /// Retire shares.
+    Withdraw,
+}
+
+impl Power {
+    /// All powers.
+    pub const ALL: [Self; 3] = [Self::Freeze, Self::Reassign, Self::Withdraw];
+
+    /// Its name in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Freeze => "freeze",
+            Self::Reassign => "reassign",
+            Self::Withdraw => "withdraw",
+        }
+    }
+
+    pub(crate) fn read(field: Field<'_>, allowed: &[Self]) -> Result<Self, Refusal> {
+        let known = allowed.iter().find(|it| field.value.as_str() == Some(it.name()));
+        let names = || Vec::from_iter(allowed.iter().map(|it| it.name())).join(", ");
+        known.copied().ok_or_else(|| field.must_be(format_args!("one of {}", names())))
+    }
+}
+
+impl fmt::Display for Power {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl Authority {
+    /// An authority with all powers, for which all of these keys sign.
+    pub fn of(keys: impl IntoIterator<Item = PublicKey>) -> Self {
+        Self { keys: keys.into_iter().collect(), may: Power::ALL.into(), ..Self::default() }
+    }
+
+    /// How many of its keys must sign.
+    pub fn needed(&self) -> usize {
+        self.threshold.unwrap_or(self.keys.len())
+    }
+
+    /// Lists in `dropped` the powers that it loses against the authority of the version before.
+    pub fn follow(&mut self, former: &Self) {
+        let is_dropped = |it: &Power| {
+            former.dropped.contains(it) || former.may.contains(it) && !self.may.contains(it)
+        };
+        self.dropped = Power::ALL.into_iter().filter(is_dropped).collect();
+    }
+
+    fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        field.only(&["keys", "threshold", "may", "dropped"])?;
+        let powers = |it: Field<'_>| it.list(Power::ALL.len(), |it| Power::read(it, &Power::ALL));
+        let keys = field.required("keys")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
+        let authority = Self {
+            threshold: field.optional("threshold", |it| it.integer(1..=keys.len()))?,
+            may: powers(field.required("may")?)?,
+            dropped: field.optional("dropped", powers)?.unwrap_or_default(),
+            keys,
+        };
+        if authority.keys.is_empty() && !authority.may.is_empty() {
+            return Err(field.required("keys")?.must_be("at least one key"));
+        }
+        if authority.may.iter().any(|it| authority.dropped.contains(it)) {
+            return Err(field
+                .required("may")?
+                .must_be("without the powers that were dropped, which never return"));
+        }
+        Ok(authority)
+    }
+}
+
+impl RegisterRules {
+    /// Whether it has no rule.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether its authority has a power.
+    pub fn grants(&self, power: Power) -> bool {
+        self.authority.as_ref().is_some_and(|it| it.may.contains(&power))
+    }
+
+    /// Whether each asset has exactly one share, which several rules imply.
+    pub fn has_one_share(&self) -> bool {
+        self.one_share || self.records || self.custody || self.conserved_field.is_some()
+    }
+
+    /// Whether its assets never leave the ledger that created them, because only that one knows their revisions, expiry
+    /// or custodian.
+    pub fn stays_at_home(&self) -> bool {
+        self.records || self.custody || self.expires_field.is_some()
+    }
+
+    /// The term `register`: the rules that say what the registry keeps of an asset's data. A transaction repeats them,
+    /// so that a store can replay it without the class. `None` if there are none.
+    pub fn repeated(&self) -> Option<Self> {
+        let Self { records, compare, expires_field, conserved_field, .. } = self.clone();
+        Some(Self { records, compare, expires_field, conserved_field, ..Self::default() })
+            .filter(|it| !it.is_empty())
+    }
+
+    /// Reads the term `register`.
+    pub(crate) fn read_repeated(field: Field<'_>) -> Result<Self, Refusal> {
+        field.only(&REPEATED)?;
+        Self::read(field)
+    }
+
+    /// Reads its members from an object that may have others.
+    pub(super) fn read(data: Field<'_>) -> Result<Self, Refusal> {
+        let path = |it: Field<'_>| {
+            let text = Some(it.text()?).filter(|it| is_path(it));
+            text.ok_or_else(|| it.must_be("the path of a field of the data, such as `size.carat`"))
+        };
+        Ok(Self {
+            authority: data.optional("authority", Authority::read)?,
+            decimals: Decimals(
+                data.optional("decimals", |it| it.integer(0..=Decimals::MAX.0))?.unwrap_or(0),
+            ),
+            records: data.flag("records")?,
+            one_share: data.flag("one_share")?,
+            custody: data.flag("custody")?,
+            compare: data.optional("compare", Comparison::read)?,
+            expires_field: data.optional("expires_field", path)?,
+            conserved_field: data.optional("conserved_field", path)?,
+        })
+    }
+
+    /// Checks that the erased form of an asset has room for its unique values and its figures.
+    pub(crate) fn check_room(&self, unique: &[String], field: Field<'_>) -> Result<(), Refusal> {
+        let has_figures = self.expires_field.is_some() || self.conserved_field.is_some();
+        if has_figures && self.records {
+            return Err(field.must_be("without `expires_field` and `conserved_field` in a class of records, whose owners could change them"));
+        }
+        if has_figures && unique.len() == UNIQUE_FIELDS_MAX {
+            let most = UNIQUE_FIELDS_MAX - 1;
+            return Err(field.must_be(format_args!(
+                "with at most {most} unique fields beside `expires_field` or `conserved_field`"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Checks that they fit each other, and the rest of the class.
+    pub(super) fn check_with(&self, class: &Class, data: Field<'_>) -> Result<(), Refusal> {
+        self.check_room(&class.unique, data)?;
+        if self.has_one_share() && (class.reissuable || !self.decimals.is_zero()) {
+            let name = if class.reissuable { "reissuable" } else { "decimals" };
+            let expected = "left out with `one_share`, `records`, `custody` or `conserved_field`, where an asset has one share";
+            return Err(data.required(name)?.must_be(expected));
+        }
+        if self.compare.is_some() && class.unique.is_empty() {
+            return Err(data.required("compare")?.must_be("left out without unique fields"));
+        }
+        let unique = class.unique.iter().flat_map(|it| UniqueField::new(it, self.compare).paths());
+        let figures =
+            [&self.expires_field, &self.conserved_field].into_iter().flatten().map(String::as_str);
+        for path in unique.chain(figures) {
+            let overlaps = |sealed: &super::SealedField| {
+                sealed
+                    .names_in("asset.data")
+                    .is_some_and(|it| it.zip(path.split('.')).all(|(a, b)| a == b))
+            };
+            if class.sealed.iter().any(overlaps) {
+                let expected = "without unique fields, whose values stay as hashes that can be guessed, and without fields that expire or are conserved";
+                return Err(data.required("sealed")?.must_be(expected));
+            }
+            let first = path.split('.').next().unwrap_or(path);
+            if class.data_schema.as_ref().is_some_and(|it| !it.allows_member(first)) {
+                return Err(data
+                    .required("data_schema")?
+                    .must_be(format_args!("a schema that allows `{first}`")));
+            }
+        }
+        Ok(())
+    }
+}

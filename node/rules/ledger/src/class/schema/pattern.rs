@@ -1,0 +1,153 @@
+//! Regular expressions, matched in linear time: all states of an automaton advance together over the text.
+//!
+//! A look-around is an automaton of its own. One pass over the text finds all positions at which it holds.
+
+mod syntax;
+
+use self::syntax::{Assertion, Expression, Set, Syntax};
+use super::{Exhausted, Steps};
+
+/// A compiled regular expression.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Pattern {
+    pub(super) source: String,
+    sets: Vec<Set>,
+    states: Vec<State>,
+    /// The automata of the look-arounds, the inner ones first, and at the end that of the whole expression.
+    automata: Vec<Automaton>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Automaton {
+    start: usize,
+    /// A look-ahead reads from the end of the text, so it accepts at the positions where its matches begin.
+    is_backward: bool,
+}
+
+/// Each number is the index of a set or of a following state.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum State {
+    Accept,
+    Read { set: usize, next: usize },
+    Assert(Assertion, usize),
+    Either(usize, usize),
+}
+
+impl Pattern {
+    /// `room` is the number of states that the patterns of a schema may still have. The error names what is not
+    /// supported.
+    pub(super) fn compile(source: &str, room: &mut Steps) -> Result<Self, &'static str> {
+        let Syntax { sets, expressions } = syntax::parse(source)?;
+        let (states, automata) = (vec![State::Accept], Vec::new());
+        let mut pattern = Self { source: source.to_owned(), sets, states, automata };
+        for (expression, is_backward) in expressions {
+            let start = pattern.add(&expression, 0, is_backward, room);
+            let start = start.map_err(|Exhausted| "so many repetitions")?;
+            pattern.automata.push(Automaton { start, is_backward });
+        }
+        Ok(pattern)
+    }
+
+    /// Adds the states that match an expression and then lead to `next`. Returns the first one.
+    fn add(
+        &mut self,
+        expression: &Expression,
+        next: usize,
+        is_backward: bool,
+        room: &mut Steps,
+    ) -> Result<usize, Exhausted> {
+        room.take(1)?;
+        let mut add = |own: &mut Self, part, next| own.add(part, next, is_backward, room);
+        match expression {
+            Expression::Read(set) => Ok(self.push(State::Read { set: *set, next })),
+            Expression::Assert(assertion) => Ok(self.push(State::Assert(*assertion, next))),
+            Expression::Sequence(parts) if is_backward => {
+                parts.iter().try_fold(next, |next, part| add(self, part, next))
+            }
+            Expression::Sequence(parts) => {
+                parts.iter().rev().try_fold(next, |next, part| add(self, part, next))
+            }
+            Expression::Alternatives(all) => {
+                let first = add(self, &all[0], next)?;
+                all[1..].iter().try_fold(first, |others, part| {
+                    let own = add(self, part, next)?;
+                    Ok(self.push(State::Either(own, others)))
+                })
+            }
+            Expression::Repeat { part, least, most } => {
+                let mut start = next;
+                if most.is_none() {
+                    start = self.push(State::Accept);
+                    self.states[start] = State::Either(add(self, part, start)?, next);
+                }
+                for _ in *least..most.unwrap_or(*least) {
+                    let again = add(self, part, start)?;
+                    start = self.push(State::Either(again, next));
+                }
+                (0..*least).try_fold(start, |next, _| add(self, part, next))
+            }
+        }
+    }
+
+    fn push(&mut self, state: State) -> usize {
+        self.states.push(state);
+        self.states.len() - 1
+    }
+
+    /// Whether any part of the text matches.
+    pub(super) fn matches(&self, text: &str, steps: &mut Steps) -> Result<bool, Exhausted> {
+        let (text, mut tables) = (Vec::from_iter(text.chars()), Vec::new());
+        for automaton in &self.automata {
+            tables.push(self.accepting(*automaton, &text, &tables, steps)?);
+        }
+        Ok(tables.last().is_some_and(|whole| whole.contains(&true)))
+    }
+
+    /// For each position between characters: whether a run of the automaton, begun anywhere, accepts there.
+    fn accepting(
+        &self,
+        Automaton { start, is_backward }: Automaton,
+        text: &[char],
+        tables: &[Vec<bool>],
+        steps: &mut Steps,
+    ) -> Result<Vec<bool>, Exhausted> {
+        steps.take(self.states.len() / 64)?;
+        let (mut accepts, mut open, mut advanced) = (vec![false; text.len() + 1], vec![], vec![]);
+        let mut last_visit = vec![usize::MAX; self.states.len()];
+        for done in 0..=text.len() {
+            let at = if is_backward { text.len() - done } else { done };
+            let character = text.get(if is_backward { at.wrapping_sub(1) } else { at });
+            open.push(start);
+            while let Some(state) = open.pop() {
+                if std::mem::replace(&mut last_visit[state], at) == at {
+                    continue;
+                }
+                steps.take(1)?;
+                match self.states[state] {
+                    State::Accept => accepts[at] = true,
+                    State::Read { set, next } => {
+                        advanced
+                            .extend(character.filter(|it| self.sets[set].has(**it)).map(|_| next));
+                    }
+                    State::Assert(it, next) => {
+                        open.extend(holds(it, text, at, tables).then_some(next))
+                    }
+                    State::Either(one, other) => open.extend([one, other]),
+                }
+            }
+            std::mem::swap(&mut open, &mut advanced);
+        }
+        Ok(accepts)
+    }
+}
+
+fn holds(assertion: Assertion, text: &[char], at: usize, tables: &[Vec<bool>]) -> bool {
+    let is_word =
+        |at| text.get(at).is_some_and(|it: &char| it.is_ascii_alphanumeric() || *it == '_');
+    match assertion {
+        Assertion::Start => at == 0,
+        Assertion::End => at == text.len(),
+        Assertion::Boundary(wanted) => (is_word(at.wrapping_sub(1)) != is_word(at)) == wanted,
+        Assertion::Look { automaton, wanted } => tables[automaton][at] == wanted,
+    }
+}

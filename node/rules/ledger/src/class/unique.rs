@@ -1,0 +1,220 @@
+//! Unique fields: which values of an asset's data they name, and when two values count as one.
+
+mod unicode;
+
+use serde::{Deserialize, Serialize};
+use unicode_normalization::UnicodeNormalization;
+
+use crate::{
+    field::Field,
+    ids::OutputReference,
+    json::{self, Strictness, Value},
+    refusal::{Refusal, Rule},
+    registry,
+};
+
+/// Maximum number of fields that are unique together.
+const PARTS_MAX: usize = 8;
+
+// Later versions of Unicode change neither the normal form nor the lower case of the characters in `unicode::ASSIGNED`.
+const _: () =
+    assert!(unicode_normalization::UNICODE_VERSION.0 >= 17 && char::UNICODE_VERSION.0 >= 17);
+
+/// How a class compares the values of its unique fields. In both ways `17` equals `"17"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Comparison {
+    /// Character by character.
+    Exact,
+    /// Without regard to case, invisible characters, kinds and runs of white space, and compatibility forms.
+    Looks,
+}
+
+impl Comparison {
+    pub(super) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        match field.value.as_str() {
+            Some("exact") => Ok(Self::Exact),
+            Some("looks") => Ok(Self::Looks),
+            Some(_) | None => Err(field.must_be("`exact` or `looks`")),
+        }
+    }
+
+    /// The form in which a value is compared. `None` if it cannot be unique.
+    fn form(self, value: &Value<'_>) -> Option<String> {
+        match (self, value) {
+            (Self::Exact, Value::String(text)) => {
+                (!text.trim_ascii().is_empty()).then(|| text.to_string())
+            }
+            (Self::Looks, Value::String(text)) => looks(text),
+            _ => unique_form(value),
+        }
+    }
+}
+
+/// The form in which a class without `compare` compares values: `17` equals `"17"`, and neither the case of
+/// ASCII letters nor white space at the ends makes a value new. `None` if the value cannot be unique.
+pub fn unique_form(value: &Value<'_>) -> Option<String> {
+    let text = match value {
+        Value::String(text) => text.trim_ascii(),
+        Value::Number("-0") => "0",
+        Value::Number(digits) if value.is_integer() => digits,
+        Value::Number(_) | Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => "",
+    };
+    (!text.is_empty()).then(|| text.to_ascii_lowercase())
+}
+
+/// `None` for a blank text, and for one with a character that Unicode 17.0 lacks.
+fn looks(text: &str) -> Option<String> {
+    let has = |ranges: &[(u32, u32)], character: char| {
+        let code = u32::from(character);
+        ranges.get(ranges.partition_point(|it| it.1 < code)).is_some_and(|it| it.0 <= code)
+    };
+    if !text.chars().all(|it| has(unicode::ASSIGNED, it)) {
+        return None;
+    }
+    let is_visible =
+        |it: &char| it.is_whitespace() || !it.is_control() && !has(unicode::INVISIBLE, *it);
+    let lower: String =
+        text.chars().filter(is_visible).nfkc().flat_map(char::to_lowercase).collect();
+    let folded: String = lower.replace('ß', "ss").replace('ς', "σ").nfkc().collect();
+    Some(Vec::from_iter(folded.split_whitespace()).join(" ")).filter(|it| !it.is_empty())
+}
+
+/// An element of a class's `unique`.
+///
+/// Without a [`Comparison`] it is the name of a member of the data. With one it is paths such as `bike.serial`, joined
+/// by `+`. A `?` at its end lets values be absent or null.
+#[derive(Clone, Copy, Debug)]
+pub struct UniqueField<'f> {
+    text: &'f str,
+    compare: Option<Comparison>,
+}
+
+impl<'f> UniqueField<'f> {
+    /// An element of `unique` in a class with this `compare`.
+    pub fn new(text: &'f str, compare: Option<Comparison>) -> Self {
+        Self { text, compare }
+    }
+
+    /// Whether an asset may lack a value. It then collides with no other.
+    pub fn is_optional(self) -> bool {
+        self.compare.is_some() && self.text.ends_with('?')
+    }
+
+    /// The path of each of its fields, with dots between the names.
+    pub fn paths(self) -> impl Iterator<Item = &'f str> {
+        let text = &self.text[..self.text.len() - usize::from(self.is_optional())];
+        text.split(move |it| it == '+' && self.compare.is_some())
+    }
+
+    pub(super) fn is_valid(self) -> bool {
+        match self.compare {
+            None => super::is_member_name(self.text),
+            Some(_) => self.paths().count() <= PARTS_MAX && self.paths().all(super::is_path),
+        }
+    }
+
+    /// The form in which an asset with this data is compared. `None` if an optional value is absent.
+    ///
+    /// # Errors
+    /// When a value cannot be unique.
+    pub fn form(self, data: &Value<'_>) -> Result<Option<String>, Refusal> {
+        let mut forms = Vec::new();
+        for path in self.paths() {
+            let value = super::value_at(data, path).filter(|it| !it.is_null());
+            if value.is_none() && self.is_optional() {
+                return Ok(None);
+            }
+            let Some(form) = value.and_then(|it| self.form_of_part(it)) else {
+                let why = match self.compare {
+                    Some(Comparison::Looks) => {
+                        "must be an integer, or a string of Unicode 17 that is not blank, because it is unique"
+                    }
+                    Some(Comparison::Exact) | None => {
+                        "must be an integer or a string that is not blank, because it is unique"
+                    }
+                };
+                return Err(Rule::ClassSchema.at(format_args!("asset.data.{path}"), why));
+            };
+            forms.push(form);
+        }
+        Ok(Some(joined(forms)))
+    }
+
+    /// The form of a value as a person writes it. Several values are joined by `+`, or are a JSON array. `None` if
+    /// no asset can have it.
+    pub fn form_of_text(self, text: &str) -> Option<String> {
+        let parts = self.paths().count();
+        let values = match json::parse(text.as_bytes(), Strictness::Strict) {
+            Ok(Value::Array(values)) if parts > 1 => values,
+            _ => {
+                text.split(|it| it == '+' && parts > 1).map(|it| Value::String(it.into())).collect()
+            }
+        };
+        let forms: Option<Vec<_>> = values.iter().map(|it| self.form_of_part(it)).collect();
+        forms.filter(|it| it.len() == parts).map(joined)
+    }
+
+    /// The key of a form in the registry.
+    pub fn key(self, class: &str, form: &str) -> OutputReference {
+        registry::unique_key(class, self.text, form)
+    }
+
+    fn form_of_part(self, value: &Value<'_>) -> Option<String> {
+        self.compare.map_or_else(|| unique_form(value), |it| it.form(value))
+    }
+}
+
+fn joined(mut forms: Vec<String>) -> String {
+    if forms.len() == 1 {
+        return forms.remove(0);
+    }
+    forms.iter().flat_map(|form| [form.len().to_string(), ":".to_owned(), form.clone()]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_that_look_alike_are_one_value_and_others_are_not() {
+        #[rustfmt::skip]
+        let alike = [
+            ["A-17", "a-17\u{a0}"], ["R-1", "R\u{200b}-1"], ["Caf\u{e9}", "CAFE\u{301}"], ["MÜL-1", "mül-1"],
+            ["ＡＢ 12", "ab \t12"], ["Straße", "STRASSE"], ["ΟΔΟΣ", "οδος"], ["x\u{0}y", "xy"],
+        ];
+        for [one, other] in alike {
+            assert_eq!(looks(one).unwrap(), looks(other).unwrap(), "{one}");
+        }
+        assert_ne!(looks("24\""), looks("24"));
+        assert_ne!(looks("a b"), looks("ab"));
+        assert_eq!([looks("\u{200b} "), looks("a\u{378}")], [None, None]);
+    }
+
+    /// A new version of Rust or of the library must not change a verdict.
+    #[test]
+    fn the_form_of_each_character_never_changes() {
+        let mut hash = blake3::Hasher::new();
+        for character in '\0'..'\u{f0000}' {
+            hash.update(looks(&format!("a{character}b")).unwrap_or_default().as_bytes());
+        }
+        assert_eq!(&hash.finalize().to_hex()[..16], "HASH");
+    }
+
+    #[test]
+    fn fields_are_unique_together_nested_and_optional() {
+        let data = br#"{"plant":"P+1","month":7,"bike":{"serial":"x7Kq"},"plate":null}"#;
+        let data = json::parse(data, Strictness::Strict).unwrap();
+        let field = |text| UniqueField::new(text, Some(Comparison::Exact));
+        let form = |text| field(text).form(&data);
+        assert_eq!(form("bike.serial"), Ok(field("bike.serial").form_of_text("x7Kq")));
+        assert_ne!(form("bike.serial"), Ok(field("bike.serial").form_of_text("X7kQ")));
+        assert_eq!(form("plant+month"), Ok(field("plant+month").form_of_text(r#"["P+1","7"]"#)));
+        assert_eq!(field("plant+month").form_of_text("P+1+7"), None);
+        assert_ne!(field("a+b").form_of_text("1+23"), field("a+b").form_of_text("12+3"));
+        assert_eq!([form("plate?"), form("plant+none?")], [Ok(None), Ok(None)]);
+        assert!(form("plate").is_err() && form("bike?").is_err());
+        assert_eq!(Vec::from_iter(UniqueField::new("a+b?", None).paths()), ["a+b?"]);
+    }
+}

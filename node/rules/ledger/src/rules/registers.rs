@@ -1,0 +1,302 @@
+//! The rules of registers for new assets, transfers, splits, handovers and versions. `authority` and `records` have the
+//! others.
+
+use std::collections::BTreeSet;
+
+use super::{Checker, OutputRow, OutputState, Reads, SIGNERS, View, records, spent};
+use crate::{
+    class::{Class, Figures, RegisterRules},
+    ids::{OutputReference, TransactionId},
+    refusal::{Refusal, RegisterRule, Rule},
+    register::{Handover, Series},
+    terms::Subject,
+    transaction::{Parsed, Reserved},
+};
+
+const CUSTODY: &str = "metadata.$cairn.custody";
+
+/// Its own number is read with its id. From a later state it would conflict with itself.
+pub(super) fn reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
+    if let Some((series, number)) = reserved.numbered(transaction) {
+        reads.outputs.extend([series.key(number - 1), series.key(number)]);
+    }
+}
+
+fn receivers(transaction: &Parsed) -> impl Iterator<Item = &crate::ids::PublicKey> {
+    transaction.outputs().iter().flat_map(|it| &it.public_keys)
+}
+
+impl Checker<'_, '_> {
+    /// Whether a series has this many entries.
+    pub(super) fn is_last(&mut self, view: &View, series: Series<'_>, number: u32) -> bool {
+        (number == 0 || self.registry.get(view, series.key(number)).is_some())
+            && (self.registry.get(view, series.key(number + 1)).is_none() || planted!(NumberTwice))
+    }
+
+    pub(super) fn check_next_number(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        field: &str,
+    ) -> Result<(), Refusal> {
+        let numbered = transaction.reserved().and_then(|it| it.numbered(transaction));
+        let Some((series, _)) =
+            numbered.filter(|(series, number)| !self.is_last(view, *series, number - 1))
+        else {
+            return Ok(());
+        };
+        let why = format_args!(
+            "must have the next number, which is {}",
+            self.registry.length(view, series) + 1
+        );
+        Err(RegisterRule::NumberTaken.at(field, why))
+    }
+
+    /// Checks the CREATE of an asset or a statement of a class.
+    pub(super) fn check_registered(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        class: &Class,
+        rules: Option<&RegisterRules>,
+    ) -> Result<(), Refusal> {
+        if transaction.register_terms().and_then(|it| it.register.as_ref())
+            != rules.and_then(RegisterRules::repeated).as_ref()
+        {
+            let why = format_args!(
+                "must repeat those of `records`, `compare`, `expires_field` and `conserved_field` that `{}` has",
+                class.name
+            );
+            return Err(Rule::ClassMismatch.at("metadata.$cairn.register", why));
+        }
+        let Some(rules) = rules.filter(|_| transaction.terms().is_some_and(|it| it.has_shares()))
+        else {
+            return Ok(());
+        };
+        if rules.has_one_share() && !matches!(transaction.outputs(), [only] if only.amount == 1) {
+            let why = format_args!("must be one share, by the rule of the class `{}`", class.name);
+            return Err(RegisterRule::ClassShares.at("outputs", why));
+        }
+        self.check_not_frozen(view, (class, rules), None, receivers(transaction))
+    }
+
+    /// Checks a further issue of an asset of this version.
+    pub(super) fn check_reissued(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        class: &Class,
+    ) -> Result<(), Refusal> {
+        let asset = transaction.asset();
+        let Some(rules) = self.registry.rules_of(view, asset) else { return Ok(()) };
+        self.check_not_frozen(view, (class, &rules), Some(asset), receivers(transaction))?;
+        self.check_not_expired(view, asset, &rules)
+    }
+
+    /// Checks a TRANSFER of the outputs `rows`, beside its signatures.
+    pub(super) fn check_registered_transfer(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        rows: &[&OutputRow],
+    ) -> Result<(), Refusal> {
+        let (asset, terms) = (transaction.asset(), transaction.register_terms());
+        let rules = self.registry.rules_of(view, asset);
+        let Some((rules, class)) =
+            rules.and_then(|it| Some((it, self.registry.class_of(view, asset)?)))
+        else {
+            return if terms.is_some_and(|it| it.revision.is_some()) {
+                Err(records::other_class())
+            } else {
+                Ok(())
+            };
+        };
+        if terms.is_none_or(|it| it.authority.is_none()) && !self.is_refund(view, transaction, rows)
+        {
+            if !planted!(FrozenMoves) {
+                self.check_not_frozen(
+                    view,
+                    (&class, &rules),
+                    Some(asset),
+                    rows.iter().flat_map(|it| &it.owners),
+                )?;
+            }
+            if !keeps_owner(transaction, rows) && !planted!(ExpiredMoves) {
+                self.check_not_expired(view, asset, &rules)?;
+            }
+        }
+        self.check_revision(view, transaction, (&class, &rules))
+    }
+
+    fn check_not_expired(
+        &mut self,
+        view: &View,
+        asset: TransactionId,
+        rules: &RegisterRules,
+    ) -> Result<(), Refusal> {
+        let expiry = rules
+            .expires_field
+            .as_ref()
+            .and_then(|_| self.registry.figures(view, asset).expires_ms);
+        // The refusal is recorded for ever, and so does not quote the time.
+        expiry.filter(|it| *it <= self.time.expected_ms).map_or(Ok(()), |_| {
+            Err(RegisterRule::AssetExpired
+                .at("asset", "has expired: its shares can only be retired"))
+        })
+    }
+
+    /// Whether the sender of escrows takes them back, and does nothing else.
+    fn is_refund(&mut self, view: &View, transaction: &Parsed, rows: &[&OutputRow]) -> bool {
+        let first = &transaction.inputs()[0];
+        let mut inputs = transaction.inputs().iter().zip(rows).zip(spent(transaction));
+        transaction.withdrawn().is_none()
+            && transaction.register_terms().is_none()
+            && transaction.outputs().iter().all(|it| it.condition.fingerprint() == first.fulfils)
+            && inputs.all(|((input, row), at)| {
+                input.fulfils == first.fulfils
+                    && input.fulfils != row.condition
+                    && self
+                        .registry
+                        .lock(view, at)
+                        .is_some_and(|it| input.owners_before != [row.owners[it.receiver]])
+            })
+    }
+
+    /// Checks that the parts that `members` make from the parents of one of them have at most the parents' value.
+    pub(super) fn check_conserved(
+        &mut self,
+        view: &View,
+        part: &Parsed,
+        members: &[&Parsed],
+    ) -> Result<(), Refusal> {
+        let parents = self.conserved_parents(view, part);
+        let broken =
+            |why: &str| Err(RegisterRule::ClassConserved.at("metadata.$cairn.parents", why));
+        let mut left = 0_u128;
+        for (parent, field) in &parents {
+            let Some(quantity) = self.registry.figures(view, *parent).quantity else {
+                return broken(
+                    "has a voucher with a conserved field: move it to its home, and split it there",
+                );
+            };
+            if part.register_terms().and_then(|it| it.register.as_ref()?.conserved_field.as_ref())
+                != Some(field)
+            {
+                return broken(&format!(
+                    "has an asset whose `{field}` is conserved, so the class of each part must conserve it too"
+                ));
+            }
+            left += quantity;
+        }
+        for member in members.iter().filter(|_| !parents.is_empty()) {
+            let others = self.conserved_parents(view, member);
+            if others.is_disjoint(&parents) {
+                continue;
+            }
+            if others != parents {
+                return broken(
+                    "must be the same in all parts that share a parent with a conserved field",
+                );
+            }
+            let figures = member.reserved().and_then(|it| it.figures).map(Figures::decode);
+            match left.checked_sub(figures.and_then(|it| it.quantity).unwrap_or(0)) {
+                Some(rest) => left = rest,
+                None if planted!(SplitGains) => {}
+                None => {
+                    return broken("has less of the conserved field than the parts have together");
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The parents of a transaction that have a conserved field, each with its path.
+    fn conserved_parents(
+        &mut self,
+        view: &View,
+        part: &Parsed,
+    ) -> BTreeSet<(TransactionId, String)> {
+        let parents = part.terms().into_iter().flat_map(|it| &it.parents);
+        let with_field = |it: &TransactionId| {
+            Some((*it, self.registry.rules_of(view, *it)?.conserved_field.clone()?))
+        };
+        parents.filter_map(with_field).collect()
+    }
+
+    /// Checks a statement that names the next custodian of an asset.
+    pub(super) fn check_handover(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        handover: &Handover,
+    ) -> Result<(), Refusal> {
+        self.check_subject(view, transaction)?;
+        let Some(Subject::Asset(asset)) = transaction.terms().and_then(|it| it.about) else {
+            unreachable!("the parser has checked the subject")
+        };
+        if !self.registry.rules_of(view, asset).is_some_and(|it| it.custody) {
+            return Err(Rule::ClassMismatch.at(
+                CUSTODY,
+                "is only for an asset whose class had `custody` when it was created",
+            ));
+        }
+        self.check_next_number(view, transaction, CUSTODY)?;
+        let has_signed = |key: &_| transaction.signers(0).any(|it| it == key);
+        let is_entitled = match handover.owned_in {
+            Some(transaction) => matches!(
+                self.registry.state(view, OutputReference { transaction, index: 0 }),
+                Some(OutputState::Unspent(row)) if row.asset == asset && row.owners.iter().all(has_signed)
+            ),
+            None => {
+                let last =
+                    self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
+                last.and_then(|it| self.registry.custodian(view, it))
+                    .is_some_and(|it| has_signed(&it))
+            }
+        };
+        let why = "must have the present custodian, or with `owned_in` all present owners";
+        if is_entitled { Ok(()) } else { Err(RegisterRule::CustodySigner.at(SIGNERS, why)) }
+    }
+}
+
+/// Whether a TRANSFER only retires or merges shares of one owner.
+fn keeps_owner(transaction: &Parsed, rows: &[&OutputRow]) -> bool {
+    let (owner, retired) = (rows[0].condition, transaction.retired().map(|it| it.index));
+    let mut kept = (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
+    transaction.terms().is_none_or(|it| it.escrow.is_empty() && it.lock.is_none())
+        && transaction
+            .inputs()
+            .iter()
+            .zip(rows)
+            .all(|(input, row)| input.fulfils == owner && row.condition == owner)
+        && kept.all(|(_, it)| it.condition.fingerprint() == owner)
+}
+
+/// Checks the rules of a class's next version against those of the current one.
+pub(super) fn check_version(old: &RegisterRules, new: &RegisterRules) -> Result<(), Refusal> {
+    let fixed = [
+        ("decimals", old.decimals == new.decimals),
+        ("records", old.records == new.records),
+        ("compare", old.compare == new.compare),
+        ("conserved_field", old.conserved_field == new.conserved_field),
+    ];
+    if let Some((name, _)) = fixed.into_iter().find(|(_, stays)| !stays) {
+        return Err(
+            Rule::ClassMismatch.at(format_args!("asset.data.{name}"), "must stay as in version 1")
+        );
+    }
+    let (Some(former), given) = (&old.authority, new.authority.clone().unwrap_or_default()) else {
+        return Ok(());
+    };
+    let mut wanted = given.clone();
+    wanted.follow(former);
+    match wanted.dropped.iter().find(|it| !given.dropped.contains(it)) {
+        Some(power) => {
+            let why = format_args!(
+                "must list `{power}`: an earlier version had that power, and a dropped one never returns"
+            );
+            Err(Rule::ClassMismatch.at("asset.data.authority.dropped", why))
+        }
+        None => Ok(()),
+    }
+}
