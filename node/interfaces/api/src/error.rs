@@ -402,6 +402,7 @@ impl ApiError {
     fn field(&self) -> Option<String> {
         match self {
             Self::Refused(Refusal::Rule { field, .. }) => Some(field.clone()),
+            Self::Refused(refusal @ Refusal::Certified(_)) => Reason::of(&refusal.record()).field,
             Self::Decided(_, why) => Reason::of(why).field,
             _ => None,
         }

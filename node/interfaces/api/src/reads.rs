@@ -6,6 +6,7 @@ pub mod catalog;
 pub mod entries;
 pub mod owners;
 pub mod prominent;
+pub mod records;
 pub mod stored;
 pub mod unspent;
 

@@ -5,7 +5,7 @@
 //! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
 //! the rest. `parameters` parses queries, and `page` and `cursor` implement lists.
 //! `filters` and `lists` implement those of the search index. `classes`, `policy` and `related` serve what
-//! the terms of transactions add.
+//! the terms of transactions add, and `records` and `standing` what those of registers add.
 //! `openapi` generates the OpenAPI document. The crate `cairn-api-types` declares the responses.
 
 use std::sync::Arc;
@@ -41,9 +41,11 @@ mod page;
 pub(super) mod parameters;
 mod policy;
 mod receipts;
+mod records;
 mod related;
 pub(super) mod select;
 mod slices;
+mod standing;
 mod state_outputs;
 mod stream;
 pub(super) mod transactions;
@@ -68,6 +70,14 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
         ("/api/v2/assets/count", get(select::count_assets)),
         ("/api/v2/assets/{id}", get(assets::one)),
         ("/api/v2/assets/{id}/history", get(assets::history)),
+        ("/api/v2/assets/{id}/standing", get(standing::of_asset)),
+        ("/api/v2/records", get(records::list)),
+        ("/api/v2/records/count", get(records::count)),
+        ("/api/v2/records/{id}", get(records::one)),
+        ("/api/v2/records/{id}/revisions", get(records::revisions)),
+        ("/api/v2/revisions", get(records::all_revisions)),
+        ("/api/v2/claims", post(records::claims)),
+        ("/api/v2/classes/{name}/freezes", get(standing::freezes)),
         ("/api/v2/outputs", get(select::outputs)),
         ("/api/v2/statements", get(select::statements)),
         ("/api/v2/classes", get(classes::list)),

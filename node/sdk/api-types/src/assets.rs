@@ -55,7 +55,7 @@ pub struct Asset {
     /// Where the asset was created, if it is a voucher here.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home: Option<AssetHome>,
-    /// The asset's data. It never changes.
+    /// The asset's data. It never changes, except in a record: that has the data of its last revision, and null once it is deleted.
     #[schema(value_type = schema::FreeForm)]
     pub data: Raw,
     /// The metadata of the transaction that created it.

@@ -4,9 +4,10 @@
 use std::fmt;
 
 use cairn_ledger::{
-    class::Class,
+    class::{Class, RegisterRules},
     ids::{ChainId, Hash, Height, PublicKey, TransactionId},
     policy::Policy,
+    protocol::Protocol,
     quorum::least_quorum,
     refusal::Refusal,
     terms::{Declares, File, Subject, Terms},
@@ -239,6 +240,14 @@ impl ClassVersion {
     /// When the validator's answer is false, or of a later version.
     pub fn parse(&self) -> Result<Class, Refusal> {
         Class::parse(self.definition.get().as_bytes())
+    }
+
+    /// The rules of a register in the definition.
+    ///
+    /// # Errors
+    /// As [`ClassVersion::parse`].
+    pub fn register_rules(&self) -> Result<RegisterRules, Refusal> {
+        Ok(Class::parse_by(self.definition.get().as_bytes(), Protocol::NEWEST)?.1)
     }
 }
 

@@ -209,9 +209,18 @@ codes! {
         AmountRange = "AMOUNT_RANGE", 400,
             "An amount, or the sum of all outputs, is 0 or above 9,000,000,000,000,000,000",
             "Use amounts within this range";
+        AssetExpired = "ASSET_EXPIRED", 409,
+            "The asset has passed the time in the field that its class names in `expires_field`",
+            "Retire the shares; they can have no other owner";
         AssetMismatch = "ASSET_MISMATCH", 400,
             "An input belongs to another asset than `asset.id` or the other inputs",
             "Transfer each asset in a transaction of its own";
+        AuthorityPower = "AUTHORITY_POWER", 400,
+            "No authority has this power over the asset, or the transaction does more than the power allows",
+            "See the powers with `cairn asset show`; an asset never gets one that its class lacked when it was created";
+        AuthoritySigner = "AUTHORITY_SIGNER", 400,
+            "Too few keys of the class's authority have signed",
+            "Sign with the keys that `cairn class show` lists";
         BodyDuplicate = "BODY_DUPLICATE", 409,
             "The same body is committed with other signatures, and so under another id",
             "Use the transaction that the message names";
@@ -221,6 +230,9 @@ codes! {
         ClassAdministrator = "CLASS_ADMINISTRATOR", 400,
             "Too few administrators of the class have signed its next version",
             "Sign with the keys that the current version names";
+        ClassConserved = "CLASS_CONSERVED", 400,
+            "The parts of a split would have more of a conserved field than their parents",
+            "Lower the values of the parts, and give all parts the same parents";
         ClassExists = "CLASS_EXISTS", 409,
             "Another class has this name",
             "Choose another name, or declare the next version";
@@ -248,6 +260,9 @@ codes! {
         ClassShard = "CLASS_SHARD", 400,
             "Another shard declares classes and policies, or creates these shares",
             "Send it to the chain that the message names";
+        ClassShares = "CLASS_SHARES", 400,
+            "An asset of this class has exactly one share",
+            "Create it with one output of the amount 1";
         ClassUnique = "CLASS_UNIQUE", 409,
             "Another asset of the class has this value in a unique field",
             "Use the asset that the message names";
@@ -266,6 +281,9 @@ codes! {
         ConditionUri = "CONDITION_URI", 400,
             "`condition.uri` does not match `condition.details`",
             "Compute the URI from the details; `detail` has the expected one";
+        CustodySigner = "CUSTODY_SIGNER", 400,
+            "Neither the present custodian nor all present owners have signed a handover",
+            "Sign with one of those keys";
         DoubleSpend = "DOUBLE_SPEND", 409,
             "An input was already spent by another transaction",
             "Spend an output that is unspent: `GET /api/v2/outputs?spent=false`";
@@ -326,6 +344,9 @@ codes! {
         FieldValue = "FIELD_VALUE", 400,
             "A field has a value that is not allowed",
             "Use a value that `detail` allows";
+        Frozen = "FROZEN", 409,
+            "The authority of the class has frozen the asset, one of its owners, or the receiver of new shares",
+            "Ask the authority to end the freeze; the transaction that `detail` names has its reason";
         FulfillmentFormat = "FULFILLMENT_FORMAT", 400,
             "A fulfillment cannot be decoded",
             "Sign the transaction again; a driver or `cairn` writes the correct encoding";
@@ -416,6 +437,9 @@ codes! {
         NotTransferable = "NOT_TRANSFERABLE", 400,
             "The asset is a statement or a declaration",
             "Revoke the statement, or declare the next version";
+        NumberTaken = "NUMBER_TAKEN", 409,
+            "A freeze, a handover or the claim of a unique value does not have the next number",
+            "Read the present number, and build the transaction again";
         ObserverExists = "OBSERVER_EXISTS", 409,
             "The member has an observer of this name or key, or the key is a validator's",
             "Revoke that observer, or take another name or key";
@@ -452,6 +476,9 @@ codes! {
         PolicyVoter = "POLICY_VOTER", 400,
             "The signer of a vote for a policy or for closing a class is no member, or has voted for it",
             "Vote once, with the member key of a validator";
+        RevisionConflict = "REVISION_CONFLICT", 409,
+            "A record has changed since it was read",
+            "Read it again, and make the change to its present revision";
         SigInvalid = "SIG_INVALID", 400,
             "A signature is invalid, or belongs to another condition than that of the output",
             "Sign the unchanged transaction with the key of the output's owner";

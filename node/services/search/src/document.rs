@@ -6,12 +6,13 @@ use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_ledger::{
     ids::{PublicKey, TransactionId},
     json::{self, Strictness, Value},
+    register::DOCUMENT,
     terms::{Declares, Terms},
     transaction::parse_stored,
 };
 use cairn_query::{
     carried::new_classes,
-    origin::{origin_of, terms_in},
+    origin::{origin_of, register_terms_in, terms_in},
 };
 
 use super::{Collection, skim::skim, text::Wanted};
@@ -94,10 +95,24 @@ impl<'a> Transaction<'a> {
         self.0.get("asset")?.get("data").filter(|_| self.terms().paid_asset().is_none())
     }
 
+    /// The number of the revision of a record that it is.
+    pub(super) fn revision(&self) -> Option<u32> {
+        register_terms_in(self.metadata()).revision_number()
+    }
+
+    /// The data that it gives its asset, as a CREATE or a later revision. A deletion and an erased revision give `null`.
+    pub(super) fn own_data(&self) -> Option<&Value<'a>> {
+        let revised = || {
+            self.revision()
+                .map(|_| self.metadata().and_then(|it| it.get(DOCUMENT)).unwrap_or(&Value::Null))
+        };
+        self.data().or_else(revised)
+    }
+
     /// The asset's data as JSON text, for callers that do not keep the transaction.
     pub(super) fn data_text(&self) -> Option<Arc<[u8]>> {
         let mut text = Vec::new();
-        json::write_canonical(self.data()?, &mut text);
+        json::write_canonical(self.own_data()?, &mut text);
         Some(text.into())
     }
 

@@ -21,6 +21,8 @@
 //! * Two whole numbers are compared digit by digit, all other numbers as IEEE 754 doubles.
 //!   Strings are compared by code points. Values of different types are never equal, and none is
 //!   less than the other.
+//! * Where the schema of the selected class has `"format": "decimal"`, strings and literals are compared as exact
+//!   numbers.
 //! * `^=` compares the beginning of a string. `<`, `<=`, `>`, `>=` and `^=` accept strings of at
 //!   most [`ORDER_BYTES_MAX`] bytes.
 //! * `exists` holds for any value except `null`. An object counts as a value, an empty array does
@@ -31,7 +33,10 @@
 
 use std::cmp::Ordering;
 
-use cairn_ledger::json::Value;
+use cairn_ledger::{
+    class::{Class, Number},
+    json::Value,
+};
 
 use super::document::{Document, Root};
 
@@ -56,6 +61,8 @@ const _: () = assert!(ORDER_BYTES_MAX + 4 <= super::order::KEY_BYTES_MAX);
 pub struct Path {
     pub(super) root: Root,
     pub(super) keys: Vec<String>,
+    /// Whether its strings are decimal numbers. The index has them as texts, so their documents are read.
+    pub(super) is_decimal: bool,
 }
 
 /// A parsed filter.
@@ -81,6 +88,8 @@ pub(super) enum Test {
     Begins(String),
     /// `=`, or a range, with a whole number that a double may not hold.
     Long(Option<Side>, LongNumber),
+    /// `=`, or a range, at a path with decimal strings.
+    Decimal(Option<Side>, Number),
 }
 
 /// A whole number from 2^53 on.
@@ -162,7 +171,13 @@ impl Path {
 
     /// The path of an asset's whole data.
     pub(super) fn asset() -> Self {
-        Self { root: Root::Asset, keys: Vec::new() }
+        Self { root: Root::Asset, keys: Vec::new(), is_decimal: false }
+    }
+
+    pub(super) fn mark_if_decimal(&mut self, class: &Class) {
+        let schema =
+            if self.root == Root::Asset { &class.data_schema } else { &class.metadata_schema };
+        self.is_decimal = schema.as_ref().is_some_and(|it| it.declares_decimal(&self.keys));
     }
 
     /// The values at this path of a document, in order.
@@ -205,6 +220,23 @@ impl Filter {
 }
 
 impl Condition {
+    pub(super) fn compare_decimals(&mut self, class: &Class) {
+        match self {
+            Self::Any(inner) | Self::All(inner) => {
+                inner.iter_mut().for_each(|it| it.compare_decimals(class))
+            }
+            Self::Not(inner) => inner.compare_decimals(class),
+            Self::Exists(_) => {}
+            Self::Compare(path, test) => {
+                let mut marked = path.clone();
+                marked.mark_if_decimal(class);
+                if let Some(decimal) = test.as_decimal().filter(|_| marked.is_decimal) {
+                    (*path, *test) = (marked, decimal);
+                }
+            }
+        }
+    }
+
     fn holds(&self, document: &Document<'_>) -> bool {
         match self {
             Self::Any(some) => some.iter().any(|condition| condition.holds(document)),
@@ -219,8 +251,28 @@ impl Condition {
 }
 
 impl Test {
+    /// The same test for decimal strings, if its literal is a number or such a string.
+    fn as_decimal(&self) -> Option<Self> {
+        let (side, text) = match self {
+            Self::Equals(Scalar::Text(it)) => (None, it.clone()),
+            Self::Equals(Scalar::Number(it)) => (None, it.to_string()),
+            Self::Range(side, Edge::Text(it)) => (Some(*side), it.clone()),
+            Self::Range(side, Edge::Number(it)) => (Some(*side), it.to_string()),
+            Self::Long(side, long) => (*side, long.digits.clone()),
+            Self::Equals(_) | Self::Begins(_) | Self::Decimal(..) => return None,
+        };
+        Some(Self::Decimal(side, Number::parse(&text)?))
+    }
+
     fn holds(&self, value: &Value<'_>) -> bool {
         match self {
+            Self::Decimal(side, edge) => {
+                let own = match value {
+                    Value::Number(digits) => Some(Number::of_json(digits)),
+                    other => other.as_str().and_then(Number::parse),
+                };
+                own.is_some_and(|own| side.map_or(own == *edge, |side| side.holds(&own, edge)))
+            }
             Self::Equals(scalar) => scalar.equals(value),
             Self::Long(side, long) => long.order_of(value).is_some_and(|order| match side {
                 Some(side) => side.holds(&order, &Ordering::Equal),

@@ -493,8 +493,26 @@ impl Index {
         selection: &Selection,
     ) -> tantivy::Result<(Clauses, Vec<Within>)> {
         let (mut clauses, mut looked_at) = (Vec::new(), Vec::new());
-        if selection.rows == Rows::Assets {
-            clauses.push((Occur::Must, lookup.term(MAKES)));
+        let follows_records = selection.follows_records() && lookup.count(schema::REPLACES)? > 0;
+        match selection.rows {
+            Rows::Assets if follows_records => {
+                let both = vec![lookup.term(MAKES), lookup.term(schema::REPLACES)];
+                clauses.push((Occur::Must, Box::new(BooleanQuery::union(both)) as Box<dyn Query>));
+            }
+            Rows::Assets => clauses.push((Occur::Must, lookup.term(MAKES))),
+            Rows::Records | Rows::Revisions => {
+                clauses.push((Occur::Must, lookup.term(schema::REVISION)))
+            }
+            Rows::Outputs | Rows::Classes | Rows::Transactions => {}
+        }
+        if follows_records {
+            let of_class = selection.labels.iter().filter(|it| matches!(it, Label::Class(_)));
+            let mut later: Clauses = of_class.flat_map(|it| lookup.labelled(it)).collect();
+            later.push((Occur::Must, lookup.term(schema::REPLACES)));
+            let last = pack(Place { height: selection.as_of, index: u32::MAX });
+            let replaced = places::replaced_by(lookup.searcher, &*all_of(later), last)?;
+            clauses.push((Occur::MustNot, Box::new(places::AtPlaces(Arc::new(replaced)))));
+            clauses.push((Occur::MustNot, lookup.term(schema::DELETES)));
         }
         clauses.extend(selection.labels.iter().flat_map(|label| lookup.labelled(label)));
         if let Some(filter) = &selection.filter {

@@ -25,6 +25,7 @@ mod index;
 mod label;
 mod naive;
 mod order;
+mod records;
 mod select;
 mod skim;
 mod text;
@@ -50,8 +51,12 @@ pub enum Collection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rows {
     /// Assets: `asset.…` is the asset's data, `metadata.…` the metadata of the transaction that
-    /// created it.
+    /// created it. The row of a record is its last revision, and a deleted one has none.
     Assets,
+    /// Only the records among those.
+    Records,
+    /// All revisions of records, the deletions too.
+    Revisions,
     /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
     /// metadata of the transaction that created the output.
     Outputs,
@@ -118,6 +123,22 @@ impl Selection {
             after: None,
             as_of,
             most: 100,
+        }
+    }
+
+    /// Whether the row of a record is its last revision. With a label of one transaction it is its CREATE.
+    fn follows_records(&self) -> bool {
+        let is_of_asset =
+            |it: &Label| matches!(it, Label::Kind(_) | Label::Class(_) | Label::Issuer(_));
+        self.rows == Rows::Records
+            || self.rows == Rows::Assets && self.labels.iter().all(is_of_asset)
+    }
+
+    /// Makes filter and order compare the strings of a field as numbers, if the data has `"format": "decimal"` there.
+    pub fn compare_decimals(&mut self, class: &cairn_ledger::class::Class) {
+        self.filter.iter_mut().for_each(|it| it.0.compare_decimals(class));
+        if let SortBy::Field(path) = &mut self.sort {
+            path.mark_if_decimal(class);
         }
     }
 

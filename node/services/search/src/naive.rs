@@ -98,6 +98,8 @@ struct Scan<'s> {
     order: Order<'s>,
     /// The transactions that created assets.
     assets: HashMap<TransactionId, Arc<[u8]>>,
+    /// The last revision of each record.
+    revisions: HashMap<TransactionId, Arc<[u8]>>,
     spent: BTreeMap<OutputReference, TransactionId>,
     rows: Vec<(Position, Row)>,
     examined: u64,
@@ -106,7 +108,7 @@ struct Scan<'s> {
 impl<'s> Scan<'s> {
     fn new(selection: &'s Selection, order: Order<'s>) -> Self {
         let (assets, spent, rows) = (HashMap::new(), BTreeMap::new(), Vec::new());
-        Self { selection, order, assets, spent, rows, examined: 0 }
+        Self { selection, order, assets, revisions: HashMap::new(), spent, rows, examined: 0 }
     }
 
     fn take(&mut self, place: Place, bytes: &Arc<[u8]>) {
@@ -119,9 +121,20 @@ impl<'s> Scan<'s> {
         }
         let Selection { rows, filter, labels, heights, owner, asset: wanted_asset, .. } =
             self.selection;
+        let is_revision = read.revision().is_some();
+        let is_followed = is_revision && self.selection.follows_records();
+        if is_revision
+            && let Some(former) = self.revisions.insert(asset, Arc::clone(bytes))
+            && is_followed
+        {
+            let former = Transaction::read(&former).map(|it| it.id());
+            self.rows.retain(|(_, row)| Some(row.transaction) != former);
+        }
         let outputs = match rows {
-            Rows::Assets if !read.makes() => return,
-            Rows::Assets | Rows::Transactions => vec![None],
+            Rows::Assets | Rows::Records if is_followed && read.terms().retire.is_some() => return,
+            Rows::Assets if !read.makes() && !is_followed => return,
+            Rows::Records | Rows::Revisions if !is_revision => return,
+            Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions => vec![None],
             Rows::Classes => (0..read.new_classes()).map(Some).collect(),
             Rows::Outputs => (0..read.outputs()).map(Some).collect(),
         };
@@ -130,7 +143,9 @@ impl<'s> Scan<'s> {
         }
         let made = self.assets.get(&asset).cloned();
         let made = made.as_ref().and_then(|bytes| Transaction::read(bytes));
-        let data = made.as_ref().and_then(Transaction::data);
+        let revision = self.revisions.get(&asset).cloned();
+        let revision = revision.as_ref().and_then(|bytes| Transaction::read(bytes));
+        let data = revision.as_ref().or(made.as_ref()).and_then(Transaction::own_data);
         let document = Document { asset: data, metadata: read.metadata() };
         self.examined += 1;
         if filter.as_ref().is_some_and(|filter| !filter.holds(&document))

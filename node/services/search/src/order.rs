@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use cairn_ledger::{
     block::Place,
+    class::Number,
     encoding::{DecodeError, Reader, Writer},
     ids::Height,
     json::Value,
@@ -32,7 +33,12 @@ pub(super) enum Key {
 impl Key {
     /// The key of a document: the first value at the path.
     pub(super) fn of(path: &Path, document: &Document<'_>) -> Self {
-        path.values(document).first().map_or(Self::None, |value| Self::of_value(value))
+        match path.values(document).first() {
+            Some(Value::String(digits)) if path.is_decimal && Number::parse(digits).is_some() => {
+                Self::of_value(&Value::Number(digits))
+            }
+            first => first.map_or(Self::None, |value| Self::of_value(value)),
+        }
     }
 
     pub(super) fn of_value(value: &Value<'_>) -> Self {

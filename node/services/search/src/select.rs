@@ -17,6 +17,7 @@ use super::{
     document::{Document, Transaction},
     index::Index,
     order::{Order, Position},
+    records,
 };
 use cairn_query::{At, origin::first_transaction};
 use cairn_store::{Located, Spent, StoreError, StoreReader};
@@ -240,8 +241,12 @@ impl<'s> Reading<'s> {
         let (id, Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };
         let selection = self.selection;
         let outputs: Vec<Option<u32>> = match (selection.rows, only) {
-            (Rows::Assets, _) if !read.makes() => return Ok(Vec::new()),
-            (Rows::Assets | Rows::Transactions, _) => vec![None],
+            (Rows::Assets | Rows::Records | Rows::Revisions, _)
+                if !self.is_listed(&read, asset)? =>
+            {
+                return Ok(Vec::new());
+            }
+            (Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions, _) => vec![None],
             (Rows::Classes, _) => (0..read.new_classes()).map(Some).collect(),
             (Rows::Outputs, Some(only)) => only.iter().copied().map(Some).collect(),
             (Rows::Outputs, None) => {
@@ -258,7 +263,12 @@ impl<'s> Reading<'s> {
         let needs_asset = self.asks_for_assets() || read.needs_origin(&selection.labels);
         let made = if read.makes() || !needs_asset { None } else { self.made(asset)? };
         let made = made.as_ref().and_then(|bytes| Transaction::read(bytes));
-        let data = made.as_ref().unwrap_or(&read).data();
+        let keeps_revision =
+            read.own_data().is_none() && made.as_ref().is_some_and(|it| it.revision().is_some());
+        let kept =
+            if keeps_revision { records::revision_at(self.store, asset, place)? } else { None };
+        let kept = kept.as_ref().and_then(|bytes| Transaction::read(bytes));
+        let data = read.own_data().or_else(|| kept.as_ref().or(made.as_ref())?.own_data());
         let document = Document { asset: data, metadata: read.metadata() };
         if selection.filter.as_ref().is_some_and(|filter| !filter.holds(&document))
             || !read.has_labels(&selection.labels, made.as_ref())
@@ -277,6 +287,22 @@ impl<'s> Reading<'s> {
             self.after.as_ref().is_none_or(|after| self.order.compare(position, after).is_gt())
         };
         Ok(outputs.into_iter().map(row).filter(after).collect())
+    }
+
+    /// Whether a transaction has a row in a selection of assets, records or revisions.
+    fn is_listed(
+        &self,
+        transaction: &Transaction<'_>,
+        asset: TransactionId,
+    ) -> Result<bool, StoreError> {
+        Ok(match transaction.revision() {
+            Some(number) if self.selection.follows_records() => {
+                let next = records::place_of(self.store, asset, number + 1)?;
+                transaction.terms().retire.is_none() && next.is_none_or(|it| it.height > self.as_of)
+            }
+            Some(_) if self.selection.rows == Rows::Revisions => true,
+            Some(_) | None => self.selection.rows == Rows::Assets && transaction.makes(),
+        })
     }
 
     /// Whether the selection uses fields, so that the asset's data is needed.

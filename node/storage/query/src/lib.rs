@@ -36,6 +36,7 @@ pub mod origin;
 mod proofs;
 pub mod pruned;
 mod receipts;
+pub mod registers;
 mod registry;
 pub mod streams;
 

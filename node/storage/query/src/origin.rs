@@ -6,6 +6,7 @@ use cairn_ledger::{
     condition::Fulfillment,
     ids::{PublicKey, TransactionId},
     json::{self, Strictness, Value},
+    register::RegisterTerms,
     terms::Terms,
 };
 
@@ -16,9 +17,22 @@ use crate::{Query, StoreError, unreadable};
 /// The terms in the metadata of a transaction. It has none if they are malformed, as a refused one's may be.
 pub fn terms_in(metadata: Option<&Value<'_>>) -> Terms {
     let Some(reserved) = metadata.and_then(|it| it.get("$cairn")) else { return Terms::default() };
+    serde_json::from_slice(&text_of(reserved)).unwrap_or_default()
+}
+
+/// The same for the terms of registers.
+pub fn register_terms_in(metadata: Option<&Value<'_>>) -> RegisterTerms {
+    let has_any = |it: &&Value<'_>| {
+        ["register", "authority", "freeze", "custody"].iter().any(|name| it.get(name).is_some())
+    };
+    let reserved = metadata.and_then(|it| it.get("$cairn")).filter(has_any);
+    reserved.and_then(|it| serde_json::from_slice(&text_of(it)).ok()).unwrap_or_default()
+}
+
+fn text_of(value: &Value<'_>) -> Vec<u8> {
     let mut text = Vec::new();
-    json::write_canonical(reserved, &mut text);
-    serde_json::from_slice(&text).unwrap_or_default()
+    json::write_canonical(value, &mut text);
+    text
 }
 
 /// The keys with a signature in a fulfillment. `owners_before` also has those that a threshold does not need.

@@ -4,12 +4,11 @@ use cairn_api_types::{
     ClassVersion, MotionVotes, PolicyInForce, PolicyVoter, PolicyVotes, VoteCount,
 };
 use cairn_ledger::{
-    class::unique_form,
+    class::UniqueField,
     ids::{ChainId, Height, OutputReference, PublicKey, TransactionId},
-    json::Value,
     motion::Motion,
     policy::Policy,
-    registry::{Kind, Registry, class_key, policy_key, unique_key, vote_key},
+    registry::{Kind, Registry, class_key, policy_key, vote_key},
     rules::View,
 };
 
@@ -32,12 +31,9 @@ impl Query {
         version: Option<u32>,
         as_of: Height,
     ) -> Result<Option<ClassVersion>, StoreError> {
-        let newest = self.in_registry(|registry, view| registry.version(view, name))?;
-        let declared = |version| self.entry(class_key(name, version), as_of);
-        let current_version =
-            last_where(newest.into(), |it| Ok(declared(it as u32)?.is_some()))? as u32;
+        let current_version = self.class_version_at(name, as_of)?;
         let version = version.unwrap_or(current_version);
-        let Some(id) = declared(version)? else { return Ok(None) };
+        let Some(id) = self.entry(class_key(name, version), as_of)? else { return Ok(None) };
         let text =
             self.in_registry(|registry, view| registry.text(view, class_key(name, version)))?;
         let definition = serde_json::from_slice(&text.unwrap_or_default()).map_err(|error| {
@@ -54,17 +50,30 @@ impl Query {
         }))
     }
 
+    /// The version of a class that was current at `as_of`; 0 if there was none.
+    pub(crate) fn class_version_at(&self, name: &str, as_of: Height) -> Result<u32, StoreError> {
+        let newest = self.in_registry(|registry, view| registry.version(view, name))?;
+        let is_declared =
+            |version| Ok(self.entry(class_key(name, version as u32), as_of)?.is_some());
+        Ok(last_where(newest.into(), is_declared)? as u32)
+    }
+
     /// The version of the class under which an asset was created. It needs no block.
     pub fn class_of_asset(
         &self,
         asset: TransactionId,
         as_of: Height,
     ) -> Result<Option<ClassVersion>, StoreError> {
-        if self.committed_at(&asset, as_of)?.is_none() && !self.has_arrived(asset, as_of)? {
+        if !self.is_known(asset, as_of)? {
             return Ok(None);
         }
         let class = self.in_registry(|registry, view| registry.class_of(view, asset))?;
         class.map_or(Ok(None), |it| self.class(&it.name, Some(it.version), as_of))
+    }
+
+    /// Whether a transaction or a voucher had this id at `as_of`. It needs no block.
+    pub fn is_known(&self, id: TransactionId, as_of: Height) -> Result<bool, StoreError> {
+        Ok(self.committed_at(&id, as_of)?.is_some() || self.has_arrived(id, as_of)?)
     }
 
     /// Whether this is a voucher whose first arrival was at or before `as_of`.
@@ -96,9 +105,15 @@ impl Query {
         values: &[String],
         as_of: Height,
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
+        let rules = self.rules_of_class(class, 1)?;
+        let field = UniqueField::new(field, rules.compare);
         // No asset has a blank value.
-        let form = |value: &str| unique_form(&Value::String(value.into())).unwrap_or_default();
-        self.spenders(values.iter().map(|it| unique_key(class, field, &form(it))).collect(), as_of)
+        let keys =
+            values.iter().map(|it| field.key(class, &field.form_of_text(it).unwrap_or_default()));
+        match rules.records {
+            true => keys.map(|key| self.record_with(key, as_of)).collect(),
+            false => self.spenders(keys.collect(), as_of),
+        }
     }
 
     /// The policy in force.

@@ -64,6 +64,7 @@ pub(super) fn needed(method: &Method, path: &str) -> Right {
             path,
             "/api/v2/lookups"
                 | "/api/v2/receipts/verify"
+                | "/api/v2/claims"
                 | "/api/v2/unique-values"
                 | "/api/v2/erasure-plans"
                 | "/api/v2/link-votes"
@@ -101,6 +102,7 @@ mod tests {
             ("HEAD",    "/api/v2/blocks",                  Right::Read,  ""),
             ("GET",     "/api/v2/stream",                  Right::Read,  "following is reading"),
             ("POST",    "/api/v2/receipts/verify",         Right::Read,  "changes nothing"),
+            ("POST",    "/api/v2/claims",                  Right::Read,  "changes nothing"),
             ("POST",    "/api/v2/unique-values",           Right::Read,  "changes nothing"),
             ("POST",    "/api/v2/notices",                 Right::Read,  "another ledger reads proofs"),
             ("POST",    "/api/v2/links/b/deliveries",      Right::Write, ""),

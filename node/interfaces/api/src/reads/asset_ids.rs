@@ -43,7 +43,7 @@ pub(crate) async fn check_filters(
 }
 
 /// A transaction that is pruned or damaged here counts as no mistake, so that its asset stays spendable.
-fn mistake(query: &Query, id: TransactionId, as_of: Height) -> Option<ApiError> {
+pub(crate) fn mistake(query: &Query, id: TransactionId, as_of: Height) -> Option<ApiError> {
     if matches!(made(query, &id, as_of), Ok(Some(_))) {
         return None;
     }

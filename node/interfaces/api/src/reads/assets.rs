@@ -10,6 +10,7 @@ use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
     link::Move,
+    register::RegisterTerms,
     terms::Terms,
     transaction::Operation,
 };
@@ -38,6 +39,8 @@ pub struct AssetTransaction {
     pub moved: Option<Move>,
     /// The terms in its metadata.
     pub terms: Terms,
+    /// The terms of a register among them.
+    pub register: RegisterTerms,
     /// Its block and time.
     pub decided: DecisionTime,
     /// Its metadata.
@@ -59,6 +62,7 @@ impl From<AssetTransaction> for Step {
             home,
             moved,
             terms,
+            register: _,
             decided,
             metadata,
             erased,
@@ -105,7 +109,16 @@ pub fn created_at(
     place: Place,
     body: Option<&Arc<[u8]>>,
 ) -> Result<(Asset, usize), StoreError> {
-    let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
+    let (stored, bytes) = StoredTransaction::at(query, place, body)?;
+    Ok((asset_of(query, place, stored)?, bytes.len()))
+}
+
+/// The same from the parsed transaction.
+pub(super) fn asset_of(
+    query: &Query,
+    place: Place,
+    mut stored: StoredTransaction,
+) -> Result<Asset, StoreError> {
     let created = decision_time(query, place)?;
     let home = AssetHome::of(&stored.terms);
     let (id, issuers, amount, metadata) = match home {
@@ -113,7 +126,7 @@ pub fn created_at(
         None => (stored.id, stored.signers(), stored.amount(), stored.metadata.take()),
     };
     let terms = std::mem::take(&mut stored.terms);
-    let asset = Asset {
+    Ok(Asset {
         id,
         home,
         erased: stored.erased.take(),
@@ -127,8 +140,7 @@ pub fn created_at(
         about: terms.about,
         parents: terms.parents,
         files: terms.files.into_iter().map(Into::into).collect(),
-    };
-    Ok((asset, bytes.len()))
+    })
 }
 
 /// Whether an asset has an unspent output on this ledger. `None` if its newest transactions do not tell.
@@ -229,8 +241,17 @@ impl PageReader<'_> {
             }
             _ => None,
         };
-        let StoredTransaction { id, operation, terms, metadata, erased, inputs, outputs, .. } =
-            stored;
+        let StoredTransaction {
+            id,
+            operation,
+            terms,
+            register,
+            metadata,
+            erased,
+            inputs,
+            outputs,
+            ..
+        } = stored;
         let mut shown = Vec::with_capacity(inputs.len());
         for input in inputs {
             let spent = match &input.fulfills {
@@ -265,6 +286,7 @@ impl PageReader<'_> {
             home: self.query.home_of(asset)?,
             moved,
             terms,
+            register,
             decided,
             metadata,
             erased,

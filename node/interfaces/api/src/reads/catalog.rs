@@ -71,3 +71,23 @@ pub fn group_of(query: &Query, place: Place) -> Result<Vec<Place>, StoreError> {
 pub fn parsed_at(query: &Query, place: Place) -> Result<Parsed, StoreError> {
     transaction::parse_stored(query.body_of(place)?).map_err(|refusal| unreadable(place, refusal))
 }
+
+/// Applies the schemas of the selected class, or those of the selected asset, to filter and order.
+pub fn compare_decimals(
+    query: &Query,
+    selection: &mut Selection,
+    as_of: Height,
+) -> Result<(), StoreError> {
+    let named = selection
+        .labels
+        .iter()
+        .find_map(|it| if let Label::Class(name) = it { Some(name) } else { None });
+    let class = match (named, selection.asset) {
+        _ if selection.filter.is_none() && selection.sort == cairn_search::SortBy::Chain => None,
+        (Some(name), _) => query.class(name, None, as_of)?,
+        (None, Some(asset)) => query.class_of_asset(asset, as_of)?,
+        (None, None) => None,
+    };
+    class.and_then(|it| it.parse().ok()).inspect(|it| selection.compare_decimals(it));
+    Ok(())
+}

@@ -10,6 +10,7 @@ use cairn_ledger::{
     block::Place,
     ids::{ChainId, OutputReference, TransactionId},
     json::{self, Strictness},
+    register::RegisterTerms,
     terms::{Escrow, Terms},
     transaction::Operation,
 };
@@ -19,7 +20,7 @@ use serde_json::value::RawValue;
 use super::owners::Owners;
 use cairn_query::{
     Query, StoreError,
-    origin::{signers_in, terms_in},
+    origin::{register_terms_in, signers_in, terms_in},
     unreadable,
 };
 
@@ -42,6 +43,9 @@ pub struct StoredTransaction {
     /// The terms in its metadata.
     #[serde(skip)]
     pub terms: Terms,
+    /// The terms of a register among them.
+    #[serde(skip)]
+    pub register: RegisterTerms,
     /// The erasure of its data, if it was read from the store.
     #[serde(skip)]
     pub erased: Option<Erased>,
@@ -119,8 +123,9 @@ impl StoredTransaction {
         let Some(text) = self.metadata.as_ref().filter(|it| it.get().contains(['$', '\\'])) else {
             return;
         };
-        self.terms =
-            terms_in(json::parse(text.get().as_bytes(), Strictness::Lenient).ok().as_ref());
+        let metadata = json::parse(text.get().as_bytes(), Strictness::Lenient).ok();
+        (self.terms, self.register) =
+            (terms_in(metadata.as_ref()), register_terms_in(metadata.as_ref()));
         for (index, output) in (0..).zip(&mut self.outputs) {
             output.retired = self.terms.retire == Some(index);
             output.moved_to =

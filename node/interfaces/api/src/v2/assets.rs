@@ -29,7 +29,8 @@ use crate::{
     json_text,
     reads::{
         asset_ids::missing,
-        assets::{as_of, created_at, made, transactions_along},
+        assets::{as_of, made, transactions_along},
+        records::present_asset,
         stored::{StoredTransaction, decision_time},
         unspent::{self, Unspent, UnspentLimits},
     },
@@ -74,7 +75,7 @@ fn now(
     limits: UnspentLimits,
 ) -> Result<Option<AssetNow>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
-    let (asset, _) = created_at(query, create, None)?;
+    let (asset, _) = present_asset(query, create, None, as_of)?;
     let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
     let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
     let (last, _) = StoredTransaction::at(query, place, None)?;

@@ -98,7 +98,7 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     Ok(at(height, Json(class.ok_or(ApiError::NotFound)?)))
 }
 
-async fn read_class(
+pub(super) async fn read_class(
     api: &Arc<Api>,
     name: &str,
     version: Option<u32>,
@@ -111,8 +111,8 @@ async fn read_class(
 
 /// The asset with a unique value
 ///
-/// Values are compared as the rules do: without regard to the case of ASCII letters and to white space at
-/// the ends. `assets` has one element, which is null if no asset has the value.
+/// Values are compared by the rule of the class. Those of fields that are unique together are joined by `+`, or are a
+/// JSON array. `assets` has one element, which is null if no asset has the value.
 #[utoipa::path(
     get,
     path = "/api/v2/unique-values",
@@ -160,21 +160,28 @@ pub(super) async fn unique_values(State(api): ApiState, request: Request) -> Res
 
 async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::ask(api, request.uri(), &[]).await?;
-    if !is_json(request.headers()) {
-        return Err(ApiError::MediaTypeJson);
-    }
-    let body = api.body(request, VALUES_BYTES_MAX).await?;
-    let asked: UniqueValues = serde_json::from_slice(&body).map_err(|error| {
-        let why = error.to_string();
-        let wanted =
-            format!("must be an object with `class`, `field` and strings in `values`: {why:.200}");
-        ApiError::Value { name: "body", wanted }
-    })?;
+    let asked: UniqueValues =
+        json_body(api, request, "`class`, `field` and strings in `values`").await?;
     if asked.values.len() > UNIQUE_VALUES_MAX {
         let wanted = format!("must be at most {UNIQUE_VALUES_MAX}: send several requests");
         return Err(ApiError::Value { name: "values", wanted });
     }
     look_up(api, asked).await
+}
+
+/// Reads a body with unique values, which is an object with these `members`.
+pub(super) async fn json_body<T: serde::de::DeserializeOwned>(
+    api: &Arc<Api>,
+    request: Request,
+    members: &str,
+) -> Result<T, ApiError> {
+    if !is_json(request.headers()) {
+        return Err(ApiError::MediaTypeJson);
+    }
+    serde_json::from_slice(&api.body(request, VALUES_BYTES_MAX).await?).map_err(|error| {
+        let wanted = format!("must be an object with {members}: {:.200}", error.to_string());
+        ApiError::Value { name: "body", wanted }
+    })
 }
 
 /// A wrong class or field is an error, so that it does not look like a value that is free.
@@ -183,10 +190,11 @@ async fn look_up(api: &Arc<Api>, asked: UniqueValues) -> Result<Response, ApiErr
     let class =
         read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
     let unique = class.parse().map_err(|why| ApiError::Internal(why.to_string()))?.unique;
-    if !unique.contains(&field) {
+    let Some(field) = [format!("{field}?"), field].into_iter().rfind(|it| unique.contains(it))
+    else {
         let wanted = format!("must be a unique field of `{}`: [{}]", class.name, unique.join(", "));
         return Err(ApiError::Value { name: "field", wanted });
-    }
+    };
     let read = api.read(move |query| {
         Ok(At { height, found: query.unique_assets(&class.name, &field, &values, height)? })
     });

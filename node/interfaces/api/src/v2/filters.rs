@@ -13,7 +13,10 @@ use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, 
 use utoipa::IntoParams;
 
 use super::parameters::{QueryParameters, moment};
-use crate::{error::ApiError, reads::asset_ids::check_filter};
+use crate::{
+    error::ApiError,
+    reads::{asset_ids::check_filter, catalog::compare_decimals},
+};
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -62,12 +65,17 @@ pub(super) struct ByKind {
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct ByTransaction {
+pub(super) struct ByPeriod {
     /// Only rows of blocks from this time on: a day in UTC, a day such as `2026-12-31[Asia/Tokyo]`, a time of
     /// RFC 3339, or Unix milliseconds
     since: Option<String>,
     /// Only rows of blocks up to this time, or to the end of this day
     until: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ByTransaction {
     /// Only rows whose transaction attaches the file with this SHA-256
     file: Option<schema::Hash>,
     /// Only rows whose transaction is a member of the group with this hash
@@ -109,8 +117,8 @@ pub(super) struct ByStatement {
 pub(super) const PAGING: &[&str] = &["sort", "limit", "cursor", "explain"];
 pub(super) const BY_CONTENT: &[&str] = &["filter", "class", "issuer"];
 pub(super) const BY_KIND: &[&str] = &["kind"];
-pub(super) const BY_TRANSACTION: &[&str] =
-    &["since", "until", "file", "group", "parent", "id_prefix"];
+pub(super) const BY_PERIOD: &[&str] = &["since", "until"];
+pub(super) const BY_TRANSACTION: &[&str] = &["file", "group", "parent", "id_prefix"];
 pub(super) const BY_OUTPUT: &[&str] = &["public_key", "asset_id", "spent", "include", "source"];
 pub(super) const BY_STATEMENT: &[&str] = &["about", "revoked"];
 
@@ -146,7 +154,7 @@ impl Criteria {
     }
 
     /// The selection at a height. A mistyped class is an error, so that it does not look like one without assets.
-    pub(super) fn at(self, query: &Query, as_of: Height) -> Result<Selection, ApiError> {
+    pub(super) fn at(mut self, query: &Query, as_of: Height) -> Result<Selection, ApiError> {
         for label in &self.selection.labels {
             match label {
                 Label::Class(name) if query.class(name, None, query.height())?.is_none() => {
@@ -158,6 +166,7 @@ impl Criteria {
             }
         }
         self.selection.asset.map_or(Ok(()), |id| check_filter(query, "asset_id", id, as_of))?;
+        compare_decimals(query, &mut self.selection, as_of)?;
         let heights = query.heights_between(self.since_ms, self.until_ms, as_of)?;
         Ok(Selection { heights, as_of, ..self.selection })
     }

@@ -51,12 +51,15 @@ pub(super) enum CommonFailures {
 }
 
 /// The routes that read the search index.
-const SEARCHES: [&str; 8] = [
+const SEARCHES: [&str; 11] = [
     "assets",
     "assets/count",
     "classes",
     "outputs",
     "policy/proposals",
+    "records",
+    "records/count",
+    "revisions",
     "statements",
     "transactions",
     "transactions/count",
@@ -74,6 +77,7 @@ const SEARCHES: [&str; 8] = [
         (name = "transactions", description = "Submit transactions, and read their status and receipts"),
         (name = "assets", description = "Assets and their provenance"),
         (name = "classes", description = "Classes of assets, and the policy on who may create"),
+        (name = "records", description = "Assets whose data changes by revisions"),
         (name = "outputs", description = "Outputs and their owners"),
         (name = "accounts", description = "Balances, account statements, holders and supply"),
         (name = "erasures", description = "The removal of data, and its confirmation by the validators"),
@@ -92,6 +96,14 @@ const SEARCHES: [&str; 8] = [
         select::assets,
         assets::one,
         assets::history,
+        super::standing::of_asset,
+        super::standing::freezes,
+        super::records::list,
+        super::records::count,
+        super::records::one,
+        super::records::revisions,
+        super::records::all_revisions,
+        super::records::claims,
         select::outputs,
         select::count_assets,
         select::transactions,

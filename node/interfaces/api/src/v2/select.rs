@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::{
     filters::{
-        AsOf, BY_CONTENT, BY_KIND, BY_OUTPUT, BY_STATEMENT, BY_TRANSACTION, ByContent, ByKind,
-        ByOutput, ByStatement, ByTransaction, PAGING, Paging,
+        AsOf, BY_CONTENT, BY_KIND, BY_OUTPUT, BY_PERIOD, BY_STATEMENT, BY_TRANSACTION, ByContent,
+        ByKind, ByOutput, ByPeriod, ByStatement, ByTransaction, PAGING, Paging,
     },
     lists::{List, Show, Shown, Size, whole},
     openapi::CommonFailures,
@@ -19,8 +19,9 @@ use super::{
 use crate::{
     ApiState,
     reads::{
-        assets::{created_at, is_circulating, measured_at},
+        assets::{is_circulating, measured_at},
         catalog,
+        records::present_asset,
         stored::{StoredTransaction, decision_time},
     },
 };
@@ -28,15 +29,15 @@ use crate::{
 /// Find assets
 ///
 /// Assets by their data and by the metadata of the transactions that created them, for example
-/// `filter=asset.kind = "car" and metadata.km < 1000`. All pages are valid at the height of the
-/// first.
+/// `filter=asset.kind = "car" and metadata.km < 1000`. A record is found by its last revision. All pages are valid
+/// at the height of the first.
 #[utoipa::path(
     get,
     path = "/api/v2/assets",
     operation_id = "find_assets",
     tag = "assets",
     params(
-        ByContent, ByKind, ByTransaction, Paging, AsOf,
+        ByContent, ByKind, ByPeriod, ByTransaction, Paging, AsOf,
         ("include" = Option<String>, Query, pattern = "^circulation$", description = "`circulation` adds \
             `in_circulation` to each asset: false if all its shares are retired or on other ledgers, and null if \
             only its supply can tell"),
@@ -45,7 +46,7 @@ use crate::{
 )]
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     let list = List {
-        filters: &[BY_CONTENT, BY_KIND, BY_TRANSACTION, &["include"]],
+        filters: &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION, &["include"]],
         ..list_of(Rows::Assets)
     };
     let answer = async {
@@ -66,7 +67,7 @@ pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     path = "/api/v2/assets/count",
     operation_id = "count_assets",
     tag = "assets",
-    params(ByContent, ByKind, ByTransaction, AsOf),
+    params(ByContent, ByKind, ByPeriod, ByTransaction, AsOf),
     responses((status = 200, description = "The number", body = Count), CommonFailures),
 )]
 pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
@@ -82,7 +83,7 @@ pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
     path = "/api/v2/transactions",
     operation_id = "find_transactions",
     tag = "transactions",
-    params(ByContent, ByKind, ByTransaction, Paging, AsOf),
+    params(ByContent, ByKind, ByPeriod, ByTransaction, Paging, AsOf),
     responses((status = 200, description = "A page", body = Page<Step>), CommonFailures),
 )]
 pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
@@ -97,7 +98,7 @@ pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
     path = "/api/v2/transactions/count",
     operation_id = "count_transactions",
     tag = "transactions",
-    params(ByContent, ByKind, ByTransaction, AsOf),
+    params(ByContent, ByKind, ByPeriod, ByTransaction, AsOf),
     responses((status = 200, description = "The number", body = Count), CommonFailures),
 )]
 pub(super) async fn count_transactions(State(api): ApiState, uri: Uri) -> Response {
@@ -113,12 +114,12 @@ pub(super) async fn count_transactions(State(api): ApiState, uri: Uri) -> Respon
     path = "/api/v2/statements",
     operation_id = "find_statements",
     tag = "assets",
-    params(ByStatement, ByContent, ByTransaction, Paging, AsOf),
+    params(ByStatement, ByContent, ByPeriod, ByTransaction, Paging, AsOf),
     responses((status = 200, description = "A page", body = Page<Attestation>), CommonFailures),
 )]
 pub(super) async fn statements(State(api): ApiState, uri: Uri) -> Response {
     let all = catalog::statements(Vec::new(), Height(0));
-    let list = List::new(all, &[BY_STATEMENT, BY_CONTENT, BY_TRANSACTION]);
+    let list = List::new(all, &[BY_STATEMENT, BY_CONTENT, BY_PERIOD, BY_TRANSACTION]);
     respond(list.page(&api, &uri, statement_at).await)
 }
 
@@ -154,11 +155,11 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
 }
 
 fn list_of(rows: Rows) -> List {
-    List::new(Selection::all(rows, Height(0)), &[BY_CONTENT, BY_KIND, BY_TRANSACTION])
+    List::new(Selection::all(rows, Height(0)), &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION])
 }
 
-fn asset_at(query: &Query, row: &Row, _: Height) -> Shown<Asset> {
-    let (asset, bytes) = created_at(query, row.place, row.body.as_ref())?;
+fn asset_at(query: &Query, row: &Row, as_of: Height) -> Shown<Asset> {
+    let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
     Ok(whole(asset, bytes))
 }
 
@@ -170,7 +171,7 @@ struct AssetWithCirculation {
 }
 
 fn asset_with_circulation(query: &Query, row: &Row, as_of: Height) -> Shown<AssetWithCirculation> {
-    let (asset, bytes) = created_at(query, row.place, row.body.as_ref())?;
+    let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
     let in_circulation = is_circulating(query, &asset.id, as_of)?;
     Ok(whole(AssetWithCirculation { asset, in_circulation }, bytes))
 }

@@ -165,7 +165,7 @@ impl<'t> Parser<'t> {
         while self.takes(".") {
             keys.push(self.key()?);
         }
-        Ok(Path { root, keys })
+        Ok(Path { root, keys, is_decimal: false })
     }
 
     fn key(&mut self) -> Result<String, FilterError> {

@@ -213,6 +213,10 @@ impl Lookup<'_> {
             Condition::Compare(path, Test::Long(side, long)) => {
                 self.long(path, *side, long.nearest)
             }
+            Condition::Compare(path, Test::Decimal(..)) => Ok(Leaf {
+                holds: Box::new(EmptyQuery),
+                doubtful: self.odd(path)?.map(|it| self.term(it)),
+            }),
             Condition::Exists(path) => Ok(self.exact(exists_term(&path_name(path)))),
             other => {
                 let (path, bounds) = bounds_of(other).expect("only comparisons are leaves");
@@ -254,7 +258,8 @@ impl Lookup<'_> {
 
     /// The term of documents with values at this path that are not in its column, if there are any.
     pub(super) fn odd(&self, path: &Path) -> tantivy::Result<Option<Fact>> {
-        let term = odd_term(&path_name(path));
+        let name = path_name(path);
+        let term = if path.is_decimal { exists_term(&name) } else { odd_term(&name) };
         Ok((self.count(term)? > 0).then_some(term))
     }
 
@@ -292,6 +297,10 @@ impl Lookup<'_> {
             Condition::Compare(path, Test::Equals(scalar)) => {
                 let count = self.count(equals_term(&path_name(path), scalar))?;
                 Ok(vec![format!("{path} equals: {count} documents, by terms")])
+            }
+            Condition::Compare(path, Test::Decimal(..)) => {
+                let count = self.count(exists_term(&path_name(path)))?;
+                Ok(vec![format!("{path} against a decimal: up to {count} documents must be read")])
             }
             Condition::Compare(path, Test::Long(_, long)) => {
                 let same =

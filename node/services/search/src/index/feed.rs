@@ -31,10 +31,11 @@ use super::{
     Asked, IndexState, Snapshot,
     columns::Columns,
     paths::Paths,
+    schema::{REPLACED, pack},
     watermark::{Opened, Unopened},
-    writer::{FieldValues, Writer},
+    writer::{FieldValue, FieldValues, Writer},
 };
-use crate::{IndexProblem, document::Transaction};
+use crate::{IndexProblem, document::Transaction, records};
 
 const LOG_TARGET: &str = "cairn_node::search::index::feed";
 
@@ -420,9 +421,26 @@ impl Feed {
         let Some(transaction) = Transaction::read_to_index(bytes) else { return Ok(None) };
         let kept =
             if transaction.makes() { None } else { self.assets.of(&transaction, &*self.store)? };
-        let (data, origin) = kept.map_or((None, None), |kept| (kept.data, Some(kept.origin)));
+        let (mut data, origin, is_record) =
+            kept.map_or((None, None, false), |it| (it.data, Some(it.origin), it.is_record));
+        let mut replaced = None;
+        match (transaction.asset().filter(|_| is_record), transaction.revision()) {
+            (Some(record), Some(number)) => {
+                replaced = records::place_of(&*self.store, record, number - 1)?
+            }
+            (Some(record), None) => {
+                let revision = records::revision_at(&*self.store, record, place)?;
+                data = revision.and_then(|bytes| Transaction::read_to_index(&bytes)?.data_text());
+            }
+            (None, _) => {}
+        }
         let data = data.as_ref().and_then(|text| json::parse(text, Strictness::Lenient).ok());
-        Ok(Some(self.state.fields.document(place, &transaction, (data, origin), known)))
+        let fields = &self.state.fields;
+        let mut document = fields.document(place, &transaction, (data, origin), known);
+        document
+            .0
+            .extend(replaced.map(|it| (fields.short_id, FieldValue::Integer(REPLACED | pack(it)))));
+        Ok(Some(document))
     }
 
     /// Commits the added documents together with the watermark, and makes them searchable.

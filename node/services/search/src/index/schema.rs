@@ -1,7 +1,8 @@
 //! The fields of the index. There is one document for each committed transaction.
 //!
 //! * `place`: its position in the chain.
-//! * `short_id`: the first four bytes of its id. A column costs less to write than a unique term.
+//! * `short_id`: the first four bytes of its id. A column costs less to write than a unique term. A later revision
+//!   of a record has a second value there: the place of the revision that it replaces, with the bit [`REPLACED`].
 //! * `terms`: hashes of its labels, of each path, and of each path with its value. A transfer also has
 //!   the terms of its asset, so that conditions on outputs need no join.
 //! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting.
@@ -69,6 +70,18 @@ pub(super) const MAKES: Fact = [0; 8];
 /// The term of all erased transactions.
 pub(super) const ERASED: Fact = [1; 8];
 
+/// The term of all revisions of records.
+pub(super) const REVISION: Fact = [2; 8];
+
+/// The term of the revisions after the first.
+pub(super) const REPLACES: Fact = [3; 8];
+
+/// The term of the revisions that delete their record.
+pub(super) const DELETES: Fact = [4; 8];
+
+/// Marks a packed place among the short ids, which have 32 bits.
+pub(super) const REPLACED: u64 = 1 << 63;
+
 impl Fields {
     pub(super) fn new() -> Self {
         let mut schema = Schema::builder();
@@ -107,11 +120,16 @@ impl Fields {
         let mut values = Vec::with_capacity(16);
         values.push((self.place, FieldValue::Integer(pack(place))));
         values.push((self.short_id, FieldValue::Integer(short_id(transaction.id()))));
-        let data = data.as_ref().or(transaction.data());
+        let data = transaction.own_data().or(data.as_ref());
         let mut add_term = |term| values.push((self.terms, FieldValue::Term(term)));
         transaction.labels(origin).iter().filter_map(label_term).for_each(&mut add_term);
         if transaction.is_erased() {
             add_term(ERASED);
+        }
+        if let Some(number) = transaction.revision() {
+            let others =
+                [(number > 1).then_some(REPLACES), transaction.terms().retire.map(|_| DELETES)];
+            others.into_iter().flatten().chain([REVISION]).for_each(&mut add_term);
         }
         for (root, value) in [(Root::Asset, data), (Root::Metadata, transaction.metadata())] {
             if let Some(value) = value {

@@ -22,6 +22,8 @@ pub(super) struct KeptAsset {
     /// The data as JSON text. A voucher has none.
     pub(super) data: Option<Arc<[u8]>>,
     pub(super) origin: AssetOrigin,
+    /// Whether it is a record, whose data changes.
+    pub(super) is_record: bool,
 }
 
 #[derive(Default)]
@@ -44,7 +46,11 @@ impl KeptAssets {
         let Some(place) = first_transaction(store, &asset)? else { return Ok(None) };
         let Some(bytes) = store.transaction(place)? else { return Ok(None) };
         let Some(made) = Transaction::read_to_index(&bytes) else { return Ok(None) };
-        let kept = KeptAsset { data: made.data_text(), origin: made.origin(None) };
+        let kept = KeptAsset {
+            data: made.data_text(),
+            origin: made.origin(None),
+            is_record: made.revision().is_some(),
+        };
         self.keep(asset, kept.clone());
         Ok(Some(kept))
     }
@@ -77,7 +83,8 @@ mod tests {
                 let mut id = TransactionId::default();
                 id.0[..4].copy_from_slice(&number.to_be_bytes());
                 let data = Some(Arc::clone(&data));
-                cache.keep(id, KeptAsset { data, origin: AssetOrigin::default() });
+                cache
+                    .keep(id, KeptAsset { data, origin: AssetOrigin::default(), is_record: false });
             }
             cache.assets.len()
         };

@@ -139,7 +139,7 @@ impl Feed {
     }
 
     /// The documents that differ from the store in whether they are erased. The later transactions of an asset
-    /// have its data, so they are stale with its CREATE.
+    /// have its data, so they are stale with its CREATE, or with a revision.
     fn stale_places(&self, places: &AtPlaces, opened: &Opened) -> Result<BTreeSet<u64>, FeedError> {
         let searcher = opened.reader.searcher();
         let erased = all_of(vec![
@@ -156,10 +156,12 @@ impl Feed {
                 continue;
             }
             stale.insert(packed);
-            if let Some(made) = Transaction::read(&bytes).filter(Transaction::makes) {
-                stale.extend(
-                    self.store.transactions_along(&made.id(), &indexed)?.into_iter().map(pack),
-                );
+            if let Some(asset) = Transaction::read(&bytes)
+                .filter(|it| it.own_data().is_some())
+                .and_then(|it| it.asset())
+            {
+                stale
+                    .extend(self.store.transactions_along(&asset, &indexed)?.into_iter().map(pack));
             }
         }
         Ok(stale)

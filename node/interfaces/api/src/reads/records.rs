@@ -1,0 +1,67 @@
+//! Reads the revisions of records.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use cairn_api_types::{Asset, AssetClass, Raw, registers::Record};
+use cairn_ledger::{
+    block::Place,
+    ids::Height,
+    register::{DOCUMENT, Series},
+};
+use cairn_query::{Query, StoreError, unreadable};
+
+use super::{
+    assets::{asset_of, made},
+    stored::{StoredTransaction, decision_time},
+};
+
+/// The revision at `place`, and the size of its transaction in bytes.
+pub fn revision_at(
+    query: &Query,
+    place: Place,
+    body: Option<&Arc<[u8]>>,
+) -> Result<(Record, usize), StoreError> {
+    let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
+    let number =
+        stored.register.revision_number().ok_or_else(|| unreadable(place, "it is no revision"))?;
+    let mut record = Record::new(stored.asset(), (number, stored.id), decision_time(query, place)?);
+    let class = stored.register.revision.take().map(|it| it.class).or(stored.terms.class.take());
+    record.class = class.map(|it| AssetClass { name: it.name, version: it.version });
+    (record.deleted, record.signers, record.erased) =
+        (stored.terms.retire.is_some(), stored.signers(), stored.erased.take());
+    record.data = match &stored.metadata {
+        Some(metadata) if number > 1 => {
+            let members = serde_json::from_str::<BTreeMap<String, Raw>>(metadata.get());
+            members.map_err(|error| unreadable(place, error))?.remove(DOCUMENT).flatten()
+        }
+        Some(_) | None => stored.data(),
+    };
+    Ok((record, bytes.len()))
+}
+
+/// The asset that the transaction at `place` has created or revised, with its data at `as_of`, and the number of bytes
+/// that were read.
+pub fn present_asset(
+    query: &Query,
+    place: Place,
+    body: Option<&Arc<[u8]>>,
+    as_of: Height,
+) -> Result<(Asset, usize), StoreError> {
+    let (stored, bytes) = StoredTransaction::at(query, place, body)?;
+    let id = stored.asset();
+    let last = stored
+        .register
+        .revision_number()
+        .map(|_| query.last_numbered(Series::Revisions(id), as_of));
+    let Some(last) = last.transpose()?.flatten().filter(|it| it.number > 1) else {
+        return Ok((asset_of(query, place, stored)?, bytes.len()));
+    };
+    let first =
+        made(query, &id, as_of)?.ok_or_else(|| unreadable(place, "its record is missing"))?;
+    let (creation, created_bytes) = StoredTransaction::at(query, first, None)?;
+    let (Record { data, erased, .. }, revised_bytes) = revision_at(query, last.place, None)?;
+    Ok((
+        Asset { data, erased, ..asset_of(query, first, creation)? },
+        created_bytes.len() + revised_bytes,
+    ))
+}

@@ -1,0 +1,137 @@
+//! Records, freezes, and what the rules of a register say about an asset.
+
+use cairn_ledger::{
+    class::{Authority, RegisterRules},
+    ids::{Height, PublicKey, TransactionId},
+    terms::ClassReference,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use crate::{AssetClass, DecisionTime, Raw, erasures::Erased, schema};
+
+/// What stops an asset or can happen to it, by the rules of its class. It follows from the state alone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Standing {
+    /// The version of the class with which it was created, as the term `class` has it; null without a class.
+    #[schema(value_type = Option<Object>)]
+    pub class: Option<ClassReference>,
+    /// The rules of a register in that version, such as `decimals` and `records`. docs/reference/registers.md has them.
+    #[schema(value_type = Object)]
+    pub rules: RegisterRules,
+    /// The present `keys` and `threshold` of the authority, and in `may` its powers over this asset; null if it has none.
+    #[schema(value_type = Option<Object>)]
+    pub authority: Option<Authority>,
+    /// The freeze of the asset that is in force: a statement whose data has the reason.
+    #[schema(value_type = Option<schema::Id>)]
+    pub frozen_by: Option<TransactionId>,
+    /// The first moment at which it is expired, in Unix milliseconds.
+    pub expires_ms: Option<u64>,
+    /// The key that the last handover names.
+    #[schema(value_type = Option<schema::PublicKey>)]
+    pub custodian: Option<PublicKey>,
+    /// The number of its handovers.
+    pub handovers: u32,
+    /// The number of its last revision; 0 if it is no record.
+    pub revision: u32,
+    /// The transaction of that revision.
+    #[schema(value_type = Option<schema::Id>)]
+    pub revision_id: Option<TransactionId>,
+    /// Whether that revision has deleted the record.
+    pub deleted: bool,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+}
+
+impl Standing {
+    /// Whether the asset is expired at a time, in Unix milliseconds.
+    pub fn is_expired(&self, now_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|it| it <= now_ms)
+    }
+}
+
+/// Whether the authority of a class has frozen an asset or a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Freezes {
+    /// Whether a freeze is in force.
+    pub frozen: bool,
+    /// The number of the freezes and of their ends. The next one takes this number and 1.
+    pub number: u32,
+    /// The last of them: a statement whose data has the reason.
+    #[schema(value_type = Option<schema::Id>)]
+    pub id: Option<TransactionId>,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+}
+
+/// A revision of a record.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Record {
+    /// The id of the record, which is that of its first revision.
+    #[schema(value_type = schema::Id)]
+    pub id: TransactionId,
+    /// The version of the class with which the record was created.
+    pub class: Option<AssetClass>,
+    /// The number of the revision, from 1.
+    pub revision: u32,
+    /// The transaction of the revision, which has a receipt and can be erased.
+    #[schema(value_type = schema::Id)]
+    pub revision_id: TransactionId,
+    /// The whole data; null if the revision deletes the record, or is erased.
+    #[schema(value_type = schema::FreeForm)]
+    pub data: Raw,
+    /// Whether the revision deletes the record.
+    pub deleted: bool,
+    /// The keys that have signed the revision.
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub signers: Vec<String>,
+    /// Block and time of the revision.
+    pub decided: DecisionTime,
+    /// The erasure that has removed the data of the revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<Erased>,
+}
+
+impl Record {
+    /// A revision without data and signers.
+    pub fn new(
+        id: TransactionId,
+        (revision, revision_id): (u32, TransactionId),
+        decided: DecisionTime,
+    ) -> Self {
+        let (class, data, signers, erased) = (None, None, Vec::new(), None);
+        Self { id, class, revision, revision_id, data, deleted: false, signers, decided, erased }
+    }
+}
+
+/// The unique values that a record is about to get.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WantedValues {
+    /// The name of a class of records.
+    pub class: String,
+    /// The record that is updated; left out for a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>)]
+    pub record: Option<TransactionId>,
+    /// The new data. Only its unique fields are needed.
+    #[schema(value_type = Object)]
+    pub data: Box<RawValue>,
+}
+
+/// The numbers under which a record takes its unique values.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Claims {
+    /// The term `claims`: a number for each unique field, in their order. It does not say that the values are free.
+    pub claims: Vec<u32>,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+}
