@@ -255,6 +255,11 @@ test-nodes: ## Simulates whole nodes with random features and faults for five mi
 	$(if $(SEEDS),CAIRN_NODE_SEEDS=$(SEEDS),CAIRN_NODE_SEEDS=3..2000 CAIRN_NODE_SECONDS=$(NODE_SECONDS)) \
 	  $(TEST) --test nodes -- every_seed --nocapture
 
+.PHONY: test-json-schema
+test-json-schema: # the official tests of JSON Schema in the folder SUITE, which is not part of this repository; in no suite
+	CAIRN_JSON_SCHEMA_SUITE="$(abspath $(or $(SUITE),$(error SUITE must be tests/draft2020-12 of a clone of JSON-Schema-Test-Suite)))" \
+	  $(CARGO) test --locked --quiet --package cairn-client --package cairn-features --lib -- --ignored --nocapture official_suite
+
 .PHONY: test-node-bugs
 test-node-bugs: # bugs planted in whole nodes: their simulation must find each
 	$(LONG_TEST) --test nodes -- bugs::

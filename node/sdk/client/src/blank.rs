@@ -3,6 +3,7 @@
 //! A copy of the payment's metadata would outlast the payment's erasure. So the caller gives separate metadata, or each
 //! required field is blank.
 
+use cairn_api_types::outline::outline;
 use serde_json::{Value, json};
 
 use crate::{
@@ -38,7 +39,7 @@ impl Client {
         let class = self.class_from_state(asset)?.ok_or(PaymentError::NeedsMetadata)?;
         let schema = self.registered_class(&class.name, Some(class.version))?.0.metadata_schema;
         let mut schema: Value =
-            schema.and_then(|it| serde_json::from_str(it.get()).ok()).unwrap_or_default();
+            outline(&schema.and_then(|it| serde_json::from_str(it.get()).ok()).unwrap_or_default());
         schema
             .as_object_mut()
             .ok_or(PaymentError::NeedsMetadata)?

@@ -2,13 +2,14 @@
 
 mod confirmed;
 mod fields;
+mod schemas;
 
 use cairn_api_types::ClassVersion;
 use cairn_ledger::{
-    class::Class,
+    class::{Class, RegisterRules},
     erasure::Ground,
     ids::ChainId,
-    json::Value,
+    protocol::Protocol,
     terms::{Declares, Terms},
     transaction::{Declaration, build},
 };
@@ -16,14 +17,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 pub(crate) use self::confirmed::ConfirmedClasses;
+pub use self::schemas::schema;
 use crate::{
     Client, Condition, Error, Fault, Parsed, PaymentError, Prepared, PublicKey, Result, Sent,
-    Share, SigningKey, TermsError, TransactionId, Wait,
-    http::Response,
-    terms::{data_of, text_of, value_of},
+    Share, SigningKey, TermsError, TransactionId, Wait, http::Response, terms::data_of,
 };
 
-/// A version of a class, as its declaration has it. [`Class`] is the form that checks data.
+/// A version of a class, as its declaration has it, without its [`RegisterRules`]. [`Class`] is the form that checks data.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClassDefinition {
@@ -109,25 +109,43 @@ impl ClassDefinition {
         }
         serde_json::to_string(&sorted).expect("all names are texts")
     }
-}
 
-/// A JSON Schema without `$schema`, `$id` and `$comment`, which check nothing and which the ledger refuses.
-///
-/// # Errors
-/// When the text is not JSON. [`Client::prepare_class`] checks the other keywords.
-pub fn schema(text: &str) -> Result<Box<RawValue>> {
-    let mut schema = value_of("schema", text.trim_start_matches('\u{feff}'))?;
-    drop_remarks(&mut schema);
-    Ok(RawValue::from_string(text_of(&schema)).expect("the text was written as JSON"))
+    /// The same with the rules of a register.
+    pub fn to_json_with(&self, rules: &RegisterRules) -> String {
+        let (own, mut rules) = (self.to_json(), rules.clone());
+        if let Some(authority) = &mut rules.authority {
+            make_set(&mut authority.keys);
+            make_set(&mut authority.may);
+        }
+        match serde_json::to_string(&rules).expect("all names are texts") {
+            _ if rules.is_empty() => own,
+            more => format!("{},{}", &own[..own.len() - 1], &more[1..]),
+        }
+    }
 }
 
 impl Client {
-    /// Signs and sends a version of a class. Repeating the call for a first version adds nothing.
+    /// Signs and sends a version of a class. Repeating the call for a first version adds nothing. A later version keeps
+    /// the rules of a register that the current one has.
     pub fn declare_class(&self, class: &ClassDefinition, keys: &[&SigningKey]) -> Result<Sent> {
-        let signers: Vec<_> = keys.iter().map(|key| key.public()).collect();
-        let mut prepared = self.prepare_class(class, &signers)?;
-        prepared.try_sign(keys)?;
-        self.send(&prepared.signed().ok_or(PaymentError::SignatureMissing)?, Wait::Committed)
+        self.declare_register(class, &self.rules_to_keep(class)?, keys)
+    }
+
+    /// The same with these rules of a register. They need protocol 4.
+    pub fn declare_register(
+        &self,
+        class: &ClassDefinition,
+        rules: &RegisterRules,
+        keys: &[&SigningKey],
+    ) -> Result<Sent> {
+        self.sign_and_send(
+            self.prepare_register(
+                class,
+                rules,
+                &Vec::from_iter(keys.iter().map(|key| key.public())),
+            )?,
+            keys,
+        )
     }
 
     /// The declaration of a version, which all of `signers` sign with [`Prepared::sign`].
@@ -139,10 +157,54 @@ impl Client {
         class: &ClassDefinition,
         signers: &[PublicKey],
     ) -> Result<Prepared> {
-        let (data, mut signers) = (class.to_json(), signers.to_vec());
+        self.prepare_register(class, &self.rules_to_keep(class)?, signers)
+    }
+
+    /// The rules of a register in a version of a class, as two of several validators have them.
+    pub fn register_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
+        if !self.has_registers()? {
+            return Ok(RegisterRules::default());
+        }
+        self.agreed("the rules of the class", |node| {
+            let found = node.listed_class(name, Some(version))?;
+            found
+                .register_rules()
+                .map_err(|_| Error::invalid(node.url(), Fault::OtherName(found.id)))
+        })
+    }
+
+    fn rules_to_keep(&self, class: &ClassDefinition) -> Result<RegisterRules> {
+        match class.version > 1 && self.has_registers()? {
+            true => self.register_rules(&class.name, self.current_class(&class.name)?.version),
+            false => Ok(RegisterRules::default()),
+        }
+    }
+
+    /// Signs with all keys, and waits for the commit.
+    pub(crate) fn sign_and_send(
+        &self,
+        mut prepared: Prepared,
+        keys: &[&SigningKey],
+    ) -> Result<Sent> {
+        prepared.try_sign(keys)?;
+        self.send(&prepared.signed().ok_or(PaymentError::SignatureMissing)?, Wait::Committed)
+    }
+
+    /// The same as [`Client::prepare_class`] with these rules of a register.
+    pub fn prepare_register(
+        &self,
+        class: &ClassDefinition,
+        rules: &RegisterRules,
+        signers: &[PublicKey],
+    ) -> Result<Prepared> {
+        let (data, mut signers) = (class.to_json_with(rules), signers.to_vec());
         Class::parse(data.as_bytes()).map_err(Error::refused)?;
-        if let Err(error) = class.check_fields(None) {
-            class.check_fields(Some(&self.current_class(&class.name).map_err(|_| error)?))?;
+        if let Err(error) = class.check_fields(None, rules) {
+            class
+                .check_fields(Some(&self.current_class(&class.name).map_err(|_| error)?), rules)?;
+        }
+        if Class::parse_by(data.as_bytes(), Protocol::V3).is_err() {
+            self.chain_for_registers()?;
         }
         make_set(&mut signers);
         if signers.is_empty() {
@@ -255,8 +317,11 @@ impl Client {
     fn listed_class(&self, name: &str, version: Option<u32>) -> Result<ClassVersion> {
         self.chain_for_terms()?;
         let read = || version.map_or_else(|| self.class(name), |it| self.class_version(name, it));
-        self.current_if_absent(read)?
-            .ok_or_else(|| TermsError::UnknownClass(name.to_owned()).into())
+        let found = self
+            .current_if_absent(read)?
+            .ok_or_else(|| TermsError::UnknownClass(name.to_owned()))?;
+        self.remember_rules(&found);
+        Ok(found)
     }
 
     /// A class, and its declaration or the error that it is pruned or cannot be read now.
@@ -300,20 +365,6 @@ pub(crate) fn make_set<T: Ord>(list: &mut Vec<T>) {
     list.dedup();
 }
 
-fn drop_remarks(schema: &mut Value<'_>) {
-    let Value::Object(keywords) = schema else { return };
-    keywords.retain(|(keyword, _)| !["$schema", "$id", "$comment"].contains(&&**keyword));
-    for (keyword, value) in keywords {
-        match (&**keyword, value) {
-            ("properties", Value::Object(all)) => {
-                all.iter_mut().for_each(|it| drop_remarks(&mut it.1))
-            }
-            ("items" | "additionalProperties", inner) => drop_remarks(inner),
-            _ => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use cairn_testing::stub::Stub;
@@ -333,20 +384,6 @@ mod tests {
             });
             let found = client_of(&stubs.each_ref()).confirm_class("a", TransactionId([1; 32]));
             assert_eq!(found.is_ok(), is_confirmed, "{ids:?}");
-        }
-    }
-
-    #[test]
-    fn a_schema_loses_only_keywords_that_check_nothing() {
-        #[rustfmt::skip]
-        let table = [
-            ("\u{feff}{\"$schema\": \"s\", \"minimum\": 0.10}",     r#"{"minimum":0.10}"#),
-            (r#"{"properties":{"a":{"items":{"$comment":"c"}}}}"#,  r#"{"properties":{"a":{"items":{}}}}"#),
-            (r#"{"$id":"i","properties":{"$id":true}}"#,            r#"{"properties":{"$id":true}}"#),
-            (r#"{"$ref":"r","pattern":"p"}"#,                       r#"{"$ref":"r","pattern":"p"}"#),
-        ];
-        for (text, wanted) in table {
-            assert_eq!(schema(text).unwrap().get(), wanted);
         }
     }
 }

@@ -6,6 +6,7 @@ use cairn_base::clock;
 use cairn_ledger::{
     class::Class,
     idempotency::IdempotencyKey,
+    register::{RegisterTerms, Unchanged},
     terms::{File, Subject, Terms},
     transaction::build,
 };
@@ -32,6 +33,8 @@ pub struct Create {
     pub(crate) class: Option<String>,
     /// Without the class, whose version is read at each call.
     pub(crate) terms: Terms,
+    /// The records that the transaction of a new record has read.
+    pub(crate) unchanged: Vec<Unchanged>,
     pub(crate) idempotency_key: Option<String>,
     pub(crate) is_deterministic: bool,
     wait: Wait,
@@ -48,6 +51,7 @@ impl Create {
             shares: Vec::new(),
             class: None,
             terms: Terms::default(),
+            unchanged: Vec::new(),
             idempotency_key: None,
             is_deterministic: false,
             wait: Wait::Committed,
@@ -153,6 +157,14 @@ impl Client {
     pub fn create(&self, asset: &Create, issuer: &SigningKey) -> Result<Sent> {
         let creation = Creation::of(self, asset, issuer)?;
         if let Some(earlier) = creation.earlier(self)? {
+            let is_record = earlier
+                .transaction
+                .register_terms()
+                .is_some_and(|it| it.revision_number().is_some());
+            if is_record && !asset.has_idempotency_key() && self.standing(&earlier.sent.id)?.deleted
+            {
+                return self.create_again(asset, issuer, earlier.sent.id);
+            }
             return Ok(earlier.sent);
         }
         if creation.protection.salting == Salting::Unknown && !asset.is_deterministic {
@@ -168,6 +180,25 @@ impl Client {
         // Another call with the same key may be faster.
         self.send(&creation.sign(issuer)?, asset.wait)
             .or_else(|error| creation.earlier(self).ok().flatten().map(|it| it.sent).ok_or(error))
+    }
+
+    /// Creates a deterministic record whose earlier runs were deleted.
+    fn create_again(
+        &self,
+        record: &Create,
+        issuer: &SigningKey,
+        mut deleted: TransactionId,
+    ) -> Result<Sent> {
+        loop {
+            let sent = self.create(
+                &record.clone().idempotency_key(format!("the record after {deleted}")),
+                issuer,
+            )?;
+            if !sent.resubmitted || !sent.is_committed || !self.standing(&sent.id)?.deleted {
+                return Ok(sent);
+            }
+            deleted = sent.id;
+        }
     }
 
     /// Signs a new asset and does not send it. Terms, seals and an idempotency key need a validator. If none answers,
@@ -274,7 +305,15 @@ impl<'a> Creation<'a> {
         }
         let class = client.class_of(asset)?;
         let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
-        let metadata = client.with_terms(&self.metadata, &terms)?;
+        let mut metadata = client.with_terms(&self.metadata, &terms)?;
+        if let Some(class) = class.as_ref().filter(|_| terms.issue.is_none()) {
+            let (rules, mut own) = (client.listed_rules(class)?, RegisterTerms::default());
+            (own.register, own.unchanged) = (rules.repeated(), asset.unchanged.clone());
+            if rules.records {
+                own.claims = client.claims((&class.reference(), &rules), None, &asset.data)?;
+            }
+            metadata = own.add_to(&metadata).map_err(PaymentError::Build)?;
+        }
         let protection = match terms.issue {
             Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
             None => client.protection_of(

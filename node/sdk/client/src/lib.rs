@@ -2,6 +2,7 @@
 
 mod accounts;
 mod attest;
+mod authority;
 pub mod ballot;
 mod batches;
 mod blank;
@@ -32,11 +33,13 @@ mod pages;
 mod pruned;
 mod reads;
 mod receipts;
+mod records;
 mod sealing;
 mod search;
 mod second_opinions;
 mod sending;
 mod shards;
+mod standing;
 mod stream;
 mod terms;
 mod transfer;
@@ -45,6 +48,7 @@ mod unspent;
 pub use cairn_api_types::{self as api, ErrorCode, Event, EventId, Page};
 pub use cairn_ledger::{
     self as ledger,
+    class::{Authority, Comparison, Decimals, Power, RegisterRules},
     condition::Condition,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     signature::SigningKey,
@@ -55,6 +59,7 @@ pub use cairn_seal::{self as seal, ReaderKeys};
 pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, digest, read};
 
 pub use self::{
+    authority::{AuthorityAct, FreezeTarget},
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     builder::Builder,
     certified::CertifiedRead,
@@ -77,6 +82,7 @@ pub use self::{
     notice::Notice,
     pages::{Pages, Query},
     receipts::Receipt,
+    records::{RecordTransaction, Update},
     sealing::{Protection, PublishedKey, Repeatable, Seals},
     search::{Searched, TextMatch, TextMatches},
     sending::{Sent, Signed, Wait},

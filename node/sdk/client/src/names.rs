@@ -5,9 +5,7 @@ use std::{fmt, str::FromStr};
 use cairn_api_types::AssetHome;
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
-    class::{Class, is_name, unique_form},
-    json::Value,
-    registry::unique_key,
+    class::{Class, UniqueField, is_name},
     terms::{ClassReference, Terms},
 };
 
@@ -219,7 +217,8 @@ impl Client {
     fn with_value(&self, class: &Class, text: &str) -> Result<Vec<TransactionId>> {
         let mut found = Vec::new();
         for field in &class.unique {
-            let selected = text.strip_prefix(field.as_str()).and_then(|it| it.strip_prefix('='));
+            let named = |name: &str| text.strip_prefix(name)?.strip_prefix('=');
+            let selected = named(field).or_else(|| named(field.strip_suffix('?')?));
             for value in selected.into_iter().chain([text]) {
                 if let Some(id) = self.unique_asset(&class.name, field, value)? {
                     found.push(self.confirm_name(id, class, Some((field, value)))?);
@@ -248,9 +247,19 @@ impl Client {
             None => true,
             // The hash of the value outlasts an erasure.
             Some((field, value)) => {
-                let form = unique_form(&Value::String(value.into())).unwrap_or_default();
-                let key = unique_key(&class.name, field, &form);
-                creation.entries().iter().any(|(own, _)| *own == key)
+                let rules = creation
+                    .register_terms()
+                    .and_then(|it| it.register.clone())
+                    .unwrap_or_default();
+                let field = UniqueField::new(field, rules.compare);
+                let key = field.key(&class.name, &field.form_of_text(value).unwrap_or_default());
+                let last = if rules.records { self.standing(&id)?.revision_id } else { None };
+                match last.filter(|it| *it != id).map(|it| self.transaction(&it)).transpose()? {
+                    Some(revision) => {
+                        revision.asset() == id && revision.unique_keys().contains(&key)
+                    }
+                    None => creation.unique_keys().contains(&key),
+                }
             }
         };
         match has_value && origin.class.is_some_and(|it| it.name == class.name) {

@@ -11,9 +11,10 @@ use std::{
 
 use cairn_base::clock;
 use cairn_ledger::{
-    class::Class,
+    class::{Class, UniqueField},
     ids::{ChainId, Hash},
     json::Value,
+    register::DOCUMENT,
     terms::Terms,
 };
 use cairn_seal::{
@@ -165,6 +166,17 @@ impl Protection {
         self.fields.iter().filter_map(of_field).sum()
     }
 
+    /// The same for a revision, which has the data of its record in the metadata, and always needs salt.
+    pub(crate) fn of_revision(self) -> Self {
+        let moved = |path: String| {
+            path.strip_prefix("data.")
+                .map_or(path.clone(), |rest| format!("metadata.{DOCUMENT}.{rest}"))
+        };
+        let fields =
+            self.fields.into_iter().map(|(path, readers)| (moved(path), readers)).collect();
+        Self { salting: Salting::On, fields, ..self }
+    }
+
     /// Salt without a request, for a chain that is known to take it.
     pub(crate) fn salt_only() -> Self {
         Self { salting: Salting::On, ..Self::default() }
@@ -256,8 +268,13 @@ impl Client {
     }
 
     fn add_demands(&self, class: &Class, contents: &[Vec<u8>], to: &mut Audiences) -> Result<()> {
-        if let Some(field) = class.unique.iter().find(|it| to.contains_key(&format!("data.{it}"))) {
-            return Err(SealingError::Unique(field.clone()).into());
+        if !to.is_empty() && !class.unique.is_empty() {
+            let compare = self.listed_rules(class)?.compare;
+            let mut paths =
+                class.unique.iter().flat_map(|it| UniqueField::new(it, compare).paths());
+            if let Some(path) = paths.find(|it| is_covered(&format!("data.{it}"), to)) {
+                return Err(SealingError::Unique(path.to_owned()).into());
+            }
         }
         let mut demands = Vec::from_iter(&class.sealed);
         demands.retain(|demand| {

@@ -131,16 +131,16 @@ impl Client {
         self.shard_name().unwrap_or_default().to_owned()
     }
 
-    fn index(&self) -> usize {
+    pub(crate) fn index(&self) -> usize {
         self.1.as_ref().map_or(0, |it| it.index)
     }
 
-    fn answered<T>(&self, value: T) -> OnShard<T> {
+    pub(crate) fn answered<T>(&self, value: T) -> OnShard<T> {
         OnShard { shard: self.label(), height: self.seen_height(), value }
     }
 
     /// Adds the name of this shard to the error that it is down.
-    fn needed(&self, cause: Error) -> Error {
+    pub(crate) fn needed(&self, cause: Error) -> Error {
         match cause {
             Error::Transient(_) => ShardError::Unavailable(self.label(), cause).into(),
             other => other,

@@ -84,7 +84,7 @@ pub(crate) fn check_future(until: u64) -> Result<()> {
 }
 
 /// The canonical text of metadata without the terms in which a repeated call can differ: deadlines, the
-/// version of the class, the salt, the tally, and the chain and group that come with a deadline. `is_erased` also leaves out what an
+/// version of the class, the salt, the tally, the claims, and the chain and group that come with a deadline. `is_erased` also leaves out what an
 /// erasure removes.
 pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
     fn strip(terms: &mut Value<'_>, names: &[&str]) {
@@ -101,7 +101,10 @@ pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
     if let Value::Object(members) = &mut metadata {
         members.retain(|(name, _)| !is_erased || name == "$cairn");
         for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {
-            strip(terms, &["until", "version", "chain", "group", "salt", "tally"]);
+            strip(
+                terms,
+                &["until", "version", "chain", "group", "salt", "tally", "claims", "unchanged"],
+            );
             // It follows from the asset. A node that prunes names it only while the payer has shares.
             strip(terms, &["home_asset"]);
             strip(terms, if is_erased { &["files", "request"] } else { &[] });

@@ -79,7 +79,11 @@ impl Client {
         Ok(sum(&outputs))
     }
 
-    fn spendable_outputs(&self, keys: &[PublicKey], asset: &TransactionId) -> Result<Vec<Unspent>> {
+    pub(crate) fn spendable_outputs(
+        &self,
+        keys: &[PublicKey],
+        asset: &TransactionId,
+    ) -> Result<Vec<Unspent>> {
         let mut outputs = BTreeMap::new();
         for page in keys.iter().flat_map(|key| self.unspent_pages(key, Some(asset), Height(0))) {
             let free = page?

@@ -9,7 +9,7 @@ use std::{
 
 use cairn_api_types::ClassVersion;
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::class::Class;
+use cairn_ledger::class::{Class, RegisterRules};
 
 use crate::{Client, Error, Fault, Result, TermsError, TransactionId};
 
@@ -26,6 +26,8 @@ pub(crate) struct ConfirmedClasses {
     versions: BTreeMap<(String, u32), Class>,
     /// By name: the current version, and the time since its confirmation.
     current: BTreeMap<String, (u32, Stopwatch)>,
+    /// By name: the version that a validator has listed last, with its rules. Nothing has confirmed them.
+    rules: BTreeMap<String, (u32, RegisterRules)>,
 }
 
 impl Client {
@@ -89,6 +91,27 @@ impl Client {
             *known = ConfirmedClasses::default();
         }
         known.versions.insert((class.name.clone(), class.version), class.clone());
+    }
+
+    pub(super) fn remember_rules(&self, found: &ClassVersion) {
+        let (rules, mut known) =
+            (found.register_rules().unwrap_or_default(), self.confirmed_classes());
+        if known.rules.len() >= REMEMBERED_MAX {
+            known.rules.clear();
+        }
+        known.rules.insert(found.name.clone(), (found.version, rules));
+    }
+
+    /// The rules of a version by the word of one validator. That will do for terms, because the ledger refuses false ones.
+    pub fn listed_rules(&self, class: &Class) -> Result<RegisterRules> {
+        let known = self.confirmed_classes().rules.get(&class.name).cloned();
+        match known.filter(|(version, _)| *version == class.version) {
+            Some((_, rules)) => Ok(rules),
+            None => Ok(self
+                .listed_class(&class.name, Some(class.version))?
+                .register_rules()
+                .unwrap_or_default()),
+        }
     }
 
     fn agreed_version(&self, name: &str, version: u32) -> Result<Class> {

@@ -1,12 +1,16 @@
 //! Checks the sealed and unique fields of a class against its schemas. A path that matches nothing would leave values
 //! in clear, and a mistyped unique field would spoil the class for ever.
 
+use cairn_api_types::outline::outline;
 use serde_json::{Value, value::RawValue};
 
 use super::{ClassDefinition, SealedDefinition};
 use crate::{
     PublicKey, Result, TermsError,
-    ledger::{class::Class, limits::SEALED_FIELDS_MAX},
+    ledger::{
+        class::{Class, RegisterRules, UniqueField},
+        limits::SEALED_FIELDS_MAX,
+    },
 };
 
 /// What the schemas say about a path.
@@ -60,7 +64,11 @@ impl ClassDefinition {
     }
 
     /// Checks the fields that the `current` version lacks, so that a class with a mistake can still change.
-    pub(super) fn check_fields(&self, current: Option<&Class>) -> Result<()> {
+    pub(super) fn check_fields(
+        &self,
+        current: Option<&Class>,
+        rules: &RegisterRules,
+    ) -> Result<()> {
         let member = |path: &str| path.split_once('.').map(|it| it.1.to_owned());
         for SealedDefinition { field, .. } in &self.sealed {
             if current.is_none_or(|class| class.sealed.iter().all(|it| it.field != *field)) {
@@ -72,10 +80,17 @@ impl ClassDefinition {
                 self.check_sealed(field, &twins.collect::<Vec<_>>())?;
             }
         }
-        self.unique
-            .iter()
-            .filter(|_| current.is_none())
-            .try_for_each(|field| self.check_unique(field))
+        for path in [&rules.expires_field, &rules.conserved_field].into_iter().flatten() {
+            if !matches!(self.look_up(&format!("data.{path}")), Lookup::Listed(_) | Lookup::Open) {
+                return invalid(
+                    path,
+                    "the schema has no such property. Correct it, or add it to the schema",
+                );
+            }
+        }
+        let mut paths =
+            self.unique.iter().flat_map(|it| UniqueField::new(it, rules.compare).paths());
+        paths.try_for_each(|path| if current.is_none() { self.check_unique(path) } else { Ok(()) })
     }
 
     fn check_sealed(&self, name: &str, paths: &[String]) -> Result<()> {
@@ -123,8 +138,8 @@ impl ClassDefinition {
         let mut names = path.split('.');
         let mut outer = names.next().unwrap_or_default();
         let text = if outer == "data" { &self.data_schema } else { &self.metadata_schema };
-        let mut schema: Value =
-            serde_json::from_str(text.as_deref().map_or("null", RawValue::get)).unwrap_or_default();
+        let text = text.as_deref().map_or("null", RawValue::get);
+        let mut schema = outline(&serde_json::from_str(text).unwrap_or_default());
         for name in names {
             let is_required =
                 schema["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));

@@ -1,7 +1,7 @@
 //! Why a class, a name, an escrow, a statement or a group cannot be used.
 
 use cairn_ledger::{
-    ids::ChainId, limits::GROUP_MEMBERS_MAX, protocol::Protocol,
+    class::Power, ids::ChainId, limits::GROUP_MEMBERS_MAX, protocol::Protocol,
     transaction::prepared::PreparedError,
 };
 
@@ -18,6 +18,31 @@ pub enum TermsError {
     /// The chain has this protocol, in which members cannot close a class, and freeze a link only by a vote for a version.
     #[error("this needs protocol 4, and this chain has protocol {0}; nothing was sent")]
     NoMotions(Protocol),
+    /// The chain has this protocol, which lacks the rules of registers and the keywords of most schemas.
+    #[error(
+        "this needs protocol 4, and this chain has protocol {0}: its members can upgrade it; nothing was sent"
+    )]
+    NoRegisters(Protocol),
+    /// The asset is no record.
+    #[error("asset {0} is no record: its class was not created with `records`")]
+    NoRecord(TransactionId),
+    /// The record was deleted.
+    #[error("record {0} is deleted")]
+    Deleted(TransactionId),
+    /// None of the keys can spend the share of this asset.
+    #[error("these keys do not own {0}, or it is in escrow")]
+    NotOwner(TransactionId),
+    /// A transaction over records has met a conflict so many times. None of its attempts is committed.
+    #[error("other updates came first in each of {0} attempts; nothing was changed")]
+    RecordsContended(usize),
+    /// No authority has this power over this asset.
+    #[error(
+        "no authority may {0} asset {1}: its class lacked that power when the asset was created, or has dropped it"
+    )]
+    NoPower(Power, TransactionId),
+    /// The authority cannot take shares as it was asked to, for this reason.
+    #[error("{0}; nothing was sent")]
+    NotTakeable(String),
     /// The chain has no class of this name, or not that version of it.
     #[error("there is no class `{0}`")]
     UnknownClass(String),

@@ -1,0 +1,265 @@
+//! Reads and updates records. [`Client::create`] makes them, like any asset of a class.
+
+mod transaction;
+
+use std::fmt::Display;
+
+use cairn_api_types::{
+    Count,
+    registers::{Claims, Record, WantedValues},
+};
+use cairn_base::clock;
+use cairn_ledger::{
+    class::UniqueField,
+    json::Value,
+    refusal::RegisterRule,
+    register::{DOCUMENT, RegisterTerms, Revision, Unchanged},
+    terms::{ClassReference, Terms, add_salt},
+    transaction::build,
+};
+use serde_json::value::RawValue;
+
+pub use self::transaction::RecordTransaction;
+use crate::{
+    Client, Condition, Error, Height, Pages, PaymentError, Prepared, PublicKey, Query,
+    RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId, Unspent,
+    authority::is_overtaken,
+    http::BodyKind,
+    moves::public_keys,
+    sending::{checked_metadata, has_members},
+    terms::{text_of, value_of},
+    transfer::output_of,
+};
+
+/// The next revision of a record, for [`Client::update_record`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Update {
+    record: TransactionId,
+    replaces: u32,
+    /// `None` in a deletion.
+    data: Option<String>,
+    metadata: String,
+    seals: Seals,
+    unchanged: Vec<Unchanged>,
+}
+
+impl Update {
+    /// Replaces the revision with this number by the whole new data: a JSON object, as a `serde_json::Value` or as text.
+    pub fn new(record: TransactionId, revision: u32, data: impl Display) -> Self {
+        Self { data: Some(data.to_string()), ..Self::deletion(record, revision) }
+    }
+
+    /// Deletes a record whose last revision has this number. Its history stays, and its unique values are free again.
+    pub fn deletion(record: TransactionId, revision: u32) -> Self {
+        let (metadata, seals) = ("null".to_owned(), Seals::default());
+        Self { record, replaces: revision, data: None, metadata, seals, unchanged: Vec::new() }
+    }
+
+    /// The metadata of the transaction: a JSON object without the member `document`.
+    pub fn metadata(self, metadata: impl Display) -> Self {
+        Self { metadata: metadata.to_string(), ..self }
+    }
+
+    /// Seals fields of the data or the metadata: see [`Seals::field`].
+    pub fn seals(self, seals: Seals) -> Self {
+        Self { seals: self.seals.and(seals), ..self }
+    }
+}
+
+impl Client {
+    /// The last revision of a record. That of a deleted record has no data.
+    ///
+    /// # Errors
+    /// [`TermsError::NoRecord`] for another asset, and [`Error::NotFound`].
+    pub fn record(&self, id: &TransactionId) -> Result<Record> {
+        self.read_record(id, Query::new())
+    }
+
+    /// One revision of a record.
+    pub fn record_revision(&self, id: &TransactionId, revision: u32) -> Result<Record> {
+        self.read_record(id, Query::new().parameter("revision", revision))
+    }
+
+    /// The revisions of a record, oldest first. The query can name a period.
+    pub fn record_history(&self, id: &TransactionId, query: Query) -> Pages<Record> {
+        self.pages(&format!("/api/v2/records/{id}/revisions"), query)
+    }
+
+    /// The last revisions of the records that match a query and are not deleted.
+    pub fn records(&self, query: Query) -> Pages<Record> {
+        self.pages("/api/v2/records", query)
+    }
+
+    /// The number of those.
+    pub fn count_records(&self, query: Query) -> Result<Count> {
+        self.read_object("/api/v2/records/count", query)
+    }
+
+    /// The revisions of all records that match a query, oldest first.
+    pub fn revisions(&self, query: Query) -> Pages<Record> {
+        self.pages("/api/v2/revisions", query)
+    }
+
+    fn read_record(&self, id: &TransactionId, query: Query) -> Result<Record> {
+        let read = || self.read(&format!("/api/v2/records/{id}"), query.clone(), Height(0));
+        if let Some(answer) =
+            self.current_if_absent(|| Ok(Some(read()?).filter(|it| it.status != 404)))?
+        {
+            return answer.json();
+        }
+        self.chain_for_registers()?;
+        match self.standing(id)?.rules.records {
+            true => read()?.success()?.json(),
+            false => Err(TermsError::NoRecord(*id).into()),
+        }
+    }
+
+    /// Signs and sends the next revision of a record, with the keys of its owner. Each call makes a new transaction, so of
+    /// two equal updates one fails.
+    ///
+    /// # Errors
+    /// The code `REVISION_CONFLICT` if the revision that it replaces is not the last one.
+    pub fn update_record(&self, update: &Update, keys: &[&SigningKey]) -> Result<Sent> {
+        for _ in 1..transaction::ATTEMPTS_MAX {
+            // The rival that is pending may be refused, or may only change the owner.
+            match self.sign_and_send(self.prepare_update(update, &public_keys(keys)?)?, keys) {
+                Err(error)
+                    if is_overtaken(&error)
+                        && error.code() != Some(&crate::ErrorCode::RevisionConflict) =>
+                {
+                    std::thread::sleep(crate::moves::PAUSE);
+                }
+                outcome => return outcome,
+            }
+        }
+        Err(TermsError::RecordsContended(transaction::ATTEMPTS_MAX).into())
+    }
+
+    /// The same without signatures, for [`Client::bind`] or [`Prepared::sign`].
+    pub fn prepare_update(&self, update: &Update, owners: &[PublicKey]) -> Result<Prepared> {
+        let Update { record, replaces, data, seals, unchanged, .. } = update;
+        let chain = Some(self.chain_for_registers()?);
+        self.current_height()?;
+        let owned = self.owned_share(record, owners)?;
+        let standing = self.standing(record)?;
+        let class = standing
+            .class
+            .filter(|_| standing.rules.records)
+            .ok_or(TermsError::NoRecord(*record))?;
+        if standing.revision != *replaces {
+            let why = format_args!(
+                "is {replaces}, and the last revision of the record is {}: read it again",
+                standing.revision
+            );
+            return Err(Error::refused(RegisterRule::RevisionConflict.at("revision", why)));
+        }
+        let owned = owned.ok_or(if standing.deleted {
+            TermsError::Deleted(*record)
+        } else {
+            TermsError::NotOwner(*record)
+        })?;
+
+        let given = checked_metadata(&update.metadata)?;
+        let rules = self.confirmed_class_of_asset(record)?;
+        let protection =
+            self.protection_of((data.as_deref(), given), rules.as_ref(), seals)?.of_revision();
+        let mut own = RegisterTerms::default();
+        if let Some(data) = data {
+            own.claims = self.claims((&class, &standing.rules), Some(*record), data)?;
+        }
+        own.revision = Some(Revision { number: replaces + 1, class });
+        (own.register, own.unchanged) = (standing.rules.repeated(), unchanged.clone());
+        let terms = Terms { chain, retire: data.is_none().then_some(0), ..Terms::default() };
+        let metadata =
+            own.add_to(&self.with_terms(&with_document(given, data.as_deref())?, &terms)?);
+        let output = [Share { amount: 1, condition: owned.spend.condition.clone() }];
+        let metadata = metadata.and_then(|it| add_salt(&it, clock::random()));
+        let draft = metadata.and_then(|it| build::prepare(*record, &it, &[owned.spend], &output));
+        protection.apply(draft.map_err(PaymentError::Build)?, None)
+    }
+
+    /// The output of a record. The next revision goes to its condition, so one with other keys is read from its transaction.
+    fn owned_share(&self, record: &TransactionId, owners: &[PublicKey]) -> Result<Option<Unspent>> {
+        let Some(listed) = self.spendable_outputs(owners, record)?.pop() else { return Ok(None) };
+        if matches!((owners, &listed.spend.condition), ([_], Condition::Ed25519(_))) {
+            return Ok(Some(listed));
+        }
+        let at = listed.spend.output;
+        output_of(&self.transaction(&at.transaction)?, at.index, *record).map(Some)
+    }
+
+    /// The term `claims` for this data. Only its unique fields are sent, because others may have to be sealed.
+    pub(crate) fn claims(
+        &self,
+        (class, rules): (&ClassReference, &RegisterRules),
+        record: Option<TransactionId>,
+        data: &str,
+    ) -> Result<Vec<u32>> {
+        if class.unique.is_empty() {
+            return Ok(Vec::new());
+        }
+        let fields =
+            Vec::from_iter(class.unique.iter().map(|it| UniqueField::new(it, rules.compare)));
+        let mut values = value_of("data", data)?;
+        fields.iter().try_for_each(|it| it.form(&values).map(drop)).map_err(Error::refused)?;
+        keep_only(&mut values, &Vec::from_iter(fields.iter().flat_map(|it| it.paths())));
+        let data = RawValue::from_string(text_of(&values)).expect("the text was written as JSON");
+        let body = serde_json::to_vec(&WantedValues { class: class.name.clone(), record, data })
+            .expect("all names are texts");
+        let path = format!("/api/v2/claims?min_height={}", self.current_height()?);
+        Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
+    }
+}
+
+/// Removes all of a value but what lies at these paths.
+fn keep_only(value: &mut Value<'_>, paths: &[&str]) {
+    let Value::Object(members) = value else {
+        *value = Value::Null;
+        return;
+    };
+    members.retain_mut(|(name, member)| {
+        let inner = Vec::from_iter(
+            paths.iter().filter_map(|it| it.strip_prefix(&**name)?.strip_prefix('.')),
+        );
+        if !inner.is_empty() && !paths.contains(&&**name) {
+            keep_only(member, &inner);
+        }
+        paths.contains(&&**name) || !inner.is_empty()
+    });
+}
+
+fn with_document(metadata: &str, data: Option<&str>) -> Result<String> {
+    let mut members = value_of("metadata", metadata)?.as_object().unwrap_or_default().to_vec();
+    if members.iter().any(|(name, _)| name == DOCUMENT) {
+        return Err(TermsError::ClassField(
+            DOCUMENT.to_owned(),
+            "the metadata of a revision keeps this name for the data".to_owned(),
+        )
+        .into());
+    }
+    let Some(data) = data else { return Ok(metadata.to_owned()) };
+    let document = if has_members("data", data)? {
+        value_of("data", data)?
+    } else {
+        Value::Object(Vec::new())
+    };
+    members.push((DOCUMENT.into(), document));
+    Ok(text_of(&Value::Object(members)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_unique_values_are_sent_for_their_claims() {
+        let mut data = value_of(
+            "data",
+            r#"{"bike":{"price":9,"serial":"S"},"part":"secret","vin":7,"vinyl":1}"#,
+        )
+        .unwrap();
+        keep_only(&mut data, &["bike.serial", "part.id", "vin"]);
+        assert_eq!(text_of(&data), r#"{"bike":{"serial":"S"},"part":null,"vin":7}"#);
+    }
+}

@@ -1,0 +1,109 @@
+//! What the rules of a register say about an asset, and the handovers between its custodians.
+
+use cairn_api_types::registers::Standing;
+use cairn_base::clock;
+use cairn_ledger::{
+    ids::ChainId,
+    register::{Handover, RegisterTerms},
+    terms::{Terms, add_salt},
+    transaction::build,
+};
+
+use crate::{
+    Client, Condition, Decimals, Height, PaymentError, Prepared, PublicKey, Query, Result, Sent,
+    Share, SigningKey, Subject, TermsError, TransactionId, classes::make_set, moves::public_keys,
+    sending::has_members,
+};
+
+impl Client {
+    /// Whether the chain has protocol 4, and so the rules of registers.
+    pub fn has_registers(&self) -> Result<bool> {
+        Ok(self.status_with_protocol()?.rules().has_registers())
+    }
+
+    pub(crate) fn chain_for_registers(&self) -> Result<ChainId> {
+        if !self.has_registers()? {
+            self.current_height()?;
+            let rules = self.status()?.rules();
+            rules.has_registers().then_some(()).ok_or(TermsError::NoRegisters(rules))?;
+        }
+        self.chain_for_terms()
+    }
+
+    /// Whether an asset is frozen or expired, and which powers an authority has over it. Look at that before you accept
+    /// it. Before protocol 4 nothing stops an asset, and the result is the default.
+    ///
+    /// # Errors
+    /// [`crate::Error::NotFound`] says what has this id, if no asset does.
+    pub fn standing(&self, asset: &TransactionId) -> Result<Standing> {
+        if !self.has_registers()? {
+            return Ok(Standing::default());
+        }
+        let path = format!("/api/v2/assets/{asset}/standing");
+        let found = self.current_if_absent(|| self.read_found(&path, Height(0)))?;
+        found.ok_or_else(|| self.missing_asset(asset))?.json()
+    }
+
+    /// The decimal places of an asset's amounts. A false scale would multiply a payment, so two of several validators
+    /// must have any but 0.
+    pub fn decimals(&self, asset: &TransactionId) -> Result<Decimals> {
+        match self.standing(asset)?.rules.decimals {
+            listed if listed.is_zero() || self.is_certified() => Ok(listed),
+            _ => self.agreed("the decimal places of the asset", |it| {
+                Ok(it.standing(asset)?.rules.decimals)
+            }),
+        }
+    }
+
+    /// Names the next custodian of an asset, with the keys of its owners or the key of its present custodian. `data` is
+    /// the JSON of the statement, or `null`. Returns `None` if that key is the custodian already.
+    pub fn hand_over(
+        &self,
+        asset: &TransactionId,
+        custodian: PublicKey,
+        data: &str,
+        keys: &[&SigningKey],
+    ) -> Result<Option<Sent>> {
+        self.chain_for_registers()?;
+        self.current_height()?;
+        has_members("data", data)?;
+        let (standing, signers) = (self.standing(asset)?, public_keys(keys)?);
+        let is_custodian = |node: &Self| Ok(node.standing(asset)?.custodian == Some(custodian));
+        if standing.custodian == Some(custodian) && self.agreed("the custodian", is_custodian)? {
+            return Ok(None);
+        }
+        let mut owned_in = None;
+        if standing.custodian.is_none_or(|it| !signers.contains(&it)) {
+            let query = Query::new().owner(&signers[0]).asset(asset).spent(false);
+            owned_in =
+                self.outputs(query).items().next().transpose()?.map(|it| it.output.transaction_id);
+        }
+        let mut terms = RegisterTerms::default();
+        terms.custody = Some(Handover { number: standing.handovers + 1, custodian, owned_in });
+        self.sign_and_send(
+            self.numbered_statement(Subject::Asset(*asset), &terms, data, &signers)?,
+            keys,
+        )
+        .map(Some)
+    }
+
+    /// A freeze or a handover, which all of `signers` sign. It has salt, so that its data can be erased.
+    pub(crate) fn numbered_statement(
+        &self,
+        about: Subject,
+        own: &RegisterTerms,
+        data: &str,
+        signers: &[PublicKey],
+    ) -> Result<Prepared> {
+        let mut signers = signers.to_vec();
+        make_set(&mut signers);
+        signers.first().ok_or(PaymentError::NoKey)?;
+        let metadata =
+            self.with_terms("null", &Terms { about: Some(about), ..Terms::default() })?;
+        let output = [Share { amount: 1, condition: Condition::all_of(&signers) }];
+        let metadata = own.add_to(&metadata).and_then(|it| add_salt(&it, clock::random()));
+        Ok(metadata
+            .and_then(|it| build::prepare_create(data, &it, &output, &signers))
+            .map_err(PaymentError::Build)?)
+    }
+}
