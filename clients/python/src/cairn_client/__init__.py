@@ -23,7 +23,7 @@ from .errors import (
     Transient,
     VerifyError,
 )
-from .exchange import Swap
+from .exchange import Review, Swap
 from .group import Group
 from .keys import Signer, SigningKey
 from .moves import Move, Moved
@@ -31,6 +31,7 @@ from .payments import Escrow, Transfer
 from .postgres import AsyncOutbox, Entry, Outbox, Presigned
 from .reader_keys import ReaderKeys
 from .receipts import Receipt
+from .record_transactions import AsyncRecordTransaction, RecordTransaction
 from .search import TextMatches
 from .sending import Sent
 from .shards import AsyncShards, Merged, OnShard, Shards
@@ -41,6 +42,7 @@ from .verifier import CertifiedDigest, Digest, Expected, Included, Proven, Prove
 __all__ = [
     "AsyncClient",
     "AsyncOutbox",
+    "AsyncRecordTransaction",
     "AsyncShards",
     "CairnError",
     "CertifiedDigest",
@@ -79,7 +81,9 @@ __all__ = [
     "Pruned",
     "ReaderKeys",
     "Receipt",
+    "RecordTransaction",
     "Rejected",
+    "Review",
     "SealError",
     "SealedField",
     "Sent",

@@ -9,10 +9,10 @@ from typing import Any
 
 from . import reads
 from .canonical import Json
-from .definitions import keywords, types_of
 from .effects import Flow, T
 from .errors import PaymentError, Rejected
 from .fields import fields_of
+from .schemas import keywords, outline, types_of
 from .seal_paths import Seal, paths_of
 from .session import Session
 from .terms import own_metadata
@@ -41,7 +41,7 @@ def with_least_metadata(
         if error.code != "CLASS_SCHEMA":
             raise
     definition = yield from reads.class_of_asset(session, asset)
-    metadata = _blank(keywords(definition.get("metadata_schema")) | {"type": "object"})
+    metadata = _blank(outline(definition.get("metadata_schema")) | {"type": "object"})
     try:
         return (yield from write_sealed(metadata))
     except Rejected as error:

@@ -1,15 +1,18 @@
 """The calls of both clients. Each is documented at the function that it wraps."""
 
 from . import (
+    authority,
     batches,
     certified_reads,
     creation,
+    custody,
     declarations,
     digests,
     erasure,
     events,
     exchange,
     files,
+    freezing,
     links,
     moves,
     names,
@@ -17,9 +20,12 @@ from . import (
     readers,
     reads,
     receipts,
+    record_transactions,
+    records,
     sealing,
     sending,
     splits,
+    standing,
 )
 from .search import search
 from .session import Session
@@ -104,6 +110,30 @@ class Client(Transport):
     escrows = blocking_items(reads.escrows)
     erasures = blocking_items(erasure.erasures)
     stream = blocking_items(events.stream)
+    has_registers = blocking(Session.has_registers)
+    decimals = blocking(standing.decimals)
+    to_shares = blocking(standing.to_shares)
+    to_decimal = blocking(standing.to_decimal)
+    freeze = blocking(freezing.freeze)
+    unfreeze = blocking(freezing.unfreeze)
+    prepare_freeze = blocking(freezing.prepare_freeze)
+    freezes = blocking(freezing.freezes)
+    reassign = blocking(authority.reassign)
+    withdraw = blocking(authority.withdraw)
+    prepare_reassignment = blocking(authority.prepare_reassignment)
+    prepare_withdrawal = blocking(authority.prepare_withdrawal)
+    hand_over = blocking(custody.hand_over)
+    record = blocking(records.record)
+    count_records = blocking(records.count_records)
+    update_record = blocking(records.update_record)
+    delete_record = blocking(records.delete_record)
+    prepare_update = blocking(records.prepare_update)
+    prepare_deletion = blocking(records.prepare_deletion)
+    record_history = blocking_items(records.record_history)
+    revisions = blocking_items(records.revisions)
+    records = blocking_items(records.records)
+    standing = blocking(standing.standing)
+    transact = record_transactions.transact
 
 
 class AsyncClient(AsyncTransport):
@@ -183,3 +213,27 @@ class AsyncClient(AsyncTransport):
     escrows = async_items(reads.escrows)
     erasures = async_items(erasure.erasures)
     stream = async_items(events.stream)
+    has_registers = awaitable(Session.has_registers)
+    decimals = awaitable(standing.decimals)
+    to_shares = awaitable(standing.to_shares)
+    to_decimal = awaitable(standing.to_decimal)
+    freeze = awaitable(freezing.freeze)
+    unfreeze = awaitable(freezing.unfreeze)
+    prepare_freeze = awaitable(freezing.prepare_freeze)
+    freezes = awaitable(freezing.freezes)
+    reassign = awaitable(authority.reassign)
+    withdraw = awaitable(authority.withdraw)
+    prepare_reassignment = awaitable(authority.prepare_reassignment)
+    prepare_withdrawal = awaitable(authority.prepare_withdrawal)
+    hand_over = awaitable(custody.hand_over)
+    record = awaitable(records.record)
+    count_records = awaitable(records.count_records)
+    update_record = awaitable(records.update_record)
+    delete_record = awaitable(records.delete_record)
+    prepare_update = awaitable(records.prepare_update)
+    prepare_deletion = awaitable(records.prepare_deletion)
+    record_history = async_items(records.record_history)
+    revisions = async_items(records.revisions)
+    records = async_items(records.records)
+    standing = awaitable(standing.standing)
+    transact = record_transactions.transact_async

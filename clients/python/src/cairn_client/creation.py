@@ -5,20 +5,23 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
+from urllib.parse import quote
 
 from . import reads
 from .addresses import public_key
 from .canonical import Json, copied_object, is_id
+from .claims import claims_of
 from .conditions import all_of
-from .definitions import check_fields, normalised
+from .definitions import check_fields, later_part, normalised
 from .demands import confirmed_current
 from .effects import Flow, Sleep, call
 from .errors import NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
+from .rules import following, repeated
 from .sending import Sent, send
-from .session import Session
+from .session import Session, with_query
 from .terms import Draft, metadata_of, recipients
 from .transaction import TERMS, Parsed, Prepared, Share
 
@@ -63,12 +66,21 @@ def template(
         raise ValueError("`to` is empty: leave it out to give the asset to its issuer")
     shares = recipients(asset) or [Share(issuer, 1)]
     terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
-    terms["class"] = yield from _class_of(session, asset)
+    class_ = yield from _class_of(session, asset)
+    if class_:
+        terms["class"] = {"name": class_["name"], "version": class_["version"]}
+        if asset.issue is None:
+            terms["class"] |= {"unique": sorted(class_["unique"])} if class_.get("unique") else {}
+            terms["register"] = repeated(class_)
     if asset.about is not None:
         terms["about"] = yield from _subject(session, asset.about)
     metadata = yield from metadata_of(session, asset, issuer, terms)
     prepared = Prepared.create(data, metadata, shares, [issuer])
-    return prepared, (yield from protection_of(session, prepared.body, asset.seal, signer))
+    protection = yield from protection_of(session, prepared.body, asset.seal, signer)
+    if class_.get("records") and class_.get("unique") and asset.issue is None:
+        claims = yield from claims_of(session, class_, None, data, protection.readers)
+        prepared = prepared.with_terms(claims=claims)
+    return prepared, protection
 
 
 def declare_class(session: Session, definition: Json, key: Signer, *more: Signer) -> Flow[Sent]:
@@ -79,9 +91,13 @@ def declare_class(session: Session, definition: Json, key: Signer, *more: Signer
 
 
 def prepare_class(session: Session, definition: Json, signer: str, *more: str) -> Flow[Prepared]:
-    """A declaration. In version 1 the signers are the default administrators and issuers."""
+    """A declaration. In version 1 the signers are the default administrators and issuers.
+
+    A later version keeps each rule of a register that it does not name.
+    """
     signers = sorted({public_key(it) for it in (signer, *more)})
     data: Json = {"version": 1, "reissuable": False} | normalised(definition)
+    data = following(data, (yield from _former(session, data)))
     try:
         check_fields(data, {})
     except ValueError as error:
@@ -91,6 +107,8 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
             raise error from None
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
+    if part := later_part(data):
+        yield from session.chain_for_registers(part)
     return (yield from declaration(session, "class", data, signers))
 
 
@@ -125,7 +143,8 @@ def _subject(session: Session, about: str) -> Flow[Json]:
     return {"asset": about}
 
 
-def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
+def _class_of(session: Session, asset: Create) -> Flow[Json]:
+    """The current definition. It is empty without a class."""
     name = asset.class_
     if asset.issue is not None:
         try:
@@ -135,18 +154,31 @@ def _class_of(session: Session, asset: Create) -> Flow[Json | None]:
         if name is None:
             raise PaymentError(f"{asset.issue} has no class, so its supply is fixed", "SUPPLY_FIXED")
     if name is None:
-        return None
-    current = yield from _newest_class(session, name)
+        return {}
+    current = yield from newest_class(session, name)
     # A further issue is sealed by the version of its asset.
     if asset.issue is None and (asset.data or asset.metadata):
         current = yield from confirmed_current(session, name, current)
-    reference = {"name": name, "version": current["version"]}
-    if current.get("unique") and asset.issue is None:
-        reference["unique"] = sorted(current["unique"])
-    return reference
+    return current | {"name": name}
 
 
-def _newest_class(session: Session, name: str) -> Flow[Json]:
+def _former(session: Session, definition: Json) -> Flow[Json]:
+    """The version before this one. One validator alone could invent an authority, which this one would keep."""
+    if type(version := definition["version"]) is not int or version < 2:
+        return {}
+    path = with_query(f"classes/{quote(definition['name'], '')}", {"version": version - 1})
+
+    def former(at: Session) -> Flow[Json]:
+        return {**(yield from reads.current_if_absent(at, path))["definition"]}
+
+    if (yield from session.has_registers()):
+        # The ledger says why it refuses a version that follows none.
+        with suppress(NotFound):
+            return (yield from session.agreed(former, f"the rules of {definition['name']}"))
+    return {}
+
+
+def newest_class(session: Session, name: str) -> Flow[Json]:
     """A later shard waits until it has the version of the first, unless the first is down."""
     newest = None
     if session.first_shard and session.first_shard is not session:

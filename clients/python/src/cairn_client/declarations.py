@@ -12,6 +12,7 @@ from .effects import Flow
 from .errors import PaymentError, Rejected
 from .keys import Signer
 from .response import answer_of
+from .rules import following, rules_in
 from .sending import Sent
 from .session import Session
 
@@ -31,8 +32,9 @@ def change_class(session: Session, name: str, changes: Json, key: Signer, *more:
     if changes.keys() & {"name", "version"}:
         raise ValueError("the changes of a class have no name and no version")
     current = yield from class_to_change(session, name)
-    wanted = normalised({field: it for field, it in (current | changes).items() if it is not None})
-    if canonical(wanted) == canonical(current):
+    removed = {field: None for field in rules_in(current) if changes.get(field, True) in (None, False)}
+    wanted = normalised({field: it for field, it in (current | changes).items() if it is not None}) | removed
+    if canonical(following(wanted, current)) == canonical(following(current, current)):
         return None
     return (yield from declare_class(session, wanted | {"version": current["version"] + 1}, key, *more))
 

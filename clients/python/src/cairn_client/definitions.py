@@ -1,15 +1,17 @@
-"""Prepares the definition of a class, and checks its sealed and unique fields against its schemas."""
+"""Prepares the definition of a class, and checks the fields that it names against its schemas."""
 
 import re
 from collections.abc import Sequence
 from enum import Enum
-from typing import Any
 
 from .addresses import public_key
-from .canonical import Json, copied_object
+from .canonical import Json, canonical, copied_object
+from .rules import paths_in, rules_in
+from .schemas import keywords, later_keyword, outline, prepare, types_of
 from .times import period_seconds
 
 _SEALED_MAX = 16
+_BYTES_MAX_IN_PROTOCOL_3 = 8 * 1024
 # The marks of another syntax, or a root in another case.
 _MALFORMED = re.compile(r"[\[\]*$/,;]|^data\.(?-i:Asset|ASSET)\.|^\w+\.(meta)?data(\.|$)", re.IGNORECASE)
 
@@ -25,8 +27,8 @@ def normalised(given: Json) -> Json:
     if (period := (given.get("erasure") or {}).get("retention_seconds")) is not None:
         given = given | {"erasure": given["erasure"] | {"retention_seconds": period_seconds(period)}}
     definition = copied_object("a definition", given) or {}
-    _drop_remarks(definition.get("data_schema"))
-    _drop_remarks(definition.get("metadata_schema"))
+    prepare(definition.get("data_schema"))
+    prepare(definition.get("metadata_schema"))
     for part in (definition, *(definition.get("sealed") or ())):
         for name in ("administrators", "issuers", "readers"):
             if part.get(name):
@@ -50,12 +52,19 @@ def check_fields(definition: Json, current: Json) -> None:
         _check_sealed(
             definition, path, [it for it in paths if it.partition(".")[2] == path.partition(".")[2]]
         )
-    for field in () if current else definition.get("unique") or ():
+    for path in filter(None, map(definition.get, ("expires_field", "conserved_field"))):
+        if not isinstance(found := _look_up(definition, f"data.{path}"), dict) and found is not _Absent.OPEN:
+            raise ValueError(
+                f"the schema has no such property as {path}: correct it, or add it to the schema"
+            )
+    unique = () if current else definition.get("unique") or ()
+    for field in (path for it in unique for path in paths_in(it, definition)):
         found = _look_up(definition, f"data.{field}")
         if not isinstance(found, dict):
             if found is not _Absent.OPEN:
+                hint = "; `+`, `?` and dots need `compare`" if re.search("[+?]", field) else ""
                 raise ValueError(
-                    f"the schema has no such property as the unique field {field}, which never changes"
+                    f"the schema has no such property as the unique field {field}, which never changes{hint}"
                 )
         elif not _allows(found, "string", "integer", "number"):
             raise ValueError(
@@ -63,14 +72,14 @@ def check_fields(definition: Json, current: Json) -> None:
             )
 
 
-def keywords(schema: object) -> Json:
-    """A schema can also be `true` or `false`."""
-    return schema if isinstance(schema, dict) else {}
-
-
-def types_of(schema: Json) -> list[str]:
-    types = schema.get("type", [])
-    return types if isinstance(types, list) else [types]
+def later_part(definition: Json) -> str | None:
+    """The name of a part that needs protocol 4."""
+    if rules := rules_in(definition):
+        return f"`{min(rules)}` in a class"
+    if keyword := later_keyword([definition.get("data_schema"), definition.get("metadata_schema")]):
+        return f"this `{keyword}` in a schema"
+    is_long = len(canonical(definition, as_written=True)) > _BYTES_MAX_IN_PROTOCOL_3
+    return f"a class of more than {_BYTES_MAX_IN_PROTOCOL_3} bytes" if is_long else None
 
 
 def _paths(definition: Json, name: str) -> list[str]:
@@ -103,7 +112,7 @@ def _check_sealed(definition: Json, name: str, paths: Sequence[str]) -> None:
 def _look_up(definition: Json, path: str) -> Json | _Absent | str:
     """The schema of a path, or why it has none, or the name of a field on the way that is no object."""
     names = path.split(".")
-    schema = keywords(definition.get(f"{names[0]}_schema"))
+    schema = outline(definition.get(f"{names[0]}_schema"))
     for depth, name in enumerate(names[1:]):
         properties = schema.get("properties")
         if not _allows(schema, "object"):
@@ -119,16 +128,3 @@ def _look_up(definition: Json, path: str) -> Json | _Absent | str:
 
 def _allows(schema: Json, *wanted: str) -> bool:
     return any(it in wanted for it in types_of(schema) or wanted)
-
-
-def _drop_remarks(schema: Any) -> None:
-    """These keywords check nothing, and the ledger refuses their names."""
-    if isinstance(schema, dict):
-        for name in ("$schema", "$id", "$comment"):
-            schema.pop(name, None)
-        for inner in (
-            *keywords(schema.get("properties")).values(),
-            schema.get("items"),
-            schema.get("additionalProperties"),
-        ):
-            _drop_remarks(inner)

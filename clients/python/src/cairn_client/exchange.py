@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import chain, repeat
 
+from . import models
 from .canonical import Json, canonical
 from .conditions import Condition, condition_of, keys_of
 from .effects import Flow, call
@@ -18,6 +19,7 @@ from .payments import Transfer, prepare_transfer
 from .seal_paths import Seal
 from .sending import Sent, send_group
 from .session import Session
+from .standing import standing
 from .terms import Deadline, unix_ms
 from .transaction import OutputReference, Prepared, Unspent, checked_amount
 from .wallet import Wallet, total, unproven
@@ -47,6 +49,12 @@ class Swap:
         return Transfer(
             asset, to={to: amount}, metadata=self.metadata.get(asset), seal=self.seal.get(asset, {})
         )
+
+
+class Review(dict[Condition, dict[str, int]]):
+    """Gains and losses by owner and asset. `standing` says what stops each of those assets, or can happen to it."""
+
+    standing: dict[str, models.Standing]
 
 
 def bind(session: Session, members: Sequence[Prepared], until: Deadline) -> Flow[Group]:
@@ -85,8 +93,18 @@ def accept(session: Session, offer: Group, swap: Swap, key: Signer) -> Flow[list
     return (yield from send_group(session, group.signed()))
 
 
-def review(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int]]]:
+def review(session: Session, group: Group) -> Flow[Review]:
     """The gain or loss of each owner by asset, without the assets that the group creates."""
+    found = Review((yield from _changes(session, group)))
+    found.standing = {}
+    if (yield from session.has_registers()):
+        yield from session.current_height()
+    for asset in sorted({asset for it in found.values() for asset in it}):
+        found.standing[asset] = yield from standing(session, asset)
+    return found
+
+
+def _changes(session: Session, group: Group) -> Flow[dict[Condition, dict[str, int]]]:
     if group.chain != (yield from session.chain_for_terms()):
         raise PaymentError(f"the group is for the chain {group.chain}", "CHAIN_MISMATCH")
     spends = [output for it in group.members for output in it.spends]
@@ -162,7 +180,7 @@ def _sign_swap(session: Session, group: Group, swap: Swap, key: Signer) -> Flow[
         it.spends and it.terms.keys() - {"salt"} == {"chain", "until", "group"} for it in group.members
     ):
         raise PaymentError("no swap: a member creates an asset, or has further terms")
-    parties = yield from review(session, group)
+    parties = yield from _changes(session, group)
     if len(parties) != 2 or not all(isinstance(it, str) for it in parties):
         raise PaymentError("no swap: it is not between two keys")
     found = parties.get(key.public, {})

@@ -21,7 +21,7 @@ D = TypeVar("D", bound=Draft)
 _USED = "IDEMPOTENCY_KEY_USED"
 # Terms that depend on the moment of a call, and terms that an erasure removes.
 # `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
-_CHANGING = {"until", "version", "chain", "group", "salt", "tally", "home_asset"}
+_CHANGING = {"until", "version", "chain", "group", "salt", "tally", "home_asset", "claims", "unchanged"}
 _ERASABLE = {"files", "request"}
 
 
@@ -38,7 +38,7 @@ def random_key() -> str:
 
 def has_used(session: Session, payer: str, text: str | None) -> Flow[bool]:
     """Whether a committed transaction has the key with this text."""
-    return text is not None and bool((yield from _use_of(session, {"payer": payer, "key": key_of(text)})))
+    return text is not None and bool((yield from use_of(session, {"payer": payer, "key": key_of(text)})))
 
 
 def has_run(session: Session, payer: str, text: str | None, *, is_current: bool) -> Flow[bool]:
@@ -85,7 +85,7 @@ class Once:
     def earlier(self) -> Flow[Sent | None]:
         if not (key := self.metadata.get(TERMS, {}).get("idempotency")):
             return None
-        if not (use := (yield from _use_of(self.session, key))):
+        if not (use := (yield from use_of(self.session, key))):
             return None
         found, sent = use
         ignored = _CHANGING | _ERASABLE if found.erased else _CHANGING
@@ -98,7 +98,7 @@ class Once:
         return sent
 
 
-def _use_of(session: Session, key: Json) -> Flow[tuple[Parsed, Sent] | None]:
+def use_of(session: Session, key: Json) -> Flow[tuple[Parsed, Sent] | None]:
     path = f"idempotency-keys/{key['payer']}/{key['key']}"
     try:
         report = yield from session.read(path)

@@ -101,6 +101,37 @@ class ClassVersion(TypedDict):
     definition: Json
 
 
+class Standing(_Classified):
+    rules: Json
+    authority: Json | None
+    frozen_by: str | None
+    expires_ms: int | None
+    custodian: str | None
+    handovers: int
+    revision: int
+    revision_id: str | None
+    deleted: bool
+    as_of: int
+
+
+class Freezes(TypedDict):
+    frozen: bool
+    number: int
+    id: str | None
+    as_of: int
+
+
+class Record(_Classified):
+    id: str
+    revision: int
+    revision_id: str
+    data: Json | None
+    deleted: bool
+    signers: list[str]
+    decided: Moment
+    erased: NotRequired[Erased | None]
+
+
 class Policy(TypedDict):
     number: int
     classes_only: bool

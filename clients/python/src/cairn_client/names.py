@@ -44,6 +44,6 @@ def _candidates(at: Session, name: str) -> Flow[set[str]]:
     if not slash:
         found = [it["id"] for it in (yield from at.read("assets", class_=class_, limit=2))["items"]]
     for field in definition.get("unique", ()) if text else ():
-        for value in {text, text.removeprefix(f"{field}=")}:
+        for value in {text, *(text.removeprefix(f"{it}=") for it in (field, field.removesuffix("?")))}:
             found += (yield from at.read("unique-values", class_=class_, field=field, value=value))["assets"]
     return {checked_id(it) for it in found if it}

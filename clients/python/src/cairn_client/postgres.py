@@ -8,10 +8,11 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal, Protocol
 
 from . import creation, payments, sending
-from .canonical import Json
+from .canonical import Json, parse
 from .creation import Create
 from .effects import Flow, Invoke, Sleep, call
 from .errors import CairnError, Insufficient, OutcomeUnknown, PaymentError, Rejected, Transient
+from .fields import without_terms
 from .group import checked_hash
 from .keys import Signer
 from .payments import Transfer
@@ -155,7 +156,9 @@ class _Call:
             template, protection = yield from creation.template(session, write, payer, self.signer)
         else:
             template, protection = yield from payments.template(session, write, self.signer)
-        request |= {"template": template.to_json(), "chain": (yield from session.chain_for_terms())}
+        # The claims of a record depend on the moment of a call, so they do not identify the work.
+        work = Prepared(without_terms(parse(template.to_json()), "claims"))
+        request |= {"template": work.to_json(), "chain": (yield from session.chain_for_terms())}
         try:
             claim = yield from self.function("claim", request | {"height": session.height})
         except Insufficient:

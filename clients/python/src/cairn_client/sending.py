@@ -18,6 +18,8 @@ _OPINION_S = 2.0
 # For so long a pending transaction may hold the inputs.
 _PENDING_S = 60.0
 _PAUSE_MAX_S = 0.5
+# The codes by which the ledger says that another transaction has come first.
+CONFLICTS = frozenset({"DOUBLE_SPEND", "NUMBER_TAKEN", "REVISION_CONFLICT"})
 
 
 @dataclass(frozen=True)
@@ -127,8 +129,8 @@ class _Submission:
                     self.session.advance_to(min(answer.height, heights[outcome.code]))
                     raise outcome
                 heights[outcome.code] = answer.height
-        # Only a conflict in the ledger says what became of a lost request.
-        if is_open or (self.is_lost and first.status != 409):
+        # Only a conflict in the ledger says what became of a lost request. That of a group is in its reports.
+        if is_open or (self.is_lost and first.status != 409 and error.code not in CONFLICTS):
             raise self._unknown(error)
         self.session.advance_to(first.height)
         raise error

@@ -40,6 +40,8 @@ class Session:
         self.demands: dict[str, dict[str, list[str]]] = {}
         # By name: the current version of a class, and the time of its confirmation.
         self.current_classes: dict[str, tuple[Json, float]] = {}
+        self.decimals: dict[str, int] = {}
+        self._has_registers = False
         self._chain: str | None = None
         self._lock = Lock()
 
@@ -174,6 +176,23 @@ class Session:
                 raise ShardError(message, "SHARD_LIST")
             self._chain = chain
         return chain
+
+    def has_registers(self) -> Flow[bool]:
+        """Whether the chain has protocol 4. One that lacks it is asked each time, because it can be upgraded."""
+        if not self._has_registers:
+            status = yield from self.read("status")
+            with answer_of(self.url):
+                self._has_registers = status.get("protocol", 1) >= 4
+        return self._has_registers
+
+    def chain_for_registers(self, what: str = "this") -> Flow[str]:
+        """The id of the chain. Fails before protocol 4."""
+        if not (yield from self.has_registers()):
+            yield from self.current_height()
+            if not (yield from self.has_registers()):
+                message = f"{what} needs protocol 4, which this chain lacks: its members can upgrade it"
+                raise PaymentError(f"{message}; nothing was sent", "NO_REGISTERS")
+        return (yield from self.chain_for_terms())
 
     def forget_chain(self) -> None:
         """The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another."""

@@ -13,6 +13,7 @@ from .exchange import bind
 from .idempotency import Once, with_key
 from .keys import Signer
 from .payments import Transfer, payment_of, prepare_transfer
+from .rules import rules_in
 from .seal_paths import folded
 from .sending import Sent, send_group
 from .session import Session
@@ -57,7 +58,7 @@ def inheriting(session: Session, parent: str, parts: Sequence[Create], owner: st
     """The parts with the parent's owner and class, unless they name their own."""
     definition = yield from reads.class_of_asset(session, parent)
     unique = set(map(folded, definition.get("unique", ())))
-    has_rules = definition.get("sealed") or definition.get("data_schema")
+    has_rules = definition.get("sealed") or definition.get("data_schema") or rules_in(definition)
 
     def completed(part: Create) -> Create:
         # A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.

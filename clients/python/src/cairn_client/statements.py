@@ -1,8 +1,12 @@
-"""Statements that a repetition finds again."""
+"""Statements that a repetition finds again, by their content or by their number."""
 
+import secrets
+from collections.abc import Sequence
 from dataclasses import replace
 
 from . import reads
+from .canonical import Json
+from .conditions import all_of
 from .creation import Create, create, sign_and_send, template
 from .effects import Flow, call
 from .idempotency import Once
@@ -11,7 +15,7 @@ from .protection import derived
 from .response import answer_of
 from .sending import Sent
 from .session import Session
-from .transaction import TERMS
+from .transaction import TERMS, Prepared, Share
 
 
 def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flow[Sent]:
@@ -34,6 +38,13 @@ def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flo
             session, replace(statement, idempotency_key=f"the statement after {sent.id}"), issuer
         )
     return sent
+
+
+def numbered(session: Session, terms: Json, data: Json | None, signers: Sequence[str]) -> Flow[Prepared]:
+    """A freeze or a handover, which all signers sign. It has salt, so that its data can be erased."""
+    keys = sorted(set(signers))
+    terms = terms | {"chain": (yield from session.chain_for_terms()), "salt": secrets.token_hex(32)}
+    return Prepared.create(data, {TERMS: terms}, [Share(all_of(keys), 1)], keys)
 
 
 def revocation(session: Session, statement: str) -> Flow[str | None]:

@@ -209,7 +209,8 @@ class Prepared(Body):
 
 def checked_amount(amount: int) -> int:
     if type(amount) is not int or not 1 <= amount <= AMOUNT_MAX:
-        raise ValueError(f"an amount is an int from 1 to {AMOUNT_MAX}, not {amount!r}")
+        hint = "" if isinstance(amount, int | None) else ": `to_shares` converts one with decimal places"
+        raise ValueError(f"an amount is an int from 1 to {AMOUNT_MAX}, not {amount!r}{hint}")
     return amount
 
 

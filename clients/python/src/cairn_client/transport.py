@@ -97,7 +97,9 @@ class Transport(Settings):
                         result = function()
                     case Invoke(function):
                         if inspect.isawaitable(result := function()):
-                            raise TypeError("an asynchronous connection or function needs `AsyncOutbox`")
+                            raise TypeError(
+                                "an asynchronous connection or function needs `AsyncOutbox` or `AsyncClient`"
+                            )
                     case Emit(item):
                         yield item
 

@@ -33,11 +33,11 @@ class Wallet:
 
     def choose(self, amount: int | None, *, shuffle: bool = False) -> Flow[list[Unspent]]:
         """The oldest outputs for an amount, or else the largest, which may not fit either. None takes all."""
-        held = [] if amount is None else (yield from self._holdings(amount))
+        held = [] if amount is None else (yield from self.holdings(amount))
         if amount is None or total(held) < amount:
             # A validator that lags could show a part as everything, or too little.
             yield from self.session.current_height()
-            held = yield from self._holdings(amount)
+            held = yield from self.holdings(amount)
         amount = amount or total(held) or 1
         if total(held) < amount:
             try:
@@ -52,9 +52,9 @@ class Wallet:
             random.shuffle(held)
         own = [it for it in held if self._is_own(it)]
         held = own if total(own) >= amount else own + [it for it in held if not self._is_own(it)]
-        chosen = _covering(held, amount)
+        chosen = covering(held, amount)
         if self.fitting(chosen) != chosen:
-            chosen = _covering(sorted(held, key=lambda it: -it.amount), amount)
+            chosen = covering(sorted(held, key=lambda it: -it.amount), amount)
         # The change goes to the listed condition, which no signature covers.
         is_store_away = False
         for it in chosen:
@@ -76,7 +76,7 @@ class Wallet:
 
     def spendable(self, enough: int | None = None) -> Flow[int]:
         """The amount that the keys can spend. It may stop counting at `enough`."""
-        return total((yield from self._holdings(enough)))
+        return total((yield from self.holdings(enough)))
 
     def named(self, outputs: Sequence[OutputReference]) -> Flow[list[Unspent]]:
         """Outputs as their transactions have them. They may be spent."""
@@ -122,10 +122,8 @@ class Wallet:
                 return rows
             query["cursor"] = page["next_cursor"]
 
-    def _is_own(self, output: Unspent) -> bool:
-        return all(key in self.keys for key in keys_of(output.condition))
-
-    def _holdings(self, amount: int | None) -> Flow[list[Unspent]]:
+    def holdings(self, amount: int | None) -> Flow[list[Unspent]]:
+        """The outputs that the keys can spend, as a node lists them. It may stop at `amount`."""
         held: dict[OutputReference, Unspent] = {}
         for key in self.keys:
             query = {"public_key": key, "asset_id": self.asset, "spent": False}
@@ -149,6 +147,9 @@ class Wallet:
                 query["cursor"] = page["next_cursor"]
         return list(held.values())
 
+    def _is_own(self, output: Unspent) -> bool:
+        return all(key in self.keys for key in keys_of(output.condition))
+
 
 def unproven(it: Unspent) -> PaymentError:
     message = f"{it.output.transaction_id} is erased or pruned: name a further node that confirms its outputs"
@@ -171,7 +172,7 @@ def change(spent: Sequence[Unspent], amount: int) -> list[Share]:
     return [Share(*it) for it in (+rests).items()]
 
 
-def _covering(outputs: list[Unspent], amount: int) -> list[Unspent]:
+def covering(outputs: list[Unspent], amount: int) -> list[Unspent]:
     before = accumulate((it.amount for it in outputs), initial=0)
     return [it for it, held in zip(outputs, before) if held < amount]
 

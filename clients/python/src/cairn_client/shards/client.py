@@ -7,6 +7,7 @@ from functools import wraps
 from pathlib import Path
 from typing import Any, Concatenate, Generic, TypeVar, cast
 
+from .. import custody, records, standing
 from ..client import AsyncClient, Client
 from ..effects import T
 from ..session import Session
@@ -21,7 +22,7 @@ from ..transport import (
     blocking,
     blocking_items,
 )
-from . import finding, merged, moving, placement
+from . import finding, merged, moving, placement, registers
 from .listing import Shard, ShardSet
 
 C = TypeVar("C", bound=Settings)
@@ -85,6 +86,23 @@ class Shards(_Listed[Client], Transport):
     outputs = blocking_items(_of_set(merged.outputs))
     history = blocking_items(_of_set(merged.history))
     holders = blocking_items(_of_set(merged.holders))
+    freeze = blocking(_of_set(registers.freeze))
+    unfreeze = blocking(_of_set(registers.unfreeze))
+    freezes = blocking(_of_set(registers.freezes))
+    reassign = blocking(_of_set(registers.reassign))
+    withdraw = blocking(_of_set(registers.withdraw))
+    count_records = blocking(_of_set(registers.count_records))
+    decimals = blocking(_of_set(registers.by_scale(standing.decimals)))
+    to_shares = blocking(_of_set(registers.by_scale(standing.to_shares)))
+    to_decimal = blocking(_of_set(registers.by_scale(standing.to_decimal)))
+    standing = blocking(_of_set(registers.at_home(standing.standing)))
+    hand_over = blocking(_of_set(registers.at_home(custody.hand_over)))
+    record = blocking(_of_set(registers.at_home(records.record)))
+    update_record = blocking(_of_set(registers.at_home(records.update_record)))
+    delete_record = blocking(_of_set(registers.at_home(records.delete_record)))
+    record_history = blocking_items(_of_set(merged.record_history))
+    revisions = blocking_items(_of_set(merged.revisions))
+    records = blocking_items(_of_set(merged.records))
 
 
 class AsyncShards(_Listed[AsyncClient], AsyncTransport):
@@ -111,3 +129,20 @@ class AsyncShards(_Listed[AsyncClient], AsyncTransport):
     outputs = async_items(_of_set(merged.outputs))
     history = async_items(_of_set(merged.history))
     holders = async_items(_of_set(merged.holders))
+    freeze = awaitable(_of_set(registers.freeze))
+    unfreeze = awaitable(_of_set(registers.unfreeze))
+    freezes = awaitable(_of_set(registers.freezes))
+    reassign = awaitable(_of_set(registers.reassign))
+    withdraw = awaitable(_of_set(registers.withdraw))
+    count_records = awaitable(_of_set(registers.count_records))
+    decimals = awaitable(_of_set(registers.by_scale(standing.decimals)))
+    to_shares = awaitable(_of_set(registers.by_scale(standing.to_shares)))
+    to_decimal = awaitable(_of_set(registers.by_scale(standing.to_decimal)))
+    standing = awaitable(_of_set(registers.at_home(standing.standing)))
+    hand_over = awaitable(_of_set(registers.at_home(custody.hand_over)))
+    record = awaitable(_of_set(registers.at_home(records.record)))
+    update_record = awaitable(_of_set(registers.at_home(records.update_record)))
+    delete_record = awaitable(_of_set(registers.at_home(records.delete_record)))
+    record_history = async_items(_of_set(merged.record_history))
+    revisions = async_items(_of_set(merged.revisions))
+    records = async_items(_of_set(merged.records))

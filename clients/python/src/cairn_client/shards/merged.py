@@ -54,6 +54,25 @@ def holders(shards: ShardSet, /, asset: str, **query: object) -> Items[OnShard[m
     return _rows(shards, "assets/{}/holders", query | {"asset_id": checked_id(asset)})
 
 
+def records(shards: ShardSet, /, **query: object) -> Items[OnShard[models.Record]]:
+    """The last revisions of records, shard after shard."""
+    yield from shards.all[0].chain_for_registers()
+    yield from _rows(shards, "records", query)
+
+
+def revisions(shards: ShardSet, /, **query: object) -> Items[OnShard[models.Record]]:
+    """The revisions of all records, shard after shard."""
+    yield from shards.all[0].chain_for_registers()
+    yield from _rows(shards, "revisions", query)
+
+
+def record_history(shards: ShardSet, /, id: str, **query: object) -> Items[OnShard[models.Record]]:
+    """The revisions of a record, which are all at its home."""
+    home, id = yield from locate(shards, id)
+    yield from home.chain_for_registers()
+    yield from _rows_of(home, f"records/{id}/revisions", query)
+
+
 def _balances(shards: ShardSet, owner: str, query: Json) -> Flow[Merged[dict[str, int]]]:
     yield from shards.catch_up()
     yield from shards.check_complete()
@@ -86,10 +105,14 @@ def _rows(shards: ShardSet, path: str, query: Json) -> Items[OnShard[Any]]:
     yield from shards.catch_up()
     yield from shards.check_complete()
     for shard in shards.all:
-        page = None
-        while page := (yield from _next_page(shard, path, query, page)):
-            for row in page["items"]:
-                yield Emit(OnShard(shard.shard, page["as_of"], row))
+        yield from _rows_of(shard, path, query)
+
+
+def _rows_of(shard: Shard, path: str, query: Json) -> Items[OnShard[Any]]:
+    page = None
+    while page := (yield from _next_page(shard, path, query, page)):
+        for row in page["items"]:
+            yield Emit(OnShard(shard.shard, page["as_of"], row))
 
 
 def _next_page(shard: Shard, path: str, query: Json, last: Json | None) -> Flow[Json | None]:

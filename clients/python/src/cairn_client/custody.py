@@ -1,0 +1,41 @@
+"""The handovers of an asset between its custodians."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from .addresses import public_key
+from .canonical import copied_object
+from .creation import sign_and_send
+from .effects import Flow
+from .keys import Signer
+from .response import answer_of
+from .sending import Sent
+from .session import Session
+from .standing import standing
+from .statements import numbered
+from .wallet import Wallet
+
+
+def hand_over(
+    session: Session, asset: str, key: Signer, *more: Signer, to: str, data: Mapping[str, Any] | None = None
+) -> Flow[Sent | None]:
+    """Name the next custodian, as the owners or the present custodian. Gives `None` if `to` is it already."""
+    to, keys, content = public_key(to), [key, *more], copied_object("data", data)
+    signers = [it.public for it in keys]
+
+    def has_it(at: Session) -> Flow[bool]:
+        return (yield from standing(at, asset))["custodian"] == to
+
+    yield from session.chain_for_registers()
+    yield from session.current_height()
+    now = yield from standing(session, asset)
+    if now["custodian"] == to and (yield from session.agreed(has_it, "the custodian")):
+        return None
+    with answer_of(session.url):
+        handover = {"number": now["handovers"] + 1, "custodian": to}
+        if now["custodian"] not in signers and (rows := (yield from Wallet(session, asset).rows(key.public))):
+            handover["owned_in"] = rows[0]["transaction_id"]
+    prepared = yield from numbered(
+        session, {"about": {"asset": asset}, "custody": handover}, content, signers
+    )
+    return (yield from sign_and_send(session, prepared, keys))

@@ -1,0 +1,121 @@
+"""The authority of a class freezes an asset or a key, and ends that."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import cast
+from urllib.parse import quote
+
+from . import models, reads
+from .addresses import public_key
+from .canonical import is_id
+from .creation import sign_and_send
+from .effects import Flow
+from .errors import PaymentError
+from .keys import Signer
+from .response import answer_of
+from .rivals import until_first
+from .sending import Sent
+from .session import Session, with_query
+from .standing import standing
+from .statements import numbered
+from .transaction import Prepared
+
+
+@dataclass(frozen=True)
+class Subject:
+    """An asset or a key, within a class."""
+
+    class_: str
+    asset: str | None
+    key: str | None
+
+
+def freeze(
+    session: Session, target: str, key: Signer, *more: Signer, reason: str, owner: str | None = None
+) -> Flow[Sent | None]:
+    """Freeze an asset, or with `owner` that key in a class. Gives `None` if it is frozen already."""
+    subject = yield from subject_of(session, target, owner)
+    return (yield from set_frozen(session, subject, True, reason, [key, *more]))
+
+
+def unfreeze(
+    session: Session, target: str, key: Signer, *more: Signer, reason: str, owner: str | None = None
+) -> Flow[Sent | None]:
+    """End a freeze. Gives `None` if there is none."""
+    subject = yield from subject_of(session, target, owner)
+    return (yield from set_frozen(session, subject, False, reason, [key, *more]))
+
+
+def prepare_freeze(
+    session: Session,
+    target: str,
+    signer: str,
+    *more: str,
+    reason: str,
+    owner: str | None = None,
+    frozen: bool = True,
+) -> Flow[Prepared | None]:
+    """A freeze or its end, for keys that sign apart. Gives `None` if nothing has to change."""
+    subject = yield from subject_of(session, target, owner)
+    return (
+        yield from _statement(session, subject, frozen, reason, [public_key(it) for it in (signer, *more)])
+    )
+
+
+def freezes(session: Session, target: str, *, owner: str | None = None) -> Flow[models.Freezes]:
+    """Whether an asset is frozen on this ledger, or with `owner` that key in a class."""
+    return (yield from freezes_of(session, (yield from subject_of(session, target, owner))))
+
+
+def subject_of(session: Session, target: str, owner: str | None) -> Flow[Subject]:
+    if is_id(target) != (owner is None):
+        raise ValueError("a freeze is of the id of an asset, or else of the name of a class with an `owner`")
+    yield from session.chain_for_registers()
+    if owner is not None:
+        return Subject(target.lower(), None, public_key(owner))
+    now = yield from standing(session, target)
+    with answer_of(session.url):
+        if not now["class"] or "freeze" not in now["rules"].get("authority", {}).get("may", ()):
+            raise no_power("freeze", target)
+        return Subject(now["class"]["name"], target, None)
+
+
+def freezes_of(session: Session, subject: Subject) -> Flow[models.Freezes]:
+    query = {"asset_id": subject.asset, "public_key": subject.key}
+    path = with_query(f"classes/{quote(subject.class_, '')}/freezes", query)
+    return cast(models.Freezes, (yield from reads.current_if_absent(session, path)))
+
+
+def set_frozen(
+    session: Session, subject: Subject, frozen: bool, reason: str, keys: Sequence[Signer]
+) -> Flow[Sent | None]:
+    def attempt() -> Flow[Sent | None]:
+        prepared = yield from _statement(session, subject, frozen, reason, [it.public for it in keys])
+        return (yield from sign_and_send(session, prepared, keys)) if prepared else None
+
+    return until_first(attempt)
+
+
+def no_power(power: str, asset: str) -> PaymentError:
+    why = "its class lacked that power when the asset was created, or has dropped it"
+    return PaymentError(f"no authority may {power} asset {asset}: {why}", "AUTHORITY_POWER")
+
+
+def _statement(
+    session: Session, subject: Subject, frozen: bool, reason: str, signers: Sequence[str]
+) -> Flow[Prepared | None]:
+    def is_done(at: Session) -> Flow[bool]:
+        return (yield from freezes_of(at, subject))["frozen"] == frozen
+
+    yield from session.current_height()
+    last = yield from freezes_of(session, subject)
+    with answer_of(session.url):
+        if last["frozen"] == frozen and (yield from session.agreed(is_done, "the freeze")):
+            return None
+        # The ledger names the cause if this number is not the next one, as after the power was dropped.
+        number = last["number"] + 1 + (frozen == (last["number"] % 2 == 1))
+    terms = {
+        "about": {"asset": subject.asset} if subject.asset else {"key": subject.key},
+        "freeze": {"class": subject.class_, "number": number, "frozen": frozen},
+    }
+    return (yield from numbered(session, terms, {"reason": reason}, signers))
