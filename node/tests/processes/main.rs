@@ -56,6 +56,7 @@ mod policies;
 mod pruning;
 mod receipts;
 mod recovery;
+mod registers;
 mod released;
 mod repair;
 mod restores;

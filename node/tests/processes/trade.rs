@@ -16,17 +16,17 @@ const STONE: &str = "\u{feff}{\"$schema\": \"https://json-schema.org/draft/2020-
   \"properties\": {\"serial\": {\"$comment\": \"engraved\"}, \"report\": {}}, \"additionalProperties\": false}";
 
 /// One validator, and the command beside it. The keys `a`, `b` and `c` are both files and names.
-struct Market {
+pub(super) struct Market {
     federation: Federation,
-    shell: Shell,
+    pub(super) shell: Shell,
 }
 
-fn words(line: &str) -> Vec<&str> {
+pub(super) fn words(line: &str) -> Vec<&str> {
     ["--profile", "profile.toml"].into_iter().chain(line.split(' ')).collect()
 }
 
 impl Market {
-    fn open(protocol: u16, test: &str) -> Self {
+    pub(super) fn open(protocol: u16, test: &str) -> Self {
         let mut federation = Federation::found_of(protocol, test, 1, 1, &super::backend());
         federation.start_all();
         federation.nodes[0].commits();
@@ -52,26 +52,26 @@ impl Market {
         market
     }
 
-    fn write(&self, file: &str, content: &str) {
+    pub(super) fn write(&self, file: &str, content: &str) {
         fs::write(self.shell.home.join(file), content).unwrap();
     }
 
-    fn run(&self, line: &str) -> Value {
+    pub(super) fn run(&self, line: &str) -> Value {
         self.shell.value(&words(line))
     }
 
-    fn list(&self, line: &str) -> Vec<Value> {
+    pub(super) fn list(&self, line: &str) -> Vec<Value> {
         self.shell.values(&words(line))
     }
 
-    fn save(&self, file: &str, line: &str) -> String {
+    pub(super) fn save(&self, file: &str, line: &str) -> String {
         let printed = self.shell.says(&words(line));
         self.write(file, &printed);
         printed
     }
 
     /// Runs a command twice. The second run must report the block of the first.
-    fn twice(&self, line: &str) -> Value {
+    pub(super) fn twice(&self, line: &str) -> Value {
         let (first, mut again) = (self.run(line), self.run(line));
         assert_eq!(again["resubmitted"], true, "{line}");
         again["resubmitted"] = false.into();
@@ -79,13 +79,13 @@ impl Market {
         first
     }
 
-    fn refuses(&self, line: &str, why: &str) {
+    pub(super) fn refuses(&self, line: &str, why: &str) {
         let said = self.shell.fails(1, &words(line));
         assert!(said.contains(why), "{line}: {said}");
     }
 
     /// What `a`, `b` and `c` own alone.
-    fn holdings(&self, asset: &str) -> [u64; 3] {
+    pub(super) fn holdings(&self, asset: &str) -> [u64; 3] {
         ["a", "b", "c"].map(|owner| {
             let rows = self.list(&format!("balance --owner {owner} --asset {asset}"));
             rows.iter().map(|row| text(row, "own").parse::<u64>().unwrap()).sum()

@@ -1,27 +1,32 @@
 //! `cairn class`: declares, changes, closes and shows classes.
 
 pub(crate) mod close;
+mod definition;
 mod privacy;
+mod register;
+mod schemas;
 
 use std::thread;
 
 use cairn_base::exit::Failure;
-use cairn_client::{ClassDefinition, Error, PaymentError, PublicKey, Query, Shards, SigningKey};
+use cairn_client::{ClassDefinition, PublicKey, Query, Shards, SigningKey};
 use cairn_tables::json::Json;
 use clap::{Args, Subcommand};
-use serde_json::{json, value::RawValue};
+use serde_json::json;
 
+use self::definition::Definition;
+pub(super) use self::{definition::described, register::powers};
 use crate::{
-    asset::{json_text, sent_as, signers},
+    asset::sent_as,
     console::print::{Printed, Rows, cell, clip, harmless},
     context::{
         Context,
         client::{Client, failure},
         ledgers::Ledgers,
         names, pages,
-        profile::{Connection, Signer},
+        profile::Connection,
     },
-    transactions::cosign,
+    signing::{self, Cosigning},
 };
 
 #[derive(Debug, Subcommand)]
@@ -30,7 +35,10 @@ pub(super) enum Command {
     #[command(after_help = "Examples:\n  \
         cairn class create diamond --issuer mine-a --issuer mine-b --schema stone.json --unique serial --key registry.key\n  \
         cairn class create sale --seal price --for regulator --erasable-by issuer --key registry.key\n  \
-        cairn class create kwh --reissuable --key agency.key")]
+        cairn class create kwh --reissuable --key agency.key\n  \
+        cairn class create kwh --decimals 3 --authority regulator --expires-field valid_until --unique plant+month --key agency.key\n  \
+        cairn class create vehicle --records --unique vin --unique plate --key office.key\n\n\
+        An authority, records, decimals and the other rules of a register need protocol 4.")]
     Create(Create),
     /// Declare the next version of a class; its assets keep the schemas of their version
     #[command(after_help = "Examples:\n  \
@@ -71,11 +79,10 @@ pub(super) struct Create {
     /// A key that may create and issue its assets; repeat it for each [default: the signers]
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     issuer: Vec<PublicKey>,
-    /// A field of the data in which no two assets have the same value; repeat it for each. These never change
-    #[arg(long, value_name = "FIELD", value_parser = field)]
-    unique: Vec<String>,
+    #[command(flatten)]
+    fixed: register::FixedFlags,
     /// With --unique and shards: the shard that creates all its assets, for ever [default: the first]
-    #[arg(long, value_name = "SHARD", requires = "unique")]
+    #[arg(long, value_name = "SHARD", requires = "unique_fields")]
     home: Option<String>,
     #[command(flatten)]
     version: Version,
@@ -110,6 +117,8 @@ struct Version {
     reissuable: Option<bool>,
     #[command(flatten)]
     privacy: privacy::PrivacyFlags,
+    #[command(flatten)]
+    register: register::RegisterFlags,
     /// What the class is for
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
@@ -122,14 +131,8 @@ struct Version {
     /// Leave the class without administrators, so that it never changes
     #[arg(long, conflicts_with_all = ["administrator", "threshold"])]
     immutable: bool,
-    /// A key that signs later with cairn tx sign; the command prints the transaction and sends nothing
-    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
-    cosigner: Vec<PublicKey>,
-    /// Print the signed transaction instead of sending it
-    #[arg(long)]
-    dry_run: bool,
     #[command(flatten)]
-    signer: Signer,
+    signing: Cosigning,
     #[command(flatten)]
     connection: Connection,
 }
@@ -158,47 +161,24 @@ fn is_closed(class: &ClassDefinition) -> bool {
     class.issuers.is_empty() && class.administrators.is_empty()
 }
 
-/// A version in words, for its readers and its co-signers.
-pub(super) fn described(class: &ClassDefinition) -> Vec<(&'static str, String)> {
-    let mut fields = vec![("class", class.name.clone()), ("version", class.version.to_string())];
-    fields.extend(class.description.clone().map(|text| ("description", text)));
-    fields.extend(class.issuers.iter().map(|key| ("issuer", names::shown(key))));
-    fields.extend(class.administrators.iter().map(|key| ("administrator", names::shown(key))));
-    let changes = match class.administrators.len() {
-        0 if is_closed(class) => "never: it is closed, and gets no further assets".to_owned(),
-        0 => "never".to_owned(),
-        all => format!("when {} of {all} administrators sign", class.threshold.unwrap_or(all)),
-    };
-    fields.extend([("changes", changes), ("reissuable", cell(&Json::Bool(class.reissuable)))]);
-    fields.extend(class.unique.iter().map(|field| ("unique", field.clone())));
-    fields.extend(class.home.map(|chain| ("created on", format!("chain {chain}"))));
-    fields.extend(privacy::described(class));
-    let schemas =
-        [("data schema", &class.data_schema), ("metadata schema", &class.metadata_schema)];
-    fields.extend(
-        schemas.map(|(name, it)| (name, it.as_deref().map_or("none", RawValue::get).to_owned())),
-    );
-    fields
-}
-
 fn create(
-    Create { issuer, unique, home, version }: &Create,
+    Create { issuer, fixed, home, version }: &Create,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let client = Ledgers::open(&version.connection, context)?.first()?;
-    let keys = signers(&version.signer, context)?;
+    let keys = version.signing.own_keys(context)?;
     let home = home.as_ref().map(|name| {
         let shards =
             client.library().shards().ok_or_else(|| Failure::general("--home needs --shards"))?;
         shards.shard(name.trim()).and_then(|it| it.chain_for_terms()).map_err(failure)
     });
-    let signing = version.signing(&keys);
+    let signing = version.signing.all_keys(&keys);
     let first = ClassDefinition {
         name: version.name.clone(),
         version: 1,
         issuers: if issuer.is_empty() { signing.clone() } else { issuer.clone() },
         administrators: signing,
-        unique: unique.clone(),
+        unique: fixed.unique(),
         home: home.transpose()?,
         ..ClassDefinition::default()
     };
@@ -208,13 +188,26 @@ fn create(
             client.library().registered_class(&version.name, Some(1)).map_err(|_| error)?;
         version.applied_to(ClassDefinition { sealed: known.sealed, ..first })
     })?;
-    let printed = version.declare(&client, &class, &keys)?;
-    if !version.is_printed()
+    let is_name = |field: &str| {
+        schemas::lists(class.data_schema.as_deref(), field)
+            || has_literally(&client, &class.name, field)
+    };
+    let rules = version.register.applied_to(fixed.rules(is_name))?;
+    let printed = version.declare(&client, &Definition { class: class.clone(), rules }, &keys)?;
+    if !version.signing.is_printed()
         && client.library().current_class(&class.name).is_ok_and(|it| it.is_closed())
     {
         note!("the class `{}` is closed now, and gets no further assets", class.name);
     }
     Ok(printed)
+}
+
+/// Whether the class exists with this unique field as the name of one member, so that its command can be repeated.
+fn has_literally(Client(client): &Client, name: &str, field: &str) -> bool {
+    client
+        .registered_class(name, Some(1))
+        .is_ok_and(|(class, _)| class.unique.iter().any(|it| it == field))
+        && client.register_rules(name, 1).is_ok_and(|it| it.compare.is_none())
 }
 
 fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
@@ -223,7 +216,7 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
         return Err(Failure::general(format!("{} is both added and removed", names::shown(key))));
     }
     let client = Ledgers::open(&version.connection, context)?.first()?;
-    let keys = signers(&version.signer, context)?;
+    let keys = version.signing.own_keys(context)?;
     let (current, declaration) =
         client.library().class_to_change(&version.name).map_err(failure)?;
     if is_closed(&current) {
@@ -232,16 +225,19 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
         note!("{} is no issuer of version {}", names::shown(key), current.version);
     }
-    let mut next = version.applied_to(current.clone())?;
-    next.issuers.retain(|key| !remove_issuer.contains(key));
-    next.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
-    if next.to_json() != current.to_json() {
-        next.version += 1;
+    let rules = client.library().register_rules(&current.name, current.version).map_err(failure)?;
+    let mut class = version.applied_to(current.clone())?;
+    class.issuers.retain(|key| !remove_issuer.contains(key));
+    class.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
+    let mut next = Definition { class, rules: version.register.applied_to(rules.clone())? };
+    if next.to_json() != current.to_json_with(&rules) {
+        next.class.version += 1;
         note!("{}", Printed::fields(&described(&next), Json::Null).table);
+        register::note_changes(&rules, &next.rules);
         return version.declare(&client, &next, &keys);
     }
     let unchanged = format!("these flags change nothing in version {}", current.version);
-    if version.is_printed() {
+    if version.signing.is_printed() {
         return Err(Failure::general(format!("{unchanged}, so there is nothing to sign")));
     }
     let json = json!({
@@ -252,14 +248,6 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
 }
 
 impl Version {
-    fn is_printed(&self) -> bool {
-        self.dry_run || !self.cosigner.is_empty()
-    }
-
-    fn signing(&self, keys: &[SigningKey]) -> Vec<PublicKey> {
-        keys.iter().map(SigningKey::public).chain(self.cosigner.iter().copied()).collect()
-    }
-
     fn applied_to(&self, class: ClassDefinition) -> Result<ClassDefinition, Failure> {
         let keeps_administrators = self.administrator.is_empty() && !self.immutable;
         self.privacy.applied_to(ClassDefinition {
@@ -270,8 +258,8 @@ impl Version {
                 self.administrator.clone()
             },
             threshold: self.threshold.or(class.threshold).filter(|_| !self.immutable),
-            data_schema: schema("--schema", self.schema.as_deref())?.or(class.data_schema),
-            metadata_schema: schema("--metadata-schema", self.metadata_schema.as_deref())?
+            data_schema: schemas::read("--schema", self.schema.as_deref())?.or(class.data_schema),
+            metadata_schema: schemas::read("--metadata-schema", self.metadata_schema.as_deref())?
                 .or(class.metadata_schema),
             reissuable: self.reissuable.unwrap_or(class.reissuable),
             ..class
@@ -280,17 +268,26 @@ impl Version {
 
     fn declare(
         &self,
-        client: &Client,
-        class: &ClassDefinition,
+        Client(client): &Client,
+        definition @ Definition { class, rules }: &Definition,
         keys: &[SigningKey],
     ) -> Result<Printed, Failure> {
-        let (client, own) = (client.library(), Vec::from_iter(keys));
-        if self.is_printed() {
-            let mut prepared = client.prepare_class(class, &self.signing(keys)).map_err(invalid)?;
-            prepared.try_sign(&own).map_err(Failure::general)?;
-            return Ok(cosign::printed(&prepared));
+        let given =
+            [(&self.schema, &class.data_schema), (&self.metadata_schema, &class.metadata_schema)];
+        let note_formats = || {
+            schemas::note_formats(
+                given.iter().filter_map(|(flag, it)| flag.as_ref().and(it.as_deref())),
+            )
+        };
+        if self.signing.is_printed() {
+            let prepared = client.prepare_register(class, rules, &self.signing.all_keys(keys));
+            let prepared = prepared.map_err(|error| definition.failure(error))?;
+            note_formats();
+            return signing::printed(prepared, keys);
         }
-        let sent = client.declare_class(class, &own).map_err(invalid)?;
+        let sent = client.declare_register(class, rules, &Vec::from_iter(keys));
+        let sent = sent.map_err(|error| definition.failure(error))?;
+        note_formats();
         client.shards().inspect(|shards| await_shards(shards, &class.name));
         Ok(sent_as(&sent, &[("class", json!(class.name)), ("version", json!(class.version))]))
     }
@@ -308,33 +305,6 @@ fn await_shards(shards: &Shards, name: &str) {
             });
         }
     });
-}
-
-/// A definition stands in `asset.data`, which a person who gives flags has never seen.
-fn invalid(error: Error) -> Failure {
-    if let Error::Payment(cause) = &error
-        && let PaymentError::Invalid(cairn_ledger::refusal::Refusal::Schema { message, .. }, _) =
-            &**cause
-    {
-        let why = message
-            .replace("asset.data.", "")
-            .replace("has no member", "has the unsupported keyword");
-        return Failure::general(format!("the class is invalid, and nothing was sent: {why}"));
-    }
-    failure(error)
-}
-
-/// Reads a schema from a file, or from the flag itself.
-fn schema(flag: &str, value: Option<&str>) -> Result<Option<Box<RawValue>>, Failure> {
-    let Some(value) = value else { return Ok(None) };
-    let mark = if value.trim_start().starts_with(['{', '@']) { "" } else { "@" };
-    cairn_client::schema(&json_text(flag, &format!("{mark}{value}"))?).map(Some).map_err(failure)
-}
-
-/// `a,b` can mean two fields, or their combination.
-fn field(text: &str) -> Result<String, &'static str> {
-    let why = "give one --unique for each field; each is unique on its own";
-    if text.contains(',') { Err(why) } else { Ok(text.trim().to_owned()) }
 }
 
 fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Failure> {
@@ -355,7 +325,9 @@ fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Fa
         Some(version) if version <= last => read(Some(version))?,
         Some(_) => return Err(Failure::general(format!("the last version of `{name}` is {last}"))),
     };
-    let mut fields = described(&class);
+    let rules = client.library().register_rules(name, class.version).map_err(failure)?;
+    let definition @ Definition { class, .. } = &Definition { class, rules };
+    let mut fields = described(definition);
     let link = class.home.and_then(|chain| client.link_names().remove(&chain.to_string()));
     fields.extend(link.map(|name| ("home shard", name)));
     fields.extend(signers.iter().flatten().map(|key| ("declared by", names::shown(key))));
@@ -364,12 +336,12 @@ fn show(client: &Client, name: &str, version: Option<u32>) -> Result<Printed, Fa
         "name": name, "version": class.version, "current_version": last, "id": id,
         "declared_by": signers,
     }));
-    json.set("definition", Json::parse(class.to_json().as_bytes()).map_err(Failure::general)?);
+    json.set("definition", Json::parse(definition.to_json().as_bytes()).map_err(Failure::general)?);
     Ok(Printed::fields(&fields, json))
 }
 
 fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
-    let head = ["class", "version", "issuers", "unique", "reissuable", "description"];
+    let head = ["class", "version", "issuers", "unique", "reissuable", "rules", "description"];
     pages::print_all(
         client.library().pages("/api/v2/classes", Query::new()),
         &mut Rows::new(context.output, &head),
@@ -385,6 +357,7 @@ fn list(client: &Client, context: &Context) -> Result<Printed, Failure> {
                 issuers,
                 definition["unique"].elements().iter().map(cell).collect::<Vec<_>>().join(", "),
                 cell(&Json::Bool(definition["reissuable"] == true)),
+                register::summary(definition),
                 clip(&cell(&definition["description"])),
             ]
         },

@@ -5,6 +5,7 @@
 //!
 //! * `console` prints results and progress, handles Ctrl-C, and parses numbers as people type them.
 //! * `context` has the profile, the client with its error messages, and names and dates in flags.
+//! * `signing` has the flags of a transaction whose keys may be on several machines.
 //! * `admin_port` sends requests to a node's admin port.
 //! * `validator_config` reads a validator's configuration.
 
@@ -16,11 +17,13 @@ mod admin_port;
 mod archive;
 mod asset;
 mod attest;
+mod authority;
 mod backup;
 mod bigchaindb;
 mod certified;
 mod class;
 mod context;
+mod custody;
 mod dev;
 mod doctor;
 mod erase;
@@ -38,6 +41,8 @@ mod openapi;
 mod policy;
 mod query;
 mod reader;
+mod record;
+mod signing;
 mod sink;
 mod status;
 mod support;
@@ -125,6 +130,15 @@ enum Command {
     /// Declare classes: who may create assets of a kind, and which shape they have
     #[command(subcommand)]
     Class(class::Command),
+    /// Read, update and delete records: assets whose data changes
+    #[command(subcommand)]
+    Record(record::Command),
+    /// Freeze, reassign and withdraw assets, as the authority of their class
+    #[command(subcommand)]
+    Authority(authority::Command),
+    /// Name who keeps an asset, apart from its owner
+    #[command(subcommand)]
+    Custody(custody::Command),
     /// Exchange assets with another key, all or nothing
     #[command(subcommand)]
     Swap(swap::Command),
@@ -333,6 +347,9 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Federation(command) => federation::run(command, context),
         Command::Asset(command) => asset::run(command, context),
         Command::Class(command) => class::run(&command, context),
+        Command::Record(command) => record::run(&command, context),
+        Command::Authority(command) => authority::run(&command, context),
+        Command::Custody(command) => custody::run(&command, context),
         Command::Swap(command) => swap::run(&command, context),
         Command::Escrow(command) => escrow::run(&command, context),
         Command::Attest(command) => attest::run(&command, context),
@@ -411,6 +428,27 @@ mod tests {
         ("cairn class create KWH --reissuable",                                true,  "a name in any case"),
         ("cairn class create a/b",                                             false, "no name of a class"),
         ("cairn class create a --immutable --threshold 1",                     false, "of whom?"),
+        ("cairn class create kwh --decimals 3 --unique plant+month --expires-field until", true,  "a register"),
+        ("cairn class create kwh --decimals 19",                                false, "too fine"),
+        ("cairn class create car --records --unique-optional plate --compare exact --home s", true,  "only an optional field"),
+        ("cairn class create car --compare looks",                              false, "which values?"),
+        ("cairn class update car --records",                                    false, "it never changes"),
+        ("cairn class update kwh --authority-may freeze,withdraw --one-share=false", true,  "a power less"),
+        ("cairn class update kwh --authority-may mint",                         false, "no such power"),
+        ("cairn authority freeze --asset stone/A-17 --reason stolen",           true,  "an asset"),
+        ("cairn authority freeze --asset stone/A-17",                           false, "why?"),
+        ("cairn authority unfreeze --class kwh --reason over",                  false, "which key?"),
+        ("cairn authority show --asset kwh --class kwh --owner KEY",            false, "an asset, or a key"),
+        ("cairn authority show --class kwh --owner KEY",                        true,  "a key"),
+        ("cairn authority show",                                                false, "of what?"),
+        ("cairn authority withdraw --asset kwh --from KEY --amount 0.5 --reason r", true,  "a part"),
+        ("cairn authority reassign --asset kwh --from KEY --reason r",          false, "to whom?"),
+        ("cairn record update car/W1 --revision 1 --data @car.json",            true,  "by its name"),
+        ("cairn record update car/W1 --data {}",                                false, "which revision was read?"),
+        ("cairn record delete car/W1 --revision 0",                             false, "they count from 1"),
+        ("cairn record history car/W1 --since 2026-12-01",                      true,  "a period"),
+        ("cairn record list --class car --sort -asset.km",                      true,  "like a query"),
+        ("cairn custody hand-over --asset stone/A-17",                          false, "to whom?"),
         ("cairn asset issue KWH 5000 --until 1h",                              true,  "by its class"),
         ("cairn asset issue KWH",                                              false, "how much?"),
         ("cairn asset create --data {} --parent ore/7",                        false, "only in a group"),
@@ -502,8 +540,9 @@ mod tests {
 
     #[test]
     fn command_lines_parse_or_are_rejected() {
+        let key = "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD";
         for (line, fine, why) in LINES {
-            let parsed = Cli::try_parse_from(line.split(' '));
+            let parsed = Cli::try_parse_from(line.split(' ').map(|it| if it == "KEY" { key } else { it }));
             assert_eq!(parsed.is_ok(), *fine, "{why}: {line}");
         }
     }

@@ -190,7 +190,7 @@ impl Client {
     }
 
     /// The term `claims` for this data. Only its unique fields are sent, because others may have to be sealed.
-    pub(crate) fn claims(
+    pub fn claims(
         &self,
         (class, rules): (&ClassReference, &RegisterRules),
         record: Option<TransactionId>,

@@ -22,19 +22,19 @@ use self::{
     differences::Difference,
     faults::Faults,
     flags::TableFlags,
-    issuer::Issuer,
+    issuer::{Issuer, RowTerms},
     survey::{Existing, Survey, Surveyed},
 };
 use super::{recipient::Recipient, signers};
 use crate::{
     console::{
         interrupt::Interrupt,
-        number,
         print::{Printed, Row, Rows, cell, harmless},
         progress::Progress,
     },
     context::{
         Context,
+        amounts::{self, Amount},
         bulk::{Bulk, Item},
         client::{Client, failure, text},
         ledgers::Ledgers,
@@ -84,8 +84,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", conflicts_with = "owner_column")]
     to: Vec<Recipient>,
     /// Amount for each --to that names none
-    #[arg(long, default_value_t = 1, value_parser = number::amount, conflicts_with = "amount_column")]
-    amount: u64,
+    #[arg(long, default_value = "1", value_parser = amounts::amount, conflicts_with = "amount_column")]
+    amount: Amount,
     /// Metadata of each transaction: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
@@ -105,10 +105,11 @@ pub(crate) struct Arguments {
 }
 
 /// On a shard each asset names its chain, or anybody could copy it to another.
-fn terms_of(class: Option<&TargetClass>, client: Option<&Client>) -> Result<Terms, Failure> {
+fn terms_of(class: Option<&TargetClass>, client: Option<&Client>) -> Result<RowTerms, Failure> {
     let shard = client.map(Client::library).filter(|it| it.shard_name().is_some());
     let chain = shard.map(|it| it.chain_for_terms()).transpose().map_err(failure)?;
-    Ok(class.map_or(Terms { chain, ..Terms::default() }, |it| it.terms(it.rules.version)))
+    let plain = Terms { chain, ..Terms::default() };
+    Ok(class.map_or(RowTerms { plain, ..RowTerms::default() }, |it| it.terms(it.rules.version)))
 }
 
 /// A repeated import must meet its first run, so only a class with unique fields finds its shard.
@@ -143,7 +144,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let key = key(arguments, class.as_ref(), context)?;
     let client = client.as_ref().filter(|_| key.is_some());
     // A dry run without a key checks the rows with any key.
-    let mut issuer = Issuer::new(key.unwrap_or_else(|| SigningKey::from_seed([1; 32])), arguments)?;
+    let key = key.unwrap_or_else(|| SigningKey::from_seed([1; 32]));
+    let rules = class.as_ref().map(|it| it.register.clone()).unwrap_or_default();
+    let is_of_records = rules.records;
+    let mut issuer = Issuer::new(key, rules, arguments)?;
     protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
     let terms = terms_of(class.as_ref(), client)?;
     let survey = Survey {
@@ -154,7 +158,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         asks_for_ids: *new,
     };
     let rows = checked_rows(&plan, &survey, arguments)?;
-    check_unchanged(&rows, arguments, context)?;
+    check_unchanged(&rows, is_of_records, arguments, context)?;
     let Some(client) = client.filter(|_| !dry_run) else {
         let missing = rows.iter().filter(|(_, existing)| existing.is_none());
         let new = new.then(|| missing.map(|(draft, _)| draft.asset).collect());
@@ -163,7 +167,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     if let Some(header) = &plan.header {
         note!("{header}");
     }
-    send(&rows, (&issuer, &terms), client, context)
+    send(&rows, &survey, client, context)
 }
 
 /// Reads the file. The sentences that quote it are made safe for a terminal.
@@ -243,6 +247,7 @@ fn checked_rows<'p>(
 /// Prints the rows that differ from their assets and fails, unless they are to be skipped.
 fn check_unchanged(
     rows: &[Surveyed<'_>],
+    is_of_records: bool,
     arguments: &Arguments,
     context: &Context,
 ) -> Result<(), Failure> {
@@ -261,8 +266,12 @@ fn check_unchanged(
         return Ok(());
     }
     Rows::new(context.output, &HEAD).print(lines)?;
+    let correction = match is_of_records {
+        true => "An import changes no record: `cairn record update` does",
+        false => "The data of an asset never changes: `cairn attest asset` adds a correction",
+    };
     Err(Failure::general(format!(
-        "{}: {what}; nothing was written.\nThe data of an asset never changes: `cairn attest asset` adds a correction, \
+        "{}: {what}; nothing was written.\n{correction}, \
          and `cairn asset transfer` changes the owner. --skip-changed imports the new rows.",
         arguments.file.display()
     )))
@@ -270,7 +279,7 @@ fn check_unchanged(
 
 fn send(
     surveyed: &[Surveyed<'_>],
-    (issuer, terms): (&Issuer<'_>, &Terms),
+    survey: &Survey<'_>,
     client: &Client,
     context: &Context,
 ) -> Result<Printed, Failure> {
@@ -290,7 +299,7 @@ fn send(
             ))));
         }
         let mut printed = Vec::with_capacity(window.len());
-        let items = missing(window, (issuer, terms), client, &mut printed).map_err(stopped)?;
+        let items = missing(window, survey, client, &mut printed).map_err(stopped)?;
         bulk.send(&items, |item, report| {
             advice = match report["reason"]["code"].as_str() {
                 Some("CLASS_REQUIRED") => ": this chain allows only assets of a class; add --class with one of cairn class list",
@@ -315,7 +324,7 @@ fn send(
 /// Signs the rows that the ledger lacks, and adds the others to `printed`.
 fn missing(
     rows: &[Surveyed<'_>],
-    (issuer, terms): (&Issuer<'_>, &Terms),
+    Survey { issuer, class, terms, .. }: &Survey<'_>,
     client: &Client,
     printed: &mut Vec<(u64, Row)>,
 ) -> Result<Vec<Item>, Failure> {
@@ -326,7 +335,10 @@ fn missing(
             printed.push((from, line_of_existing(from, existing)));
         } else {
             numbers.push(from);
-            writes.push(issuer.sign(draft, terms)?);
+            let mut terms = RowTerms::clone(terms);
+            terms.register.claims =
+                class.map_or(Ok(Vec::new()), |it| it.claims(draft.asset, client))?;
+            writes.push(issuer.sign(draft, &terms)?);
         }
     }
     let found = client.library().find_repeated(&writes).map_err(failure)?;

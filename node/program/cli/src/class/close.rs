@@ -48,7 +48,7 @@ pub(super) fn run(arguments: &Close, context: &Context) -> Result<Printed, Failu
     } else {
         return Err(Failure::new(
             ExitCode::Usage,
-            "a closed class never gets another asset or version, and its issuers and administrators can no longer erase. Its assets can still be transferred. Add --yes to vote for that",
+            "a closed class never gets another asset or version, and its issuers and administrators can no longer erase. Its assets can still be transferred, and an authority keeps its powers. Add --yes to vote for that",
         ));
     };
     if let (None, Some(shards)) = (&open, client.shards()) {

@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use cairn_api_types::outline::outline;
 use cairn_base::exit::Failure;
 use cairn_ledger::{
-    class::{Class, Schema, unique_form},
+    class::{Class, RegisterRules, Schema, UniqueField},
     ids::{ChainId, PublicKey},
     json::{self, Strictness},
+    register::RegisterTerms,
     terms::{ClassReference, Terms},
 };
 use cairn_tables::{Asset, Column, json::Json, quoted};
 
-use super::{differences, faults::Faults};
+use super::{differences, faults::Faults, issuer::RowTerms};
 use crate::{
     console::print::harmless,
     context::{
@@ -23,8 +25,11 @@ use crate::{
 /// The current version of the class into which a file is imported.
 pub(super) struct TargetClass {
     pub(super) rules: Class,
-    /// The schema of the data, with a property for each unique field.
+    pub(super) register: RegisterRules,
+    /// The outline of the data's schema, with a property for each unique field.
     pub(super) schema: Json,
+    /// The rules of the earlier versions. Only a class without unique fields needs them, to find its rows.
+    earlier: Vec<RegisterRules>,
     chain: ChainId,
 }
 
@@ -46,21 +51,54 @@ impl TargetClass {
         let object = |it: &Json| {
             if matches!(it, Json::Object(_)) { it.clone() } else { Json::Object(Vec::new()) }
         };
-        let mut schema = object(&json_of(&version.definition)["data_schema"]);
+        let register_of = |version| client.library().register_rules(name, version).map_err(failure);
+        let register = register_of(rules.version)?;
+        let earlier = (1..rules.version).filter(|_| rules.unique.is_empty()).map(register_of);
+        let earlier = earlier.collect::<Result<_, _>>()?;
+        let given = object(&json_of(&version.definition)["data_schema"]);
+        let outlined = serde_json::from_str(&given.to_string()).map(|it| outline(&it));
+        let mut schema = outlined.map_or(given, Json::from);
         let mut properties = object(&schema["properties"]);
-        for field in &rules.unique {
-            if properties[field.as_str()].is_null() {
-                properties.set(field, object(&schema["additionalProperties"]));
+        for field in
+            rules.unique.iter().flat_map(|it| UniqueField::new(it, register.compare).paths())
+        {
+            if properties[outermost(field)].is_null() {
+                properties.set(outermost(field), object(&schema["additionalProperties"]));
             }
         }
         schema.set("properties", properties);
-        Ok(Self { rules, schema, chain })
+        Ok(Self { rules, register, schema, earlier, chain })
     }
 
     /// The terms of an asset of one of its versions.
-    pub(super) fn terms(&self, version: u32) -> Terms {
+    pub(super) fn terms(&self, version: u32) -> RowTerms {
         let class = ClassReference { version, ..self.rules.reference() };
-        Terms { chain: Some(self.chain), class: Some(class), ..Terms::default() }
+        let mut register = RegisterTerms::default();
+        register.register =
+            self.earlier.get(version as usize - 1).unwrap_or(&self.register).repeated();
+        RowTerms {
+            plain: Terms { chain: Some(self.chain), class: Some(class), ..Terms::default() },
+            register,
+        }
+    }
+
+    /// The claims of a new record. A value that another record had before is not taken by the first claim.
+    pub(super) fn claims(&self, asset: &Asset, client: &Client) -> Result<Vec<u32>, Failure> {
+        if !self.register.records {
+            return Ok(Vec::new());
+        }
+        client
+            .library()
+            .claims((&self.rules.reference(), &self.register), None, &asset.data)
+            .map_err(failure)
+    }
+
+    /// Each element of `unique`, and what it means.
+    pub(super) fn unique_fields(&self) -> impl Iterator<Item = (&str, UniqueField<'_>)> {
+        self.rules
+            .unique
+            .iter()
+            .map(|it| (it.as_str(), UniqueField::new(it, self.register.compare)))
     }
 
     pub(super) fn check_issuer(&self, key: &PublicKey) -> Result<(), Failure> {
@@ -91,8 +129,11 @@ impl TargetClass {
     /// because the rows may be assets of an earlier version.
     pub(super) fn note_unmatched_columns(&self, columns: &[Column]) {
         let required = self.schema["required"].elements().iter().filter_map(Json::as_str);
-        let needed: BTreeSet<_> =
-            required.chain(self.rules.unique.iter().map(String::as_str)).collect();
+        let unique =
+            self.unique_fields().filter(|(_, it)| !it.is_optional()).flat_map(|(_, it)| it.paths());
+        let figures = [&self.register.expires_field, &self.register.conserved_field];
+        let paths = unique.chain(figures.into_iter().filter_map(Option::as_deref));
+        let needed: BTreeSet<_> = required.chain(paths.map(outermost)).collect();
         let filled: Vec<_> =
             columns.iter().filter_map(|it| Some(it.path.first()?.as_str())).collect();
         for field in needed.into_iter().filter(|it| !columns.is_empty() && !filled.contains(it)) {
@@ -125,22 +166,41 @@ impl TargetClass {
 
     /// Finds the rows that repeat a unique value of a row above them.
     pub(super) fn check_repetitions(&self, assets: &[Asset], faults: &mut Faults) {
-        for field in &self.rules.unique {
+        for (name, field) in self.unique_fields() {
             let mut first = HashMap::new();
             for asset in assets {
-                let Some(value) = unique_value(asset, field) else { continue };
+                let Some(value) = unique_form(asset, field) else { continue };
                 let above = *first.entry(value).or_insert(asset);
                 if !std::ptr::eq(above, asset) {
-                    faults.add(asset.row, repetition(field, above, asset));
+                    faults.add(asset.row, repetition((name, field), above, asset));
                 }
             }
         }
     }
 }
 
+/// The first name of a path.
+fn outermost(path: &str) -> &str {
+    path.split('.').next().unwrap_or(path)
+}
+
 /// The value of a unique field, in the form in which the ledger compares it.
-pub(super) fn unique_value(asset: &Asset, field: &str) -> Option<String> {
-    unique_form(json::parse(asset.data.as_bytes(), Strictness::Strict).ok()?.get(field)?)
+fn unique_form(asset: &Asset, field: UniqueField<'_>) -> Option<String> {
+    field.form(&json::parse(asset.data.as_bytes(), Strictness::Strict).ok()?).ok()?
+}
+
+/// The same as the API takes it.
+pub(super) fn unique_value(asset: &Asset, field: UniqueField<'_>) -> Option<String> {
+    unique_form(asset, field)?;
+    let value = value_in(&Json::parse(asset.data.as_bytes()).ok()?, field);
+    Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+}
+
+/// The value of a unique field as it is written; an array for fields that are unique together.
+fn value_in(data: &Json, field: UniqueField<'_>) -> Json {
+    let at = |path: &str| path.split('.').fold(data, |level, name| &level[name]).clone();
+    let mut values = Vec::from_iter(field.paths().map(at));
+    if values.len() == 1 { values.remove(0) } else { Json::Array(values) }
 }
 
 fn check(schema: Option<&Schema>, text: &str, name: &str) -> Result<(), String> {
@@ -149,7 +209,7 @@ fn check(schema: Option<&Schema>, text: &str, name: &str) -> Result<(), String> 
     schema.check(&value, name).map_err(|refusal| refusal.detail())
 }
 
-fn repetition(field: &str, above: &Asset, asset: &Asset) -> String {
+fn repetition((name, field): (&str, UniqueField<'_>), above: &Asset, asset: &Asset) -> String {
     let [first, second] =
         [above, asset].map(|it| Json::parse(it.data.as_bytes()).unwrap_or_default());
     let mut fields: Vec<_> = differences::of_values("asset.data", &second, &first)
@@ -163,5 +223,9 @@ fn repetition(field: &str, above: &Asset, asset: &Asset) -> String {
     } else {
         format!("differ in {}", fields.join(", "))
     };
-    format!("`{field}` is unique, and row {} has {} too; the rows {rest}", above.row, first[field])
+    format!(
+        "`{name}` is unique, and row {} has {} too; the rows {rest}",
+        above.row,
+        value_in(&first, field)
+    )
 }

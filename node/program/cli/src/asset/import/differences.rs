@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use cairn_ledger::{ids::PublicKey, terms::Terms, transaction::Parsed};
+use cairn_ledger::{class::Decimals, ids::PublicKey, terms::Terms, transaction::Parsed};
 use cairn_tables::json::Json;
 
 use super::issuer::owners;
@@ -34,12 +34,16 @@ impl fmt::Display for Difference {
 }
 
 /// Compares two CREATEs. Their metadata and the versions of their class may differ. `data` is that of
-/// the ledger, with the sealed values that the file has too.
-pub(super) fn of_creations(file: &Parsed, ledger: &Parsed, data: Json) -> Vec<Difference> {
-    let mut theirs = compared(ledger);
+/// the ledger, with the sealed values that the file has too; `None` if it is erased.
+pub(super) fn of_creations(
+    file: &Parsed,
+    (ledger, data): (&Parsed, Option<Json>),
+    decimals: Decimals,
+) -> Vec<Difference> {
+    let mut theirs = compared(ledger, decimals);
     // Nothing shows that erased data was that of this row.
-    theirs[0].1 = if ledger.mark().is_some() { "erased".into() } else { data };
-    let pairs = compared(file).into_iter().zip(theirs);
+    theirs[0].1 = data.unwrap_or_else(|| "erased".into());
+    let pairs = compared(file, decimals).into_iter().zip(theirs);
     pairs.flat_map(|((name, file), (_, ledger))| of_values(name, &file, &ledger)).collect()
 }
 
@@ -82,14 +86,14 @@ pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Differen
     }
 }
 
-fn compared(creation: &Parsed) -> [(&'static str, Json); 5] {
+fn compared(creation: &Parsed, decimals: Decimals) -> [(&'static str, Json); 5] {
     let list = |texts: Vec<String>| Json::String(texts.join(", "));
     let outputs = creation.outputs().iter();
     let kind = if creation.terms().is_none_or(Terms::has_shares) { "asset" } else { "statement" };
     [
         ("asset.data", Json::parse(creation.bytes()).unwrap_or_default()["asset"]["data"].clone()),
         ("first owner", list(outputs.clone().map(|it| owners(&it.condition)).collect())),
-        ("first amount", list(outputs.map(|it| it.amount.to_string()).collect())),
+        ("first amount", list(outputs.map(|it| decimals.text(it.amount)).collect())),
         ("issuer", list(creation.signers(0).map(names::shown).collect())),
         ("kind", kind.into()),
     ]

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use cairn_base::exit::Failure;
 use cairn_client::{Protection, Repeatable, seal::free_form};
 use cairn_ledger::{
+    class::RegisterRules,
     condition::Condition,
     idempotency::IdempotencyKey,
     limits::AMOUNT_MAX,
+    register::RegisterTerms,
     signature::SigningKey,
     terms::Terms,
-    transaction::build::{self, Share},
+    transaction::build::{self, BuildError, Share},
 };
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};
@@ -27,7 +29,26 @@ pub(super) struct Issuer<'a> {
     /// The metadata without terms.
     pub(super) metadata: String,
     pub(super) protection: Protection,
+    /// The rules of the class, which say how amounts are read.
+    rules: RegisterRules,
+    /// The outputs of `--to` and `--amount`. An amount in a column replaces theirs.
+    outputs: Vec<Share>,
+    /// The shares of `--amount`.
+    amount: u64,
     arguments: &'a Arguments,
+}
+
+/// All members of `metadata.$cairn` in the asset of a row.
+#[derive(Clone, Default)]
+pub(super) struct RowTerms {
+    pub(super) plain: Terms,
+    pub(super) register: RegisterTerms,
+}
+
+impl RowTerms {
+    fn add_to(&self, metadata: &str) -> Result<String, BuildError> {
+        self.register.add_to(&self.plain.add_to(metadata)?)
+    }
 }
 
 /// A row with its outputs.
@@ -39,14 +60,31 @@ pub(super) struct Draft<'a> {
 }
 
 impl<'a> Issuer<'a> {
-    pub(super) fn new(key: SigningKey, arguments: &'a Arguments) -> Result<Self, Failure> {
+    pub(super) fn new(
+        key: SigningKey,
+        rules: RegisterRules,
+        arguments: &'a Arguments,
+    ) -> Result<Self, Failure> {
         if key.is_external() {
             return Err(Failure::general(
                 "an import signs each row several times, so it needs a key file and no signer file",
             ));
         }
         let metadata = json_text("--metadata", &arguments.metadata)?;
-        Ok(Self { key, metadata, protection: Protection::default(), arguments })
+        let Arguments { to, amount, .. } = arguments;
+        let outputs = to.iter().map(|to| to.share_or(amount, rules.decimals));
+        let (mut outputs, amount) =
+            (outputs.collect::<Result<Vec<_>, _>>()?, amount.shares(rules.decimals)?);
+        outputs.extend(to.is_empty().then(|| Share::to(key.public(), amount)));
+        Ok(Self {
+            key,
+            metadata,
+            protection: Protection::default(),
+            rules,
+            outputs,
+            amount,
+            arguments,
+        })
     }
 
     /// The data and the metadata of a row, in clear.
@@ -67,7 +105,7 @@ impl<'a> Issuer<'a> {
         assets.iter().filter_map(draft).collect()
     }
 
-    pub(super) fn sign(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Repeatable, Failure> {
+    pub(super) fn sign(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Repeatable, Failure> {
         let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
         let failed = |why: String| Failure::general(format!("row {row}: {why}"));
         let clear = terms.add_to(&self.metadata).and_then(|metadata| {
@@ -78,9 +116,9 @@ impl<'a> Issuer<'a> {
         let made =
             self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
         let mut write = made.map_err(|error| failed(failure(error).message))?;
-        if terms.class.is_none() && terms.chain.is_some() {
+        if terms.plain.class.is_none() && terms.plain.chain.is_some() {
             // An import without shards has named no chain.
-            let earlier = self.sign(draft, &Terms::default())?;
+            let earlier = self.sign(draft, &RowTerms::default())?;
             write.ids.extend(earlier.ids);
             write.keys.extend(earlier.keys);
         }
@@ -95,13 +133,13 @@ impl<'a> Issuer<'a> {
     }
 
     /// The transaction of a row in clear, and without salt.
-    pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &Terms) -> Result<Vec<u8>, Failure> {
+    pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Vec<u8>, Failure> {
         let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
         let again = self.key_of_copy(*copy);
         let key = again.as_ref().unwrap_or(&self.key);
         let made = terms.add_to(&self.metadata).and_then(|metadata| {
             let signed = build::create(data, &metadata, shares, key)?;
-            if *copy == 0 || terms.class.is_none() {
+            if *copy == 0 || terms.plain.class.is_none() {
                 return Ok(signed);
             }
             // The ledger commits a body with a class once, whatever its signature is.
@@ -112,28 +150,54 @@ impl<'a> Issuer<'a> {
     }
 
     fn shares(&self, asset: &Asset) -> Result<Vec<Share>, String> {
-        let Arguments { table, to, amount, .. } = self.arguments;
-        let amount = match (&table.amount_column, &asset.amount) {
-            (None, _) => *amount,
+        let table = &self.arguments.table;
+        let own = match (&table.amount_column, &asset.amount) {
+            (None, _) => None,
             (Some(column), None) => return Err(format!("column {column:?} has no amount")),
-            (_, Some(text)) => {
-                text.parse().ok().filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| {
-                    format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}")
-                })?
-            }
+            (_, Some(text)) => Some(self.shares_in(text)?),
         };
-        match (&table.owner_column, &asset.owner) {
-            (None, _) if to.is_empty() => Ok(vec![Share::to(self.key.public(), amount)]),
-            (None, _) => Ok(to.iter().map(|to| to.share(to.amount.unwrap_or(amount))).collect()),
-            (Some(column), None) => Err(format!("column {column:?} has no owner")),
+        let shares = match (&table.owner_column, &asset.owner) {
+            (None, _) => {
+                let share = |it: &Share| Share {
+                    amount: own.unwrap_or(it.amount),
+                    condition: it.condition.clone(),
+                };
+                self.outputs.iter().map(share).collect()
+            }
+            (Some(column), None) => return Err(format!("column {column:?} has no owner")),
             (_, Some(text)) => match text.parse::<Recipient>() {
-                Ok(owner) if owner.amount.is_none() => Ok(vec![owner.share(amount)]),
-                Ok(_) => {
-                    Err("the owner has an amount: --amount-column names a column for it".to_owned())
+                Ok(Recipient { condition, amount: None }) => {
+                    vec![Share { amount: own.unwrap_or(self.amount), condition }]
                 }
-                Err(why) => Err(format!("the owner is invalid: {why}")),
+                Ok(_) => {
+                    return Err(
+                        "the owner has an amount: --amount-column names a column for it".to_owned()
+                    );
+                }
+                Err(why) => return Err(format!("the owner is invalid: {why}")),
             },
+        };
+        if self.rules.has_one_share() && !matches!(shares[..], [Share { amount: 1, .. }]) {
+            return Err(
+                "an asset of this class has one output of the amount 1 (CLASS_SHARES)".to_owned()
+            );
         }
+        Ok(shares)
+    }
+
+    /// The shares of a cell. The table has decided what separates its decimals, so it is spelled as in JSON.
+    fn shares_in(&self, text: &str) -> Result<u64, String> {
+        let decimals = self.rules.decimals;
+        let shares =
+            if decimals.is_zero() { text.parse().ok() } else { decimals.shares(text).ok() };
+        shares.filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| match decimals.is_zero() {
+            true => format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}"),
+            false => format!(
+                "the amount {text} is no multiple of {step} from {step} to {}, and an amount is never rounded",
+                decimals.text(AMOUNT_MAX),
+                step = decimals.text(1)
+            ),
+        })
     }
 }
 

@@ -9,7 +9,6 @@ use cairn_client::{
 use cairn_ledger::{
     ids::TransactionId,
     json::Strictness,
-    terms::Terms,
     transaction::{self, claimed_id},
 };
 use cairn_tables::json::Json;
@@ -19,12 +18,12 @@ use super::{
     class::{TargetClass, unique_value},
     differences::{self, Difference},
     faults::Faults,
-    issuer::{Draft, Issuer},
+    issuer::{Draft, Issuer, RowTerms},
 };
 use crate::{
     asset::cells,
     console::progress::Progress,
-    context::client::{Client, failure},
+    context::client::{Client, failure, json_of},
 };
 
 /// The asset that the ledger has for a row.
@@ -41,7 +40,7 @@ pub(super) struct Survey<'a> {
     pub(super) issuer: &'a Issuer<'a>,
     pub(super) class: Option<&'a TargetClass>,
     /// The terms of new assets.
-    pub(super) terms: &'a Terms,
+    pub(super) terms: &'a RowTerms,
     /// Without it, all rows count as new.
     pub(super) client: Option<&'a Client>,
     /// Whether to look for the very transaction of each row. Sending it shows the same.
@@ -85,14 +84,16 @@ impl Survey<'_> {
     /// For each row, an asset that has one of its unique values.
     fn holders(&self, rows: &[Surveyed<'_>]) -> Result<Vec<Option<TransactionId>>, Failure> {
         let mut holders = vec![None; rows.len()];
-        let (Some(TargetClass { rules, .. }), Some(client)) = (self.class, self.client) else {
+        let (Some(class), Some(client)) = (self.class, self.client) else {
             return Ok(holders);
         };
-        for field in &rules.unique {
+        for (name, field) in class.unique_fields() {
             let value = |at: usize| Some((at, unique_value(rows[at].0.asset, field)?));
             let (indexes, values): (Vec<_>, Vec<_>) = (0..rows.len()).filter_map(value).unzip();
-            let found =
-                client.library().unique_assets(&rules.name, field, &values).map_err(failure)?;
+            let found = client
+                .library()
+                .unique_assets(&class.rules.name, name, &values)
+                .map_err(failure)?;
             for (at, id) in indexes.into_iter().zip(found) {
                 holders[at] = holders[at].or(id);
             }
@@ -137,6 +138,19 @@ impl Survey<'_> {
         Ok(reports)
     }
 
+    /// The present data of a record that has been updated; that is `None` if it is erased.
+    fn later_data(
+        &self,
+        client: &Client,
+        id: &TransactionId,
+    ) -> Result<Option<Option<Json>>, Failure> {
+        if !self.class.is_some_and(|it| it.register.records) {
+            return Ok(None);
+        }
+        let last = client.library().record(id).map_err(failure)?;
+        Ok((last.revision > 1).then(|| last.data.map(|it| cells::readable(&json_of(&it)))))
+    }
+
     /// `same` was made of this very row, and `holder` has one of its unique values.
     fn existing(
         &self,
@@ -175,11 +189,13 @@ impl Survey<'_> {
                     transaction::parse(own.into(), Strictness::Strict).map_err(Failure::general)?;
                 let clear =
                     Json::parse(in_clear(theirs.bytes(), &equal).as_bytes()).unwrap_or_default();
-                differences.extend(differences::of_creations(
-                    &own,
-                    &theirs,
-                    cells::readable(&clear["asset"]["data"]),
-                ));
+                let first = || {
+                    Some(cells::readable(&clear["asset"]["data"]))
+                        .filter(|_| theirs.mark().is_none())
+                };
+                let data = self.later_data(client, &id)?.unwrap_or_else(first);
+                let decimals = self.class.map(|it| it.register.decimals).unwrap_or_default();
+                differences.extend(differences::of_creations(&own, (&theirs, data), decimals));
             }
         }
         Ok(Some(Existing { id, differences, erased }))

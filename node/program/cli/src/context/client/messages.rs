@@ -114,6 +114,9 @@ fn payment(error: &PaymentError) -> String {
             "{error}. cairn tx prepare, with an --owner for each, makes a transaction that each signs alone"
         ),
         PaymentError::OwnersAmbiguous { alone, .. } => format!("{error}: {}", spend_flags(alone)),
+        PaymentError::Invalid(_, code @ ErrorCode::RevisionConflict) => {
+            format!("{error}{}", remedy(code))
+        }
         _ => error.to_string(),
     }
 }
@@ -146,6 +149,23 @@ fn remedy(code: &ErrorCode) -> &'static str {
             "; cairn class show lists the issuers; a closed class has none, and gets no further assets"
         }
         ErrorCode::ClassRequired => "; add --class with one of cairn class list",
+        ErrorCode::Frozen => {
+            "; cairn authority show prints the reason, and only the authority can end the freeze"
+        }
+        ErrorCode::AssetExpired => "; cairn asset retire takes them out of circulation",
+        ErrorCode::AuthoritySigner => {
+            "; cairn class show lists its keys. Give a --key for each, or a --cosigner who signs later with cairn tx sign"
+        }
+        ErrorCode::AuthorityPower => "; cairn authority show prints its powers",
+        ErrorCode::RevisionConflict => {
+            "; cairn record get prints the last revision, and nothing was changed"
+        }
+        ErrorCode::ClassShares => "; give one --to at most, and no --amount",
+        ErrorCode::ClassConserved => "; cairn asset show prints the data of each parent",
+        ErrorCode::CustodySigner => "; cairn asset show prints the owners and the custodian",
+        ErrorCode::NumberTaken => {
+            "; another transaction came first: run the command that made this one again"
+        }
         _ => "",
     }
 }
@@ -155,6 +175,20 @@ fn terms(error: &TermsError) -> String {
         TermsError::Protocol(_) => {
             format!("{error}. Its members can upgrade it: cairn federation upgrade")
         }
+        TermsError::NoRegisters(protocol) => format!(
+            "this needs protocol 4, and this chain has protocol {protocol}; nothing was sent. Its members can \
+             upgrade it: cairn federation upgrade --protocol 4. To try it out: cairn dev --protocol 4 --data NEW_DIR"
+        ),
+        TermsError::NoRecord(id) => format!(
+            "asset {id} is no record, because its class was not created with --records: cairn asset show prints it"
+        ),
+        TermsError::Deleted(id) => {
+            format!("{error}: cairn record history {id} shows its revisions")
+        }
+        TermsError::NotTakeable(why) if why.ends_with("has to be named") => {
+            format!("{why} with --spend; nothing was sent")
+        }
+        TermsError::NotOwner(id) => format!("{error}: cairn asset show {id} lists its owners"),
         TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
         TermsError::NoMember(_) => format!("{error}: `cairn federation members` lists them"),
         TermsError::EmptyClass(name) => {

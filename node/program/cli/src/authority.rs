@@ -1,0 +1,303 @@
+//! `cairn authority`: the authority of a class freezes, reassigns and withdraws.
+
+use cairn_base::exit::Failure;
+use cairn_client::{
+    AuthorityAct, Condition, FreezeTarget, OnShard, OutputReference, PublicKey, Sent, Subject,
+    TransactionId,
+};
+use cairn_ledger::register::REASON;
+use cairn_tables::json::Json;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::{
+    asset::{Idempotency, not_blank, transfer::output_reference},
+    class::powers,
+    console::print::{Printed, Row, Rows, cell},
+    context::{
+        Context,
+        amounts::{self, Amount},
+        client::{Client, failure, repeatable_failure},
+        ledgers::{Ledgers, Part},
+        names::{self, AssetName},
+        profile::Connection,
+    },
+    signing::{self, Cosigning},
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Stop an asset from being spent, or all that a key has of a class; repeating the command adds nothing
+    #[command(after_help = "Examples:\n  \
+        cairn authority freeze --asset diamond/A-17 --reason 'reported stolen' --key regulator.key\n  \
+        cairn authority freeze --class kwh --owner wind-park --reason 'under audit' --key regulator.key\n\n\
+        A frozen key still receives payments.")]
+    Freeze(Freeze),
+    /// End a freeze; repeating the command adds nothing
+    #[command(after_help = "Example:\n  \
+        cairn authority unfreeze --asset diamond/A-17 --reason 'returned' --key regulator.key")]
+    Unfreeze(Freeze),
+    /// Give shares to another owner, without the signature of the present one
+    #[command(after_help = "Example:\n  \
+        cairn authority reassign --asset diamond/A-17 --from old --to new --reason 'lost key' --key regulator.key\n\n\
+        With --amount, each call takes that amount. Only with --idempotency-key can it be repeated.")]
+    Reassign {
+        /// The new owner
+        #[arg(long, value_name = "KEY", value_parser = names::key)]
+        to: PublicKey,
+        #[command(flatten)]
+        taking: Taking,
+    },
+    /// Take shares out of circulation for ever, without the signature of their owner
+    #[command(after_help = "Example:\n  \
+        cairn authority withdraw --asset KWH --from wind-park --amount 500 --reason 'wrong meter' --key regulator.key\n\n\
+        With --amount, each call takes that amount. Only with --idempotency-key can it be repeated.")]
+    Withdraw(Taking),
+    /// Show whether an asset or a key is frozen and why, and what the authority may do
+    #[command(after_help = "Examples:\n  \
+        cairn authority show --asset diamond/A-17\n  \
+        cairn authority show --class kwh --owner wind-park")]
+    Show {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        connection: Connection,
+    },
+}
+
+/// An asset, or a key within a class.
+#[derive(Debug, Args)]
+pub(super) struct Target {
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    #[arg(long, required_unless_present = "class", conflicts_with_all = ["class", "owner"])]
+    asset: Option<AssetName>,
+    /// In place of an asset: all assets of this class, as far as --owner has them
+    #[arg(long, value_name = "NAME", value_parser = names::class, requires = "owner")]
+    class: Option<String>,
+    /// With --class: the key
+    #[arg(long, value_name = "KEY", value_parser = names::key, requires = "class")]
+    owner: Option<PublicKey>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Freeze {
+    #[command(flatten)]
+    target: Target,
+    #[command(flatten)]
+    decision: Decision,
+}
+
+/// The shares of a reassignment or a withdrawal.
+#[derive(Debug, Args)]
+pub(super) struct Taking {
+    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    #[arg(long)]
+    asset: AssetName,
+    /// The present owner
+    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    from: PublicKey,
+    /// How much is taken [default: all that this key owns alone]
+    #[arg(long, value_parser = amounts::amount)]
+    amount: Option<Amount>,
+    /// Take from exactly this output, which may have further owners or be in escrow
+    #[arg(long, value_name = "TX:INDEX", value_parser = output_reference)]
+    spend: Option<OutputReference>,
+    #[command(flatten)]
+    idempotency: Idempotency,
+    #[command(flatten)]
+    decision: Decision,
+}
+
+/// The flags of each act.
+#[derive(Debug, Args)]
+struct Decision {
+    /// Why the authority acts; it stays in the history, where everybody reads it
+    #[arg(long, value_name = "TEXT", value_parser = not_blank)]
+    reason: String,
+    #[command(flatten)]
+    signing: Cosigning,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// A committed transaction, and the name of its shard if there are several.
+type Done = (Option<String>, Sent);
+
+const PRINTING: &str = "a transaction that is printed";
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Freeze(arguments) => set_frozen(arguments, true, context),
+        Command::Unfreeze(arguments) => set_frozen(arguments, false, context),
+        Command::Reassign { to, taking } => take(taking, Some(*to), context),
+        Command::Withdraw(taking) => take(taking, None, context),
+        Command::Show { target, connection } => {
+            let rows =
+                Rows::new(context.output, &["frozen", "authority may", "statement", "reason"]);
+            Ledgers::reading(connection, context)?.print_each(
+                target.asset.as_ref(),
+                rows,
+                |part, rows| rows.print(vec![target.state(part)?]).map(drop),
+            )
+        }
+    }
+}
+
+impl Target {
+    /// `asset` is the id of `--asset`.
+    fn with(&self, asset: Option<TransactionId>) -> FreezeTarget {
+        let key =
+            || self.class.clone().zip(self.owner).map(|(class, key)| FreezeTarget::Key(class, key));
+        asset.map(FreezeTarget::Asset).or_else(key).expect("clap requires an asset or a key")
+    }
+
+    /// Its freeze on one ledger.
+    fn state(&self, Part { client, asset, .. }: &Part) -> Result<Row, Failure> {
+        let library = client.library();
+        let (authority, statement) = match self.with(*asset) {
+            FreezeTarget::Asset(id) => {
+                client.check_asset(&id)?;
+                library.standing(&id).map(|it| (it.authority, it.frozen_by)).map_err(failure)?
+            }
+            FreezeTarget::Key(class, key) => {
+                let version = library.current_class(&class).map_err(failure)?.version;
+                let authority = library.register_rules(&class, version).map_err(failure)?.authority;
+                let last = authority.as_ref().map(|_| library.freezes(&class, Subject::Key(key)));
+                (
+                    authority,
+                    last.transpose().map_err(failure)?.filter(|it| it.frozen).and_then(|it| it.id),
+                )
+            }
+            _ => unreachable!("the flags name an asset or a key"),
+        };
+        let reason = statement.map(|id| reason_of(client, &id)).transpose()?.flatten();
+        let cells = vec![
+            cell(&Json::Bool(statement.is_some())),
+            powers(authority.as_ref().map_or(&[], |it| &it.may)),
+            statement.map_or_else(|| "-".to_owned(), |id| id.to_string()),
+            match (&reason, statement) {
+                (Some(text), _) => json!(text).to_string(),
+                (None, Some(_)) => "(erased or pruned)".to_owned(),
+                (None, None) => "-".to_owned(),
+            },
+        ];
+        let json = json!({ "frozen": statement.is_some(), "frozen_by": statement, "reason": reason, "authority": authority });
+        Ok(Row::line(cells, &json))
+    }
+}
+
+/// The reason of a freeze, unless it is erased or pruned.
+fn reason_of(client: &Client, statement: &TransactionId) -> Result<Option<String>, Failure> {
+    let found = match client.library().transaction(statement) {
+        Err(error) if error.is_pruned() => return Ok(None),
+        found => Json::parse(found.map_err(failure)?.bytes()).unwrap_or_default(),
+    };
+    Ok(found["asset"]["data"][REASON].as_str().map(str::to_owned))
+}
+
+fn set_frozen(
+    Freeze { target, decision }: &Freeze,
+    frozen: bool,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let Decision { reason, signing, connection } = decision;
+    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
+    let asset = target.asset.as_ref().map(|it| ledgers.resolve(it)).transpose()?;
+    let (what, own) = (target.with(asset), Vec::from_iter(&keys));
+    let unchanged = if frozen { "it is frozen already" } else { "it is not frozen" };
+    if let (Some(shard), Some(_)) = (connection.shard(), context.profile.shards(connection)?) {
+        note!("each shard has freezes of its own, and this concerns only {shard}");
+    }
+    if signing.is_printed() {
+        let prepared = ledgers.only(PRINTING)?.library().prepare_freeze(
+            &what,
+            frozen,
+            reason,
+            &signing.all_keys(&keys),
+        );
+        let nothing = || Failure::general(format!("{unchanged}, so there is nothing to sign"));
+        return signing::printed(prepared.map_err(failure)?.ok_or_else(nothing)?, &keys);
+    }
+    let done = match ledgers.shards() {
+        Some(shards) => shards.set_frozen(&what, frozen, reason, &own).map(on_shards),
+        None if frozen => ledgers.first()?.library().freeze(&what, reason, &own).map(on_one),
+        None => ledgers.first()?.library().unfreeze(&what, reason, &own).map(on_one),
+    };
+    let done = done.map_err(|error| match ledgers.shards() {
+        Some(_) if error.code().is_none() => failure(error)
+            .advise("other shards may have this change already, and the same command completes it"),
+        _ => repeatable_failure(error),
+    })?;
+    if done.is_empty() {
+        note!("{unchanged}, so nothing was sent");
+    }
+    let mut subject = match asset {
+        Some(id) => vec![("asset_id", json!(id))],
+        None => vec![("class", json!(target.class)), ("owner", json!(target.owner))],
+    };
+    subject.push(("frozen", json!(frozen)));
+    Ok(report(&subject, &done))
+}
+
+/// A reassignment with a new owner, and otherwise a withdrawal.
+fn take(taking: &Taking, to: Option<PublicKey>, context: &Context) -> Result<Printed, Failure> {
+    let Taking { asset: name, from, amount, spend, idempotency, decision } = taking;
+    let Decision { reason, signing, connection } = decision;
+    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
+    let (asset, own) = (ledgers.resolve(name)?, Vec::from_iter(&keys));
+    let mut act = match to {
+        Some(to) => AuthorityAct::reassign(asset, *from, Condition::Ed25519(to), reason),
+        None => AuthorityAct::withdraw(asset, *from, reason),
+    };
+    if let Some(amount) = amount {
+        act = act.amount(amount.shares(ledgers.decimals(&asset)?)?);
+    }
+    let act = spend.iter().copied().fold(act, AuthorityAct::spend);
+    let act = idempotency.idempotency_key.iter().fold(act, AuthorityAct::idempotency_key);
+    if signing.is_printed() {
+        let prepared =
+            ledgers.only(PRINTING)?.library().prepare_act(&act, &signing.all_keys(&keys));
+        return signing::printed(prepared.map_err(failure)?, &keys);
+    }
+    let done = match ledgers.shards() {
+        Some(shards) => shards.act(&act, &own).map(on_shards),
+        None => ledgers.first()?.library().act(&act, &own).map(on_one),
+    };
+    let is_repeatable =
+        amount.is_none() || spend.is_some() || idempotency.idempotency_key.is_some();
+    let done = done.map_err(if is_repeatable { repeatable_failure } else { failure })?;
+    let mut subject = vec![("asset_id", json!(asset)), ("from", json!(from))];
+    subject.extend(to.map(|key| ("to", json!(key))));
+    Ok(report(&subject, &done))
+}
+
+fn on_one(all: impl IntoIterator<Item = Sent>) -> Vec<Done> {
+    all.into_iter().map(|sent| (None, sent)).collect()
+}
+
+fn on_shards(all: Vec<OnShard<Sent>>) -> Vec<Done> {
+    all.into_iter().map(|it| (Some(it.shard), it.value)).collect()
+}
+
+/// The result of an act, which takes no transaction, one, or several.
+fn report(subject: &[(&str, Value)], done: &[Done]) -> Printed {
+    let (mut fields, mut transactions) = (Vec::new(), Vec::new());
+    for (shard, Sent { id, height, index, resubmitted, .. }) in done {
+        let block = String::from_iter(height.map(|it| format!(", block {it}")));
+        let place = String::from_iter(shard.iter().map(|name| format!(" of {name}")));
+        fields.push((
+            if *resubmitted { "was there already" } else { "committed" },
+            format!("{id}{block}{place}"),
+        ));
+        let mut one = json!({ "transaction_id": id, "resubmitted": resubmitted, "height": height, "index": index });
+        shard.iter().for_each(|name| one["shard"] = json!(name));
+        transactions.push(one);
+    }
+    let outcome = if done.is_empty() { "unchanged" } else { "committed" };
+    let mut json = json!({ "outcome": outcome, "transactions": transactions });
+    for (name, value) in subject {
+        fields.push((name.trim_end_matches("_id"), cell(&value.clone().into())));
+        json[name] = value.clone();
+    }
+    Printed::fields(&fields, json)
+}

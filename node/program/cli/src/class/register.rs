@@ -1,0 +1,217 @@
+//! The rules of a register in flags and in words.
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{Authority, Comparison, Decimals, Power, PublicKey, RegisterRules};
+use cairn_tables::json::Json;
+use clap::{ArgGroup, Args};
+
+use crate::context::names;
+
+/// The rules that only a first version can set.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("unique_fields").multiple(true))]
+pub(super) struct FixedFlags {
+    /// A field of the data in which no two assets have the same value; repeat it for each. These never change. From
+    /// protocol 4 on also a path such as bike.serial, or fields that are unique together, such as plant+month
+    #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
+    unique: Vec<String>,
+    /// The same for a field that an asset may lack
+    #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
+    unique_optional: Vec<String>,
+    /// When two unique values are one: if they are equal, or if they look alike [default: looks with --records, +, a
+    /// path or --unique-optional]
+    #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks"], requires = "unique_fields")]
+    compare: Option<String>,
+    /// The decimal places of its amounts, for ever
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(..=i64::from(Decimals::MAX.0)))]
+    decimals: Option<u8>,
+    /// Make its assets records, which their owners change with cairn record update
+    #[arg(long)]
+    records: bool,
+    /// A number in the data whose sum no split can raise, such as carat
+    #[arg(long, value_name = "PATH")]
+    conserved_field: Option<String>,
+}
+
+/// The rules that any version can set.
+#[derive(Debug, Args)]
+pub(super) struct RegisterFlags {
+    /// A key that acts in place of the owners, with cairn authority; repeat it to name all of them
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    authority: Vec<PublicKey>,
+    /// How many keys of the authority must sign [default for a new authority: all]
+    #[arg(long, value_name = "N")]
+    authority_threshold: Option<usize>,
+    /// Its powers; name all of them. One that is dropped never returns [default for a new authority: all three]
+    #[arg(long, value_name = "POWER", value_delimiter = ',', ignore_case = true, value_parser = ["freeze", "reassign", "withdraw", "nothing"])]
+    authority_may: Vec<String>,
+    /// The field of the data with the day or the time at which an asset expires
+    #[arg(long, value_name = "PATH")]
+    expires_field: Option<String>,
+    /// Let new assets not expire
+    #[arg(long, conflicts_with = "expires_field")]
+    no_expiry: bool,
+    /// Give each asset exactly one share
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    one_share: Option<bool>,
+    /// Let an asset have a custodian apart from its owner, with cairn custody
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    custody: Option<bool>,
+}
+
+impl FixedFlags {
+    /// The member `unique` of the class.
+    pub(super) fn unique(&self) -> Vec<String> {
+        let optional =
+            self.unique_optional.iter().map(|it| format!("{}?", it.trim_end_matches('?')));
+        self.unique.iter().cloned().chain(optional).collect()
+    }
+
+    /// `is_name` says whether a unique field with `+`, `.` or `?` is only the name of a member.
+    pub(super) fn rules(&self, is_name: impl Fn(&str) -> bool) -> RegisterRules {
+        let has_syntax = |field: &String| {
+            (field.contains(['+', '.']) || field.ends_with('?')) && !is_name(field)
+        };
+        let needs_comparison = !self.unique_optional.is_empty()
+            || self.unique.iter().any(|it| self.records || has_syntax(it));
+        let mut rules = RegisterRules::default();
+        rules.compare = match &self.compare {
+            Some(how) if how.eq_ignore_ascii_case("exact") => Some(Comparison::Exact),
+            Some(_) => Some(Comparison::Looks),
+            None => needs_comparison.then_some(Comparison::Looks),
+        };
+        rules.decimals = Decimals(self.decimals.unwrap_or(0));
+        rules.records = self.records;
+        rules.conserved_field.clone_from(&self.conserved_field);
+        rules
+    }
+}
+
+impl RegisterFlags {
+    pub(super) fn applied_to(&self, mut rules: RegisterRules) -> Result<RegisterRules, Failure> {
+        rules.authority = self.authority_after(rules.authority.as_ref())?;
+        rules.expires_field =
+            self.expires_field.clone().or(rules.expires_field).filter(|_| !self.no_expiry);
+        rules.one_share = self.one_share.unwrap_or(rules.one_share);
+        rules.custody = self.custody.unwrap_or(rules.custody);
+        Ok(rules)
+    }
+
+    fn authority_after(&self, former: Option<&Authority>) -> Result<Option<Authority>, Failure> {
+        let usage = |why| Err(Failure::new(ExitCode::Usage, why));
+        let is_named =
+            |name: &str| self.authority_may.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let may = Vec::from_iter(Power::ALL.into_iter().filter(|it| is_named(it.name())));
+        if is_named("nothing") && !may.is_empty() {
+            return usage("--authority-may: `nothing` excludes the others");
+        }
+        if former.is_none() && self.authority.is_empty() {
+            return match may.is_empty() && self.authority_threshold.is_none() {
+                true => Ok(None),
+                false => usage("the class has no authority: --authority KEY names one"),
+            };
+        }
+        let mut next = former.cloned().unwrap_or_else(|| Authority::of([]));
+        if !self.authority.is_empty() {
+            next.keys.clone_from(&self.authority);
+        }
+        if !self.authority_may.is_empty() {
+            next.may = may;
+        }
+        next.threshold = self.authority_threshold.or(next.threshold);
+        if let Some(power) = next.may.iter().find(|it| next.dropped.contains(it)) {
+            return Err(Failure::general(format!(
+                "the power to {power} was dropped, and never returns"
+            )));
+        }
+        if let Some(former) = former.filter(|it| it.may != next.may) {
+            next.follow(former);
+        }
+        Ok(Some(next))
+    }
+}
+
+/// `a,b` can mean two fields, or their combination.
+fn field(text: &str) -> Result<String, &'static str> {
+    let why = "give one --unique for each field; each is unique on its own. Fields that are unique together are joined by +";
+    if text.contains(',') { Err(why) } else { Ok(text.trim().to_owned()) }
+}
+
+/// Says to which assets the changes of a next version apply.
+pub(super) fn note_changes(current: &RegisterRules, next: &RegisterRules) {
+    for power in Power::ALL {
+        match (current.grants(power), next.grants(power)) {
+            (false, true) => note!(
+                "the power to {power} applies only to new assets: no existing asset ever gets one"
+            ),
+            (true, false) if power == Power::Freeze => {
+                note!("the power to freeze is dropped for ever, and all freezes end")
+            }
+            (true, false) => {
+                note!("the power to {power} is dropped for ever, also over existing assets")
+            }
+            _ => {}
+        }
+    }
+    if (&current.expires_field, current.one_share, current.custody)
+        != (&next.expires_field, next.one_share, next.custody)
+    {
+        note!("existing assets keep the rules of their version for expiry, shares and custody");
+    }
+}
+
+/// The rules in words.
+pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
+    let compare = rules.compare.map(|how| match how {
+        Comparison::Exact => "character by character",
+        _ => "by their looks, without regard to case, spaces and invisible characters",
+    });
+    let (decimals, text) = (rules.decimals, str::to_owned);
+    let single = [
+        ("unique values", compare.map(|how| format!("are compared {how}"))),
+        (
+            "decimals",
+            (!decimals.is_zero())
+                .then(|| format!("{}: amounts are in steps of {}", decimals.0, decimals.text(1))),
+        ),
+        ("records", rules.records.then(|| text("yes: their owners update the data"))),
+        ("shares", rules.has_one_share().then(|| text("exactly one"))),
+        ("custody", rules.custody.then(|| text("yes: an asset can have a custodian"))),
+        ("expires field", rules.expires_field.clone()),
+        ("conserved field", rules.conserved_field.clone()),
+    ];
+    let mut fields = Vec::from_iter(single.into_iter().filter_map(|(name, it)| Some((name, it?))));
+    if let Some(authority @ Authority { keys, may, dropped, .. }) = &rules.authority {
+        fields.extend(keys.iter().map(|key| ("authority", names::shown(key))));
+        let when = format!(", when {} of its {} keys sign", authority.needed(), keys.len());
+        let when = if keys.len() > 1 && !may.is_empty() { &when } else { "" };
+        fields.push(("authority may", format!("{}{when}", powers(may))));
+        fields.extend((!dropped.is_empty()).then(|| ("dropped powers", powers(dropped))));
+    }
+    fields
+}
+
+/// The rules of a definition in a few words, for a list.
+pub(super) fn summary(definition: &Json) -> String {
+    let rules: RegisterRules = serde_json::from_str(&definition.to_string()).unwrap_or_default();
+    let decimals = format!("{} decimals", rules.decimals.0);
+    let all = [
+        (Power::ALL.into_iter().any(|it| rules.grants(it)), "authority"),
+        (rules.records, "records"),
+        (!rules.decimals.is_zero(), &decimals),
+        (rules.one_share, "one share"),
+        (rules.custody, "custody"),
+        (rules.expires_field.is_some(), "expiry"),
+        (rules.conserved_field.is_some(), "conserved field"),
+    ];
+    let names = Vec::from_iter(all.into_iter().filter_map(|(has, name)| has.then_some(name)));
+    if names.is_empty() { "-".to_owned() } else { names.join(", ") }
+}
+
+/// Powers as `--authority-may` takes them.
+pub(crate) fn powers(all: &[Power]) -> String {
+    match all {
+        [] => "nothing".to_owned(),
+        _ => Vec::from_iter(all.iter().map(|it| it.name())).join(", "),
+    }
+}

@@ -1,0 +1,59 @@
+//! `cairn custody`: names who keeps an asset, apart from its owner.
+
+use cairn_base::exit::Failure;
+use cairn_client::PublicKey;
+use clap::Subcommand;
+use serde_json::json;
+
+use crate::{
+    asset::{json_text, sent_as, signers},
+    console::print::Printed,
+    context::{
+        Context,
+        client::repeatable_failure,
+        ledgers::Ledgers,
+        names::{self, AssetName},
+        profile::{Connection, Signer},
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Name the next custodian of an asset, as its owner or its present custodian; repeating the command adds nothing
+    #[command(after_help = "Example:\n  \
+        cairn custody hand-over --asset diamond/A-17 --to carrier --data '{\"seal\": \"S-9\"}' --key owner.key\n\n\
+        The class needs --custody. A custodian cannot spend the asset, and stays when it is sold.")]
+    HandOver {
+        /// The asset: its id, CLASS/VALUE, or a class with one asset
+        #[arg(long)]
+        asset: AssetName,
+        /// The next custodian
+        #[arg(long, value_name = "KEY", value_parser = names::key)]
+        to: PublicKey,
+        /// What you state with it: a JSON object, or @FILE
+        #[arg(long, value_name = "JSON", default_value = "null")]
+        data: String,
+        #[command(flatten)]
+        signer: Signer,
+        #[command(flatten)]
+        connection: Connection,
+    },
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    let Command::HandOver { asset, to, data, signer, connection } = command;
+    let (ledgers, keys) = (Ledgers::open(connection, context)?, signers(signer, context)?);
+    let (client, id, data) =
+        (ledgers.home(asset)?, ledgers.resolve(asset)?, json_text("--data", data)?);
+    let sent = client.library().hand_over(&id, *to, &data, &Vec::from_iter(&keys));
+    Ok(match sent.map_err(repeatable_failure)? {
+        Some(sent) => sent_as(&sent, &[("asset_id", json!(id)), ("custodian", json!(to))]),
+        None => Printed::fields(
+            &[
+                ("asset", id.to_string()),
+                ("status", format!("{} is its custodian already", names::shown(to))),
+            ],
+            json!({ "outcome": "unchanged", "asset_id": id, "custodian": to }),
+        ),
+    })
+}

@@ -1,0 +1,224 @@
+//! `cairn record`: reads, updates and deletes records. `cairn asset create` makes them.
+
+use cairn_base::exit::Failure;
+use cairn_client::{Error, Query, TermsError, TransactionId, Update};
+use cairn_tables::json::Json;
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::{
+    asset::{cells, json_text, sent_as},
+    console::print::{Printed, Rows, cell, clip},
+    context::{
+        Context,
+        client::{Client, failure, repeatable_failure, text},
+        dates::{self, Moment},
+        ledgers::Ledgers,
+        names::AssetName,
+        pages,
+        profile::Connection,
+        scales::has_registers,
+        seals::SealFlags,
+    },
+    query,
+    signing::{self, Cosigning},
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Show the present data of a record, or an earlier revision
+    #[command(after_help = "Examples:\n  \
+        cairn record get vehicle/WVW1\n  \
+        cairn record get ID --revision 1 --output json | jq .data")]
+    Get {
+        /// The record: its id, or CLASS/VALUE of a unique field
+        record: AssetName,
+        /// The number of a revision [default: the last one]
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        revision: Option<u32>,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Replace the whole data of a record, unless it has changed since you read it
+    #[command(after_help = "Example:\n  \
+        cairn record update vehicle/WVW1 --revision 1 --data @car.json --key office.key\n\n\
+        The owner signs. Of two updates of one revision, the second fails with REVISION_CONFLICT.")]
+    Update {
+        /// The whole new data: a JSON object, or @FILE
+        #[arg(long, value_name = "JSON")]
+        data: String,
+        #[command(flatten)]
+        change: Change,
+    },
+    /// Delete a record; its history stays, and its unique values are free again
+    #[command(
+        after_help = "Example:\n  cairn record delete vehicle/WVW1 --revision 2 --key office.key"
+    )]
+    Delete(Change),
+    /// Show the revisions of a record, oldest first
+    #[command(
+        after_help = "Example:\n  cairn record history vehicle/WVW1 --since 2026-12-01 --until 2026-12-31"
+    )]
+    History {
+        /// The record: its id, or CLASS/VALUE of a unique field
+        record: AssetName,
+        /// Only revisions of this day or later
+        #[arg(long, value_name = "DATE", value_parser = dates::moment)]
+        since: Option<Moment>,
+        /// Only revisions until the end of this day, or until this time
+        #[arg(long, value_name = "DATE", value_parser = dates::moment)]
+        until: Option<Moment>,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Find records by their present data
+    #[command(after_help = "\
+In a filter and in --sort, asset.… is the data of the last revision. --since applies to the time of that revision.
+
+Example:
+  cairn record list --class vehicle --filter 'asset.city = \"Bonn\"'")]
+    List(query::Selection),
+}
+
+/// The flags of any next revision.
+#[derive(Debug, Args)]
+pub(super) struct Change {
+    /// The record: its id, or CLASS/VALUE of a unique field
+    record: AssetName,
+    /// The number of the revision that you have read, and that this one replaces
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    revision: u32,
+    /// Metadata of this revision: a JSON object, or @FILE
+    #[arg(long, value_name = "JSON", default_value = "null")]
+    metadata: String,
+    #[command(flatten)]
+    sealed: SealFlags,
+    #[command(flatten)]
+    signing: Cosigning,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
+    match command {
+        Command::Get { record, revision, connection } => {
+            let (client, id) = at_home(&Ledgers::reading(connection, context)?, record)?;
+            get(&client, &id, *revision)
+        }
+        Command::Update { data, change } => {
+            write(change, Some(json_text("--data", data)?), context)
+        }
+        Command::Delete(change) => write(change, None, context),
+        Command::History { record, since, until, connection } => {
+            let (client, id) = at_home(&Ledgers::reading(connection, context)?, record)?;
+            history(&client, &id, (*since, *until), context)
+        }
+        Command::List(selection) => list(selection, context),
+    }
+}
+
+/// A record never leaves the shard that has created it.
+fn at_home(ledgers: &Ledgers, record: &AssetName) -> Result<(Client, TransactionId), Failure> {
+    Ok((ledgers.home(record)?, ledgers.resolve(record)?))
+}
+
+fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Printed, Failure> {
+    let last = client.library().record(id).map_err(failure)?;
+    let record = match revision {
+        Some(number) if number < last.revision => {
+            client.library().record_revision(id, number).map_err(failure)?
+        }
+        Some(number) if number > last.revision => {
+            return Err(Failure::general(format!(
+                "the last revision of {id} is {}",
+                last.revision
+            )));
+        }
+        _ => last,
+    };
+    let record = serde_json::to_vec(&record).map_err(Failure::general)?;
+    let record = Json::parse(&record).map_err(Failure::general)?;
+    let mut fields = vec![
+        ("record", id.to_string()),
+        ("class", cells::class(&record)),
+        ("revision", cell(&record["revision"])),
+        ("data", data(&record)),
+        ("signed by", cells::keys(&record["signers"])),
+        ("time", cells::time(&record["decided"]["time_ms"])),
+        ("transaction", text(&record["revision_id"])),
+    ];
+    fields.extend(cells::erasure(&record).map(|it| ("erased", it)));
+    Ok(Printed::fields(&fields, record))
+}
+
+/// Without `data` it deletes the record.
+fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Printed, Failure> {
+    let Change { record, revision, metadata, sealed, signing, connection } = change;
+    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
+    let ((client, id), is_deletion) = (at_home(&ledgers, record)?, data.is_none());
+    let update = data
+        .map_or_else(|| Update::deletion(id, *revision), |data| Update::new(id, *revision, data));
+    let update = update.metadata(json_text("--metadata", metadata)?).seals(sealed.seals()?);
+    if signing.is_printed() {
+        let prepared = client.library().prepare_update(&update, &signing.all_keys(&keys));
+        return signing::printed(prepared.map_err(failure)?, &keys);
+    }
+    let sent = client
+        .library()
+        .update_record(&update, &Vec::from_iter(&keys))
+        .map_err(repeatable_failure)?;
+    let mut subject = vec![("record_id", json!(id)), ("revision", json!(revision + 1))];
+    subject.extend(is_deletion.then_some(("deleted", json!(true))));
+    Ok(sent_as(&sent, &subject))
+}
+
+fn history(
+    client: &Client,
+    id: &TransactionId,
+    (since, until): (Option<Moment>, Option<Moment>),
+    context: &Context,
+) -> Result<Printed, Failure> {
+    // Its error says what else has this id.
+    client.library().record(id).map_err(failure)?;
+    since.inspect(|time| time.note_zone("--since"));
+    until.inspect(|time| time.note_zone("--until"));
+    let query = since.into_iter().fold(Query::new(), |all, it| all.since_ms(it.start_ms()));
+    let query = until.into_iter().fold(query, |all, it| all.until_ms(it.end_ms() - 1));
+    pages::print_all(
+        client.library().pages(&format!("/api/v2/records/{id}/revisions"), query),
+        &mut Rows::new(context.output, &["revision", "time", "transaction", "signed by", "data"]),
+        |it| {
+            let time = cells::time(&it["decided"]["time_ms"]);
+            vec![
+                cell(&it["revision"]),
+                time,
+                text(&it["revision_id"]),
+                cells::keys(&it["signers"]),
+                data(it),
+            ]
+        },
+    )
+    .map(|()| Printed::nothing())
+}
+
+fn list(selection: &query::Selection, context: &Context) -> Result<Printed, Failure> {
+    let client = Ledgers::open(selection.connection(), context)?.first()?;
+    if !has_registers(client.library())? {
+        let protocol = client.library().status().map_err(failure)?.rules();
+        return Err(failure(Error::from(TermsError::NoRegisters(protocol))));
+    }
+    let rows = Rows::new(context.output, &["record", "class", "revision", "time", "data"]);
+    selection.print("/api/v2/records", context, rows, |it| {
+        let time = cells::time(&it["decided"]["time_ms"]);
+        vec![vec![text(&it["id"]), cells::class(it), cell(&it["revision"]), time, clip(&data(it))]]
+    })
+}
+
+/// The data of a revision, with the names of the readers in place of each sealed field.
+fn data(revision: &Json) -> String {
+    if revision["deleted"] == true {
+        "(deleted)".to_owned()
+    } else {
+        cells::whole(&cells::data(revision))
+    }
+}

@@ -1,0 +1,245 @@
+//! Authority, records, custody and imports into registers, written with the command.
+
+use std::thread;
+
+use cairn_client::{Client, TransactionId};
+use serde_json::{Value, json};
+
+use super::{
+    commands::text,
+    trade::{Market, words},
+};
+
+/// What a command that succeeds says on stderr.
+fn notes(market: &Market, line: &str) -> String {
+    let done = market.shell.run(&words(line));
+    let said = String::from_utf8(done.stderr).unwrap();
+    assert!(done.status.success(), "{line}: {said}");
+    said
+}
+
+#[test]
+fn protocol_3_refuses_the_rules_of_a_register_and_names_the_remedy() {
+    let market = Market::open(3, "registers-protocol");
+    market.run("class create stone --unique serial");
+    let definition = &market.run("class show stone")["definition"];
+    assert_eq!((&definition["unique"], &definition["compare"]), (&json!(["serial"]), &Value::Null));
+    for line in [
+        "class create kwh --decimals 3",
+        "class update stone --authority c",
+        "authority freeze --class stone --owner b --reason audit",
+        "record list",
+    ] {
+        market.refuses(line, "cairn federation upgrade --protocol 4");
+    }
+    assert_eq!(market.run("authority show --class stone --owner b")["frozen"], false);
+    market.write("large.json", &json!({"const": "x".repeat(9000)}).to_string());
+    market.refuses("class create big --schema large.json --dry-run", "the schema is too large");
+}
+
+#[test]
+fn a_class_keeps_its_rules_and_a_dropped_power_never_returns() {
+    let market = Market::open(4, "registers-class");
+    market.twice("class create kwh --decimals 3 --authority c --authority-may freeze --expires-field until --unique plant+month");
+    market.run("class update kwh --add-issuer b");
+    let shown = market.run("class show kwh")["definition"].clone();
+    let kept = ["decimals", "compare", "expires_field"].map(|name| &shown[name]);
+    assert_eq!(json!(kept), json!([3, "looks", "until"]));
+    assert_eq!(market.run("class update kwh --authority c")["outcome"], "unchanged");
+    assert!(
+        notes(&market, "class update kwh --authority-may freeze,withdraw")
+            .contains("withdraw applies only to new assets")
+    );
+
+    market.save("update.json", "class update kwh --authority-may nothing --cosigner b");
+    assert!(notes(&market, "tx sign update.json --key b").contains("dropped powers"));
+    market.run("class update kwh --authority-may nothing");
+    let authority = &market.run("class show kwh")["definition"]["authority"];
+    assert_eq!(
+        json!([authority["may"], authority["dropped"]]),
+        json!([[], ["freeze", "withdraw"]])
+    );
+    market.refuses("class update kwh --authority-may freeze", "never returns");
+
+    market.run(r#"class create sum --unique a+b --schema {"properties":{"a+b":{}}}"#);
+    assert_eq!(market.run("class show sum")["definition"]["compare"], Value::Null);
+    assert!(
+        notes(&market, r#"class create mail --schema {"properties":{"to":{"format":"email"}}}"#)
+            .contains("checks no `format`")
+    );
+    market.write("large.json", &json!({"const": "x".repeat(70_000)}).to_string());
+    market.refuses(
+        "class create big --metadata-schema large.json --dry-run",
+        "the metadata schema is too large",
+    );
+    market.write("long.json", &json!({"description": "x".repeat(70_000)}).to_string());
+    market.run("class create long --schema long.json");
+}
+
+#[test]
+fn an_authority_freezes_reassigns_and_withdraws() {
+    let market = Market::open(4, "registers-authority");
+    market.run("class create kwh --decimals 3 --authority c");
+    market.run("asset create --class kwh --data {} --to b:10");
+    let pay = "asset transfer --asset kwh --to a:1 --key b";
+    for target in ["--asset kwh", "--class kwh --owner b"] {
+        let freeze = format!("authority freeze {target} --reason stolen");
+        market.refuses(&freeze, "AUTHORITY_SIGNER");
+        for outcome in ["committed", "unchanged"] {
+            assert_eq!(market.run(&format!("{freeze} --key c"))["outcome"], outcome);
+        }
+        let shown = market.run(&format!("authority show {target}"));
+        assert_eq!(json!([shown["frozen"], shown["reason"]]), json!([true, "stolen"]));
+        market.refuses(pay, "FROZEN");
+        market.run(&format!("authority unfreeze {target} --reason found --key c"));
+        market.run(pay);
+    }
+    assert_eq!(market.holdings("kwh"), [2000, 8000, 0]);
+
+    let withdraw = "authority withdraw --asset kwh --from b --reason meter --key c --amount";
+    market.refuses(&format!("{withdraw} 9"), "has only 8.000");
+    assert!(market.shell.fails(2, &words(&format!("{withdraw} 0.0005"))).contains("never rounded"));
+    for is_repeated in [false, true] {
+        let done = market.run(&format!("{withdraw} 0.5 --idempotency-key case-1"));
+        assert_eq!(done["transactions"][0]["resubmitted"], is_repeated);
+    }
+    let reassign = "authority reassign --asset kwh --from b --to c --reason lost --key c";
+    market.run(reassign);
+    market.refuses(reassign, "owns no shares");
+    assert_eq!(market.holdings("kwh"), [2000, 0, 7500]);
+
+    market.run("class update kwh --authority b,c");
+    let reassign = "authority reassign --asset kwh --from a --to b --reason lost --key c";
+    market.refuses(reassign, "--cosigner");
+    market.save("act.json", &format!("{reassign} --cosigner b"));
+    market.save("signed.json", "tx sign act.json --key b");
+    market.run("tx send signed.json");
+    assert_eq!(market.holdings("kwh"), [0, 2000, 7500]);
+}
+
+#[test]
+fn a_record_changes_only_from_its_last_revision() {
+    let market = Market::open(4, "registers-records");
+    market.run("class create car --records --unique vin --unique-optional plate");
+    let made = market.twice(r#"asset create --class car --idempotent --data {"vin":"W1","km":0}"#);
+    let id = text(&made, "asset_id");
+    let update = r#"record update car/w1 --revision 1 --data {"vin":"W1","km":5,"plate":"B-1"}"#;
+    market.refuses(&format!("{update} --key b"), "do not own");
+    assert_eq!(market.run(update)["revision"], 2);
+    market.refuses(update, "REVISION_CONFLICT");
+    market.refuses(r#"asset create --class car --data {"vin":"W2","plate":"b-1"}"#, "CLASS_UNIQUE");
+    assert_eq!(market.run("record get car/B-1")["data"]["km"], 5);
+    assert_eq!(market.run("record get car/W1 --revision 1")["data"]["km"], 0);
+    market.refuses("record get car/W1 --revision 3", "is 2");
+    assert_eq!(
+        market.run("record list --class car --filter asset.km=5 --since 2020-01-01")["id"],
+        id
+    );
+    assert!(market.list("record list --class car --filter asset.km=0").is_empty());
+
+    market.run("record delete car/W1 --revision 2");
+    market.refuses(&format!("record delete {id} --revision 3"), "is deleted");
+    let history = market.list(&format!("record history {id} --since 2020-01-01"));
+    assert_eq!(
+        Vec::from_iter(history.iter().map(|it| it["deleted"] == true)),
+        [false, false, true]
+    );
+    assert!(market.list(&format!("record history {id} --until 2020-01-01")).is_empty());
+    assert!(market.list("record list").is_empty());
+    let plain = market.run("asset create --data {}");
+    market.refuses(&format!("record history {}", text(&plain, "asset_id")), "is no record");
+}
+
+#[test]
+fn eight_workers_that_each_add_one_to_a_record_end_at_eight() {
+    let market = Market::open(4, "registers-workers");
+    market.run("class create counter --records");
+    let made = market.run(r#"asset create --class counter --data {"n":0}"#);
+    let id: TransactionId = text(&made, "asset_id").parse().unwrap();
+    let key = cairn_client::keys::load(&market.shell.home.join("a")).unwrap();
+    let add_one = || {
+        let client = Client::new([&market.shell.url]).unwrap();
+        let done = client.transact(&[&key], |it| {
+            let data: Value = serde_json::from_str(it.get(&id)?.data.unwrap().get()).unwrap();
+            it.set(&id, json!({"n": data["n"].as_u64().unwrap() + 1}))
+        });
+        done.unwrap();
+    };
+    thread::scope(|scope| {
+        for _ in 0..8 {
+            scope.spawn(add_one);
+        }
+    });
+    let last = market.run("record get counter");
+    assert_eq!(json!([last["data"]["n"], last["revision"]]), json!([8, 9]));
+}
+
+#[test]
+fn the_owner_or_the_custodian_hands_an_asset_over() {
+    let market = Market::open(4, "registers-custody");
+    market.run("class create box --custody");
+    market.refuses("asset create --class box --data {} --amount 2", "CLASS_SHARES");
+    market.run("asset create --class box --data {}");
+    market.refuses("custody hand-over --asset box --to c --key b", "CUSTODY_SIGNER");
+    for outcome in ["committed", "unchanged"] {
+        assert_eq!(
+            market.run(r#"custody hand-over --asset box --to b --data {"seal":9}"#)["outcome"],
+            outcome
+        );
+    }
+    assert_eq!(market.run("custody hand-over --asset box --to c --key b")["outcome"], "committed");
+    assert_eq!(market.holdings("box"), [1, 0, 0]);
+}
+
+#[test]
+fn an_import_follows_the_rules_of_its_register() {
+    let market = Market::open(4, "registers-import");
+    let schema = r##"{"$defs":{"T":{"type":"string"}},"properties":{"plant":{"$ref":"#/$defs/T"},"month":{"anyOf":[{"$ref":"#/$defs/T"},{"type":"null"}]},"until":{}}}"##;
+    market.run(&format!(
+        "class create kwh --decimals 3 --unique plant+month --expires-field until --schema {schema}"
+    ));
+    let import = "asset import kwh.csv --class kwh --amount-column kwh";
+    let write = |rows: &str| {
+        market.write(
+            "kwh.csv",
+            &format!("plant,month,until,kwh\nCaf\u{e9},7,2999-12-31,12.5\n{rows}"),
+        )
+    };
+    write("CAFE\u{301},7,2999-12-31,1\n");
+    market.refuses(import, "row 3: `plant+month` is unique, and row 2 has");
+    write("Mill,7,2999-12-31,0.0005\n");
+    market.refuses(import, "never rounded");
+    write("Caf\u{e9},8,2999-12-31,1\n");
+    for is_repeated in [false, true] {
+        assert_eq!(
+            Vec::from_iter(market.list(import).iter().map(|it| it["resubmitted"] == true)),
+            [is_repeated; 2]
+        );
+    }
+    assert_eq!(market.run("asset show kwh/café+7")["data"]["month"], "7");
+    assert_eq!(market.holdings("kwh/café+7"), [12_500, 0, 0]);
+    write("Caf\u{e9},8,2999-12-31,2\n");
+    market.refuses(import, "row 3: the ledger has a different asset");
+
+    market.run("class create car --records --unique id.vin");
+    let import = "asset import cars.json --class car";
+    market.write("cars.json", r#"[{"id":{"vin":"W1"},"km":0}]"#);
+    let first = market.run(import);
+    market.run(r#"record update car/W1 --revision 1 --data {"id":{"vin":"W1"},"km":5}"#);
+    market.write("cars.json", r#"[{"id":{"vin":"W1"},"km":5}]"#);
+    assert_eq!(market.run(import)["id"], first["id"], "the row has the present data");
+    market.write("cars.json", r#"[{"id":{"vin":"W1"},"km":6}]"#);
+    market.refuses(import, "cairn record update");
+    market.run("record delete car/W1 --revision 2");
+    let second = market.run(import);
+    assert_eq!(market.run("record get car/W1")["id"], second["id"], "it takes the next claim");
+    market.run("record delete car/W1 --revision 1");
+    assert_eq!(market.run(import)["id"], second["id"], "a deleted record does not return");
+
+    market.run("class create pass");
+    let import = "asset import passes.json --class pass";
+    market.write("passes.json", r#"[{"until":"2999-12-31"}]"#);
+    let first = market.run(import);
+    market.run("class update pass --expires-field until");
+    assert_eq!(market.run(import)["id"], first["id"], "also under another rule");
+}
