@@ -1,8 +1,10 @@
 //! Balances, account statements, holders, supply and open escrows.
 
 use cairn_ledger::{
+    class::{Decimals, Power},
     ids::{ChainId, Hash, Height, PublicKey, TransactionId},
     link::Move,
+    register::Act,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -44,6 +46,7 @@ impl From<[i128; 4]> for Amounts {
 
 /// What a key has of one asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = BalanceShares)]
 pub struct Balance {
     /// The asset.
     #[schema(value_type = schema::Id)]
@@ -54,6 +57,33 @@ pub struct Balance {
     /// The shares.
     #[serde(flatten)]
     pub amounts: Amounts,
+}
+
+/// What a key has of one asset, with what the rules of its class say about those shares.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Balance)]
+#[non_exhaustive]
+pub struct BalanceEntry {
+    /// The shares.
+    #[serde(flatten)]
+    pub balance: Balance,
+    /// The decimal places with which its class shows amounts; left out if it has none. The amounts here are whole shares.
+    #[serde(default, skip_serializing_if = "Decimals::is_zero")]
+    #[schema(value_type = u8)]
+    pub decimals: Decimals,
+    /// The freeze of the asset, or else of this key, that stops the shares: a statement whose data has the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>)]
+    pub frozen_by: Option<TransactionId>,
+    /// The first moment at which the shares are expired, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
+}
+
+impl From<Balance> for BalanceEntry {
+    fn from(balance: Balance) -> Self {
+        Self { balance, decimals: Decimals(0), frozen_by: None, expires_ms: None }
+    }
 }
 
 /// The sum of an asset's unspent outputs that have the same owners.
@@ -184,11 +214,33 @@ pub struct StatementEntry {
     /// The move between ledgers of which the transaction is the lock, the arrival or the refund.
     #[serde(default, rename = "move", skip_serializing_if = "Option::is_none")]
     pub moved: Option<MoveReference>,
+    /// The decimal places with which the asset's class shows amounts; left out if it has none. The amounts here are whole
+    /// shares.
+    #[serde(default, skip_serializing_if = "Decimals::is_zero")]
+    #[schema(value_type = u8)]
+    pub decimals: Decimals,
+    /// The term `authority`, if the authority of the class has signed in place of the owners: `act` is `reassign` or
+    /// `withdraw`, and `from` has the former owners. `metadata` then has the `reason`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub authority: Option<Act>,
+}
+
+impl StatementEntry {
+    /// The word for it in a table: `reassigned` or `withdrawn` for an act of an authority, and otherwise that of its kind.
+    pub fn kind_name(&self) -> &'static str {
+        match &self.authority {
+            Some(it) if it.act == Power::Withdraw => "withdrawn",
+            Some(_) => "reassigned",
+            None => self.movement.kind.name(),
+        }
+    }
 }
 
 impl From<Movement> for StatementEntry {
     fn from(movement: Movement) -> Self {
-        Self { movement, metadata: None, erased: None, moved: None }
+        let (metadata, erased, moved, authority) = (None, None, None, None);
+        Self { movement, metadata, erased, moved, decimals: Decimals(0), authority }
     }
 }
 

@@ -2,7 +2,11 @@
 
 use std::{fmt, str::FromStr};
 
-use cairn_ledger::ids::{BlockId, Height, TransactionId};
+use cairn_ledger::{
+    ids::{BlockId, Height, TransactionId},
+    register::{Act, Freeze, Handover, RegisterTerms},
+    terms::Subject,
+};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -64,6 +68,7 @@ impl fmt::Display for EventKind {
 
 /// A transaction was decided.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = TransactionDecision)]
 pub struct TransactionEvent {
     /// Always `transaction`.
     #[schema(value_type = String)]
@@ -104,6 +109,54 @@ pub struct TransactionEvent {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub transaction: Option<EventTransaction>,
+}
+
+/// A transaction was decided: its event as it is sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = TransactionEvent)]
+pub struct WholeTransactionEvent {
+    /// The members that every transaction can have. That type is released, and cannot get further fields.
+    #[serde(flatten)]
+    pub decision: TransactionEvent,
+    /// Those of a register.
+    #[serde(flatten)]
+    pub register: RegisterChange,
+}
+
+/// What a committed transaction changes in a register. It has no reasons and no data, which can be erased.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct RegisterChange {
+    /// The term `authority`, if the authority of the class has signed in place of the owners: `act` is `reassign` or
+    /// `withdraw`, and `from` has the former owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub authority: Option<Act>,
+    /// The term `freeze` of a freeze or its end: `class`, `number` and `frozen`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub freeze: Option<Freeze>,
+    /// The term `custody` of a handover, with the next `custodian`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub custody: Option<Handover>,
+    /// The `asset` or the `key` that a freeze or a handover is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub about: Option<Subject>,
+    /// The number of the revision of a record that it is, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u32>,
+}
+
+impl RegisterChange {
+    /// What a transaction with these terms changes. `about` is its term of that name.
+    pub fn of(terms: RegisterTerms, about: Option<Subject>) -> Self {
+        let revision = terms.revision_number();
+        let RegisterTerms { authority, freeze, custody, .. } = terms;
+        let about = about.filter(|_| freeze.is_some() || custody.is_some());
+        Self { authority, freeze, custody, about, revision }
+    }
 }
 
 /// The JSON text of the transaction in an event.

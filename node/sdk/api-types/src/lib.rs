@@ -58,7 +58,7 @@ pub use catalog::{
 pub use codes::ErrorCode;
 pub use events::{
     BlockEvent, Event, EventId, EventKind, EventTransaction, InvalidEventId, ProgressEvent,
-    TransactionEvent,
+    RegisterChange, TransactionEvent, WholeTransactionEvent,
 };
 pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
 pub use motions::MotionVotes;

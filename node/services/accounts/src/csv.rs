@@ -6,6 +6,7 @@ use cairn_api_types::{
 };
 use cairn_base::text::is_blank;
 use cairn_ledger::{
+    class::{Comparison, Decimals, UniqueField},
     ids::{ChainId, Height, PublicKey},
     json::{self, Strictness, Value},
 };
@@ -30,20 +31,42 @@ pub struct Style<'a> {
     pub ledger: &'a dyn Fn(ChainId) -> String,
 }
 
-/// The name of the asset of a committed CREATE: its class, with the value of the unique field that is first in the
-/// alphabet, because a class has them as a set. Other data could imitate those.
+/// The name of the asset of a committed CREATE: its class, with its value in the unique field that is first in the
+/// alphabet, because a class has them as a set. Other data could imitate those. A record has only the name of its class,
+/// because the values of its CREATE may be those of another record by now.
 pub fn asset_name(create: &[u8]) -> String {
     let create = json::parse(create, Strictness::Lenient).unwrap_or(Value::Null);
-    let class = |member| create.get("metadata")?.get("$cairn")?.get("class")?.get(member);
-    let Some(name) = class("name").and_then(Value::as_str) else { return "(no class)".to_owned() };
-    let field =
-        class("unique").and_then(|it| it.as_array()?.iter().filter_map(Value::as_str).min());
-    let value: &str = match field.and_then(|it| create.get("asset")?.get("data")?.get(it)) {
-        Some(Value::String(text)) => text,
-        Some(Value::Number(digits)) => digits,
-        _ => return name.to_owned(),
+    let term = |name, member| create.get("metadata")?.get("$cairn")?.get(name)?.get(member);
+    let Some(name) = term("class", "name").and_then(Value::as_str) else {
+        return "(no class)".to_owned();
     };
-    format!("{name}/{value}")
+    let data = create.get("asset").and_then(|it| it.get("data"));
+    let data = data.filter(|_| !matches!(term("register", "records"), Some(Value::Bool(true))));
+    // Both comparisons have the same syntax of fields.
+    let compare = term("register", "compare").map(|_| Comparison::Exact);
+    let fields = term("class", "unique").and_then(Value::as_array).unwrap_or_default();
+    let values = fields
+        .iter()
+        .filter_map(Value::as_str)
+        .filter_map(|field| Some((field, unique_value(UniqueField::new(field, compare), data?)?)));
+    values.min().map_or_else(|| name.to_owned(), |(_, value)| format!("{name}/{value}"))
+}
+
+/// The value of a unique field as [`UniqueField::form_of_text`] reads it. `None` if a part is absent.
+fn unique_value(field: UniqueField<'_>, data: &Value<'_>) -> Option<String> {
+    let parts = field.paths().map(|path| match path.split('.').try_fold(data, Value::get)? {
+        Value::String(text) => Some(&**text),
+        Value::Number(digits) => Some(*digits),
+        _ => None,
+    });
+    let parts: Vec<&str> = parts.collect::<Option<_>>()?;
+    if parts.len() == 1 || !parts.iter().any(|it| it.contains('+') || it.starts_with('[')) {
+        return Some(parts.join("+"));
+    }
+    let mut array = Vec::new();
+    let strings = parts.into_iter().map(|it| Value::String(it.into()));
+    json::write_canonical(&Value::Array(strings.collect()), &mut array);
+    String::from_utf8(array).ok()
 }
 
 /// The name of a voucher with this class. Its unique values are on its home ledger.
@@ -62,28 +85,29 @@ pub fn balance_cells(
     height: Height,
     balance: &Balance,
     asset_name: &str,
+    decimals: Decimals,
 ) -> Vec<String> {
     let first = ["", &height.to_string(), kind, asset_name, &balance.asset_id.to_string()]
         .map(str::to_owned);
     let empty = <[String; 4]>::default();
-    [&first[..], &empty, &amount_cells(balance.amounts), &empty, &empty, &empty[..1]].concat()
+    [&first[..], &empty, &amount_cells(balance.amounts, decimals), &empty, &empty, &empty[..1]]
+        .concat()
 }
 
 /// The row of a statement with a movement.
 pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_>) -> Vec<String> {
-    let StatementEntry { movement, metadata, erased, moved, .. } = entry;
-    let Movement { transaction_id, asset_id, decided, kind, net, balance, retired, group, .. } =
-        movement;
+    let StatementEntry { movement, metadata, erased, moved, decimals, .. } = entry;
+    let Movement { transaction_id, asset_id, decided, net, balance, retired, group, .. } = movement;
     let first = [
         format!("{:.3}", style.zone.at(decided.time_ms)),
         decided.height.to_string(),
-        kind.name().to_owned(),
+        entry.kind_name().to_owned(),
         asset_name.to_owned(),
         asset_id.to_string(),
     ];
     let group = group.map(|hash| hash.to_string()).unwrap_or_default();
     let last = [
-        retired.to_string(),
+        decimals.text(retired),
         counterparties(movement, style.key),
         transaction_id.to_string(),
         group,
@@ -100,8 +124,8 @@ pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_
     });
     [
         &first[..],
-        &amount_cells(*net),
-        &amount_cells(*balance),
+        &amount_cells(*net, *decimals),
+        &amount_cells(*balance, *decimals),
         &last,
         &[metadata],
         &moved.unwrap_or_default(),
@@ -109,9 +133,9 @@ pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_
     .concat()
 }
 
-/// The cells `own`, `joint`, `escrow_in` and `escrow_out`.
-pub fn amount_cells(amounts: Amounts) -> [String; 4] {
-    <[i128; 4]>::from(amounts).map(|it| it.to_string())
+/// The cells `own`, `joint`, `escrow_in` and `escrow_out`, with the decimal places of their class.
+pub fn amount_cells(amounts: Amounts, decimals: Decimals) -> [String; 4] {
+    <[i128; 4]>::from(amounts).map(|it| decimals.text(it))
 }
 
 /// The counterparties of a movement as one cell.
@@ -135,7 +159,8 @@ fn json_cell(json: &str) -> String {
 }
 
 fn field(text: &str) -> String {
-    if !text.starts_with('+') && text.parse::<i128>().is_ok() {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    if digits.splitn(2, '.').all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit())) {
         return text.to_owned();
     }
     // Depending on its separator, a spreadsheet begins a cell after each of these.
@@ -177,6 +202,33 @@ mod tests {
     }
 
     #[test]
+    fn a_name_has_composite_and_nested_values_and_skips_absent_ones() {
+        #[rustfmt::skip]
+        let table = [
+            (r#"["plant+no"]"#,            "",                     "a/P1+17"),
+            (r#"["bike.serial+no"]"#,      "",                     r#"a/["x+7","17"]"#),
+            (r#"["bike.serial"]"#,         "",                     "a/x+7"),
+            (r#"["absent?", "plant?"]"#,   "",                     "a/P1"),
+            (r#"["no+nothing?"]"#,         "",                     "a"),
+            (r#"["plant"]"#,               r#", "records": true"#, "a"),
+        ];
+        for (unique, more, name) in table {
+            let asset = r#"{"data": {"no": 17, "plant": "P1", "nothing": null, "bike": {"serial": "x+7"}}}"#;
+            let terms = format!(
+                r#"{{"class": {{"name": "a", "unique": {unique}}}, "register": {{"compare": "looks"{more}}}}}"#
+            );
+            let create = format!(r#"{{"asset": {asset}, "metadata": {{"$cairn": {terms}}}}}"#);
+            assert_eq!(asset_name(create.as_bytes()), name);
+        }
+    }
+
+    #[test]
+    fn amounts_have_the_decimal_places_of_their_class() {
+        let cells = |places| line(&amount_cells([-70, 12_500, 0, 1].into(), Decimals(places)));
+        assert_eq!([cells(0), cells(3)], ["-70,12500,0,1\r\n", "-0.070,12.500,0.000,0.001\r\n"]);
+    }
+
+    #[test]
     fn metadata_keeps_its_value() {
         assert_eq!(field(&json_cell("[\n-1,\"a; -2%\"]")), r#""[ -1,""a\u003b -2%""]""#);
     }
@@ -186,6 +238,8 @@ mod tests {
         #[rustfmt::skip]
         let table = [
             ("-1200",       "-1200"),
+            ("-0.070",      "-0.070"),
+            ("-1.2.3",      "'-1.2.3"),
             ("Müller",      "Müller"),
             ("a, \"b\"",    "\"a, \"\"b\"\"\""),
             ("=1+1",        "'=1+1"),

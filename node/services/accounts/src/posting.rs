@@ -7,6 +7,7 @@ use cairn_api_types::{
     accounts::{Amounts, Movement, MovementKind},
 };
 use cairn_ledger::{
+    class::Power,
     ids::{Hash, PublicKey, TransactionId},
     terms::{Escrow, Terms},
     transaction::{Operation, Parsed},
@@ -37,7 +38,7 @@ pub(crate) struct Posting {
     pub(crate) group: Option<Hash>,
     /// The signers of a CREATE, unless it is an arrival or a refund.
     pub(crate) issuers: Vec<PublicKey>,
-    /// The spent outputs, each with its signers.
+    /// The spent outputs, each with those of its owners that sign. In an act of an authority there are none.
     pub(crate) inputs: Vec<(Reference, Vec<PublicKey>)>,
     /// For each of them, its shares if it is simple: the signature of one key spends it. The store has those.
     pub(crate) simple_inputs: Vec<Option<Shares>>,
@@ -49,6 +50,8 @@ pub(crate) struct Posting {
     pub(crate) retired: u64,
     pub(crate) locked: u64,
     pub(crate) action: Option<Action>,
+    /// What the authority of the class does, if it signs in place of the owners.
+    pub(crate) act: Option<Power>,
     /// Only the first arrival of a voucher has it.
     pub(crate) home: Option<AssetHome>,
 }
@@ -62,6 +65,8 @@ struct Part {
     partners: BTreeSet<PublicKey>,
     /// What happens to its escrows.
     escrow: Option<MovementKind>,
+    /// Whether an authority spends its outputs.
+    is_overruled: bool,
 }
 
 impl Posting {
@@ -80,11 +85,13 @@ impl Posting {
             group: transaction.group().map(|group| group.hash),
             escrows: terms.map(|terms| terms.escrow.clone()).unwrap_or_default(),
             action: terms.and_then(Action::of),
+            act: transaction.register_terms().and_then(|it| Some(it.authority.as_ref()?.act)),
             home: terms.and_then(AssetHome::of),
             ..Self::default()
         };
+        let is_act = posting.act.is_some();
         for (at, input) in transaction.inputs().iter().enumerate() {
-            let signers = transaction.signers(at).copied();
+            let signers = transaction.signers(at).copied().filter(|_| !is_act);
             match input.spends {
                 Some(it) => {
                     let spent =
@@ -191,18 +198,19 @@ impl Posting {
             }
         }
         for (Shares { owners, .. }, (_, signers)) in spent.iter().zip(&self.inputs) {
-            let ending = owners.parties().map(|[sender, receiver]| {
-                // If both sign, the destination of the shares decides.
-                let gains = |key| parts.get(key).is_some_and(Part::gains);
-                let returns = gains(&sender) && !gains(&receiver);
-                match signers.contains(&sender) && (returns || !signers.contains(&receiver)) {
-                    true => MovementKind::Refunded,
-                    false => MovementKind::Claimed,
-                }
-            });
+            let ending =
+                owners.parties().filter(|_| self.act.is_none()).map(|[sender, receiver]| {
+                    // If both sign, the destination of the shares decides.
+                    let gains = |key| parts.get(key).is_some_and(Part::gains);
+                    let returns = gains(&sender) && !gains(&receiver);
+                    match signers.contains(&sender) && (returns || !signers.contains(&receiver)) {
+                        true => MovementKind::Refunded,
+                        false => MovementKind::Claimed,
+                    }
+                });
             for key in &owners.keys {
                 let part = parts.entry(*key).or_default();
-                part.has_input = true;
+                (part.has_input, part.is_overruled) = (true, self.act.is_some());
                 part.escrow = part.escrow.or(ending);
             }
         }
@@ -215,8 +223,10 @@ impl Posting {
             _ if self.action == Some(Action::Arrive) => MovementKind::MovedIn,
             _ if self.action == Some(Action::Refund) => MovementKind::MoveRefunded,
             _ if self.inputs.is_empty() && held > 0 => MovementKind::Issued,
+            _ if self.act == Some(Power::Withdraw) => MovementKind::Retired,
             Some(kind) => kind,
             None if held > 0 => MovementKind::Received,
+            None if part.is_overruled && held + part.in_escrow() < 0 => MovementKind::Sent,
             None if held == 0 => MovementKind::Moved,
             None if -held <= i128::from(self.retired) => MovementKind::Retired,
             None if -held <= i128::from(self.locked) => MovementKind::MovedOut,
@@ -230,11 +240,16 @@ impl Part {
         self.net.own > 0 || self.net.joint > 0
     }
 
+    fn in_escrow(&self) -> i128 {
+        self.net.escrow_in + self.net.escrow_out
+    }
+
     /// Whether it parts with shares: its own, joint ones, or those of an escrow that it could take.
     fn loses(&self) -> bool {
         let taken = match self.escrow {
             Some(MovementKind::Claimed) => self.net.escrow_in,
             Some(MovementKind::Refunded) => self.net.escrow_out,
+            _ if self.is_overruled => self.in_escrow(),
             _ => 0,
         };
         self.net.own + taken < 0 || self.net.joint < 0

@@ -204,6 +204,62 @@ async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
 }
 
 #[tokio::test]
+async fn an_act_of_the_authority_is_a_loss_of_the_owners_and_nothing_for_the_authority() {
+    let (chain, [issuer, authority]) = (Chain::new(), [1, 7].map(|it| Arc::new(key(it))));
+    let commit = |draft: Draft| {
+        chain.commit(draft.with(|it| it.chain = Some(chain.federation.genesis.chain())).sign())
+    };
+    let class = json!({"name": "a", "version": 1, "administrators": [public(1)], "issuers": [public(1)],
+        "authority": {"keys": [public(7)], "may": ["reassign", "withdraw"]}});
+    commit(Draft::create(&issuer, class).with(|it| it.declares = Some(Declares::Class)));
+    let class = ClassReference { name: "a".to_owned(), version: 1, unique: Vec::new() };
+    let made = commit(
+        Draft::create(&issuer, Value::Null).to(&issuer, 30).with(|it| it.class = Some(class)),
+    );
+    let spend = |signer, at, outputs: &[Share]| Draft {
+        outputs: outputs.to_vec(),
+        ..Draft::transfer(signer, made.id, at)
+    };
+    let escrow = Escrow { output: 1, receiver: public(2), until: 99_000 };
+    let held = commit(
+        spend(&issuer, made.output(0), &[share(&[1], 20), share(&[1, 2], 10)])
+            .with(|it| it.escrow = vec![escrow]),
+    );
+    let act = |act: &str, from: &[u32], at, outputs: &[Share]| {
+        let from = Vec::from_iter(from.iter().copied().map(public));
+        let retire = (act == "withdraw").then_some(0);
+        let metadata =
+            json!({"reason": "order", "$cairn": {"authority": {"act": act, "from": from}}});
+        commit(Draft { metadata, ..spend(&authority, at, outputs) }.with(|it| it.retire = retire))
+    };
+    let rest = act("reassign", &[1], held.output(0), &[share(&[3], 5), share(&[1], 15)]);
+    act("withdraw", &[1], rest.output(1), &[share(&[1], 4), share(&[1], 11)]);
+    act("reassign", &[1, 2], held.output(1), &[share(&[3], 10)]);
+    #[rustfmt::skip]
+    let table: [(u32, &str, [i128; 4], &[u32]); 6] = [
+        (1, "sent",     [-5, 0, 0, 0],  &[3]),
+        (1, "retired",  [-4, 0, 0, 0],  &[]),
+        (1, "sent",     [0, 0, 0, -10], &[2, 3]),
+        (2, "sent",     [0, 0, -10, 0], &[1, 3]),
+        (3, "received", [5, 0, 0, 0],   &[]),
+        (3, "received", [10, 0, 0, 0],  &[]),
+    ];
+    let now = chain.now(&chain.open()).await;
+    let found = [1, 2, 3, 7].into_iter().flat_map(|owner| {
+        let range = MovementRange { opening: Height(3), ..all_of(public(owner)) };
+        let movements = now.movements(&range).unwrap().items.into_iter();
+        movements.map(move |it| (owner, it.kind.name(), it.net, it.counterparties))
+    });
+    let expected = table.map(|(owner, kind, net, others)| {
+        (owner, kind, net.into(), others.iter().copied().map(public).collect())
+    });
+    assert_eq!(found.collect::<Vec<_>>(), expected);
+    let supply = now.supply(&made.id).unwrap().unwrap();
+    assert_eq!((supply.retired, supply.circulating, supply.holders), (4, 26, 2));
+    assert_eq!(now.escrows(&public(2), 0, 10).unwrap().items, []);
+}
+
+#[tokio::test]
 async fn issues_add_up_beyond_64_bits_and_declarations_and_statements_are_no_holdings() {
     let (chain, issuer) = (Chain::new(), Arc::new(key(1)));
     let draft = |data| {

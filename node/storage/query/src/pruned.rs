@@ -61,7 +61,7 @@ impl Query {
     }
 
     /// Whether a block after one height and up to another may have spent an output of a key. An input names all owners
-    /// of its output, but of an escrow only one.
+    /// of its output, but of an escrow only one. If an authority signs it, the term `authority` names them.
     pub fn may_have_spent(
         &self,
         owner: &PublicKey,
@@ -77,9 +77,10 @@ impl Query {
             let committed = entries.filter(|(_, outcome)| **outcome == Outcome::Committed);
             for parsed in parse_all_stored(&Vec::from_iter(committed.map(|it| Arc::clone(it.0)))) {
                 let Ok(parsed) = parsed else { return Ok(true) };
+                let act = parsed.register_terms().and_then(|it| it.authority.as_ref());
                 for input in parsed.inputs() {
                     let Some(output) = input.spends else { continue };
-                    if input.owners_before.contains(owner)
+                    if act.map_or(&input.owners_before[..], |it| &it.from).contains(owner)
                         || self.in_registry(|registry, view| registry.lock(view, output))?.is_some()
                     {
                         return Ok(true);

@@ -1,14 +1,19 @@
-//! Completes the movements of an account statement from their transactions.
+//! Completes the movements of an account statement from their transactions, and balances from the registry.
 //!
 //! The index of accounts never removes a row, so it must not have metadata, which can be erased.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use cairn_api_types::{
     Raw,
-    accounts::{MoveReference, Movement, StatementEntry},
+    accounts::{Balance, BalanceEntry, MoveReference, Movement, StatementEntry},
 };
-use cairn_ledger::block::Place;
+use cairn_ledger::{
+    block::Place,
+    class::{Power, RegisterRules},
+    ids::{Height, PublicKey, TransactionId},
+    terms::Subject,
+};
 use cairn_query::{Query, StoreError};
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -20,7 +25,7 @@ pub fn of(
     movements: &[Movement],
     bytes_max: usize,
 ) -> Result<Vec<StatementEntry>, StoreError> {
-    let (mut entries, mut bytes) = (Vec::new(), 0);
+    let (mut entries, mut bytes, mut decimals) = (Vec::new(), 0, BTreeMap::new());
     for movement in movements {
         if bytes > bytes_max {
             break;
@@ -43,10 +48,45 @@ pub fn of(
         }
         entry.metadata =
             stored.metadata.filter(|_| stored.erased.is_none()).and_then(without_terms);
-        entry.erased = stored.erased;
+        (entry.erased, entry.authority) = (stored.erased, stored.register.authority);
+        entry.decimals = match decimals.entry(movement.asset_id) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(new) => *new.insert(rules_of(query, movement.asset_id)?.decimals),
+        };
         entries.push(entry);
     }
     Ok(entries)
+}
+
+/// A balance of a key, with what stops its shares at `as_of`.
+pub fn of_balance(
+    query: &Query,
+    owner: PublicKey,
+    balance: Balance,
+    as_of: Height,
+) -> Result<BalanceEntry, StoreError> {
+    let (mut entry, rules) = (BalanceEntry::from(balance), rules_of(query, balance.asset_id)?);
+    entry.decimals = rules.decimals;
+    if !rules.grants(Power::Freeze) && rules.expires_field.is_none() {
+        return Ok(entry);
+    }
+    let standing = query.standing(balance.asset_id, as_of)?;
+    (entry.frozen_by, entry.expires_ms) = (standing.frozen_by, standing.expires_ms);
+    if let (Some(class), None) = (standing.class, entry.frozen_by)
+        && rules.grants(Power::Freeze)
+    {
+        let freezes = query.freezes(&class.name, Subject::Key(owner), as_of)?;
+        entry.frozen_by = freezes.id.filter(|_| freezes.frozen);
+    }
+    Ok(entry)
+}
+
+/// The rules of an asset. Before protocol 4 there are none, and nothing is read.
+fn rules_of(query: &Query, asset: TransactionId) -> Result<RegisterRules, StoreError> {
+    match query.history().rules().has_registers() {
+        true => query.rules_of_asset(asset),
+        false => Ok(RegisterRules::default()),
+    }
 }
 
 /// Metadata without `$cairn`, with its values as they were written; `None` if it has no other member.

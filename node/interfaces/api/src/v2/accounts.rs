@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, MovementRange};
 use cairn_api_types::{
     accounts::{
-        AccountPage, AccountStatement, Amounts, Balance, Cutoff, Holding, OpenEscrow,
+        AccountPage, AccountStatement, Amounts, BalanceEntry, Cutoff, Holding, OpenEscrow,
         StatementEntry, Supply, SupplyAt,
     },
     schema,
@@ -72,7 +72,7 @@ struct PageParameters {
         CutoffParameters,
         PageParameters,
     ),
-    responses((status = 200, description = "A page", body = AccountPage<Balance>), NotFound, CommonFailures),
+    responses((status = 200, description = "A page", body = AccountPage<BalanceEntry>), NotFound, CommonFailures),
 )]
 pub(super) async fn balances(
     State(api): ApiState,
@@ -87,7 +87,12 @@ pub(super) async fn balances(
             let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
             Ok(Listed { items: vec![accounts.balance_row(&owner, asset_id)?], next: None })
         });
-        Ok(request.page(listed.await?))
+        let (Listed { items, next }, height) = (listed.await?, request.cutoff.as_of);
+        let entries = api.read(move |query| {
+            let entries = items.into_iter().map(|it| entries::of_balance(query, owner, it, height));
+            Ok(At { height, found: entries.collect::<Result<Vec<_>, _>>()? })
+        });
+        Ok(request.page(Listed { items: entries.await?.found, next }))
     };
     respond(answer.await)
 }

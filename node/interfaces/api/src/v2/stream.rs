@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use cairn_api_types::{EventKind, Problem, TransactionEvent, operation_named};
+use cairn_api_types::{EventKind, Problem, WholeTransactionEvent, operation_named};
 use cairn_base::text::bare;
 use cairn_ledger::{ids::Height, transaction::Operation};
 use futures_util::stream;
@@ -80,14 +80,16 @@ const RETRY_MS: u32 = 1000;
             (all events from that block on; 0 or 1 is the beginning), or the event id of a transaction \
             (all events after it). The stream waits for a height that is not decided yet. By default, \
             it has only new events."),
-        ("asset_id" = Option<Vec<String>>, Query, description = "Only transactions of these assets. \
+        ("asset_id" = Option<Vec<String>>, Query, description = "Only transactions of these assets, \
+            and their freezes and handovers. \
             Repeat it for several."),
         ("operation" = Option<Vec<String>>, Query, description = "Only transactions with one of \
             these operations, for example CREATE. Repeat it for several."),
         ("public_key" = Option<Vec<String>>, Query, description = "Only transactions with one of these \
-            among the owners of their inputs or outputs. Repeat it for several."),
+            among the owners of their inputs or outputs, also if an authority signs for them. The freezes of a key, \
+            and the handovers to it, count too. Repeat it for several."),
         ("class" = Option<Vec<String>>, Query, description = "Only committed transactions of assets of \
-            these classes. Repeat it for several."),
+            these classes, and the freezes and handovers within them. Repeat it for several."),
         ("issuer" = Option<Vec<String>>, Query, description = "Only committed transactions of assets that \
             one of these keys has issued. Repeat it for several."),
         ("include" = Option<Vec<String>>, Query, description = "Further fields of events: `transaction`, \
@@ -98,7 +100,7 @@ const RETRY_MS: u32 = 1000;
         ("Last-Event-ID" = Option<String>, Header, description = "Continue after this event; takes precedence over `from`."),
     ),
     responses(
-        (status = 200, description = "Events until one side ends the connection", body = TransactionEvent,
+        (status = 200, description = "Events until one side ends the connection", body = WholeTransactionEvent,
             content_type = "text/event-stream"),
         (status = 101, description = "The same events over a WebSocket, each as one text message"),
         (status = 426, description = "UPGRADE_REQUIRED: the WebSocket handshake is invalid",

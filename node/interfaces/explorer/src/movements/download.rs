@@ -79,13 +79,14 @@ fn text(
                 })
             }
         };
-        labels.insert(id, name);
+        labels.insert(id, (name, query.rules_of_asset(id)?.decimals));
     }
     let balances = |kind, height, side: &Listed<Balance>| -> Vec<_> {
-        side.items
-            .iter()
-            .map(|it| csv::balance_cells(kind, height, it, &labels[&it.asset_id]))
-            .collect()
+        let cells = |it: &Balance| {
+            let (name, decimals) = &labels[&it.asset_id];
+            csv::balance_cells(kind, height, it, name, *decimals)
+        };
+        side.items.iter().map(cells).collect()
     };
     let mut rows = vec![csv::STATEMENT_HEAD.map(str::to_owned).to_vec()];
     rows.extend(balances("opening", scope.opening, &statement.opening));
@@ -95,7 +96,7 @@ fn text(
         ledger: &|chain| chain.to_string(),
     };
     rows.extend(
-        entries.iter().map(|it| csv::movement_cells(it, &labels[&it.movement.asset_id], &style)),
+        entries.iter().map(|it| csv::movement_cells(it, &labels[&it.movement.asset_id].0, &style)),
     );
     rows.extend(balances("closing", scope.closing, &statement.closing));
     Ok(rows.iter().map(|cells| csv::line(cells)).collect())

@@ -32,11 +32,20 @@ impl OriginCache {
         if asset == transaction.id() || transaction.payout().is_some_and(|it| it.first) {
             return Ok(self.insert(transaction));
         }
-        let created = match self.known.get(&asset) {
-            Some(known) => known.clone(),
-            None => self.insert(&fetch(asset, height, ledger).await?),
-        };
-        Ok(origin(transaction, Some(created)))
+        Ok(origin(transaction, Some(self.of_asset(asset, height, ledger).await?)))
+    }
+
+    /// The origin of an asset that exists at `height`.
+    pub(crate) async fn of_asset(
+        &mut self,
+        asset: TransactionId,
+        height: Height,
+        ledger: &Ledger,
+    ) -> Result<AssetOrigin, SinkError> {
+        match self.known.get(&asset) {
+            Some(known) => Ok(known.clone()),
+            None => Ok(self.insert(&fetch(asset, height, ledger).await?)),
+        }
     }
 
     fn insert(&mut self, create: &Parsed) -> AssetOrigin {

@@ -1,6 +1,6 @@
 //! Reads the selected events after a cursor.
 
-use cairn_api_types::{Reason, TransactionEvent};
+use cairn_api_types::{Reason, WholeTransactionEvent};
 use cairn_feed::{Block, Context, Feed, Ledger, Position, SinkError, Transaction};
 use cairn_ledger::{
     block::Header,
@@ -121,7 +121,7 @@ impl EventReader {
         header: &Header,
         index: u32,
         transaction: &Transaction,
-    ) -> Result<Option<TransactionEvent>, SinkError> {
+    ) -> Result<Option<WholeTransactionEvent>, SinkError> {
         let details = self.filter.needed_details();
         let (bytes, mut reason) = match transaction {
             Transaction::Committed(parsed) => (parsed.bytes(), None),
@@ -134,6 +134,10 @@ impl EventReader {
         if let (true, Transaction::Committed(parsed)) = (details.asset, transaction) {
             fields.origin =
                 Some(Box::new(self.origins.of(parsed, header.height, &self.ledger).await?));
+            if let Some(asset) = fields.handed_over() {
+                let origin = self.origins.of_asset(asset, header.height, &self.ledger).await?;
+                fields.class_about = origin.class.map(|it| it.name);
+            }
         }
         if !details.transaction || transaction.mark().is_some() {
             // The text of a refusal can repeat data of the transaction.

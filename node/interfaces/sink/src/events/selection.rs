@@ -16,13 +16,13 @@ use crate::events::LOG_TARGET;
 #[serde(default, deny_unknown_fields)]
 #[group(skip)]
 pub struct Selection {
-    /// Only transactions of these assets
+    /// Only transactions of these assets, and their freezes and handovers
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     pub asset_id: Option<Vec<String>>,
     /// Only these operations, such as CREATE
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub operation: Option<Vec<String>>,
-    /// Only transactions with one of these keys in an input or an output
+    /// Only transactions with one of these keys in an input or an output, and acts of an authority, freezes and handovers that name one
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub public_key: Option<Vec<String>>,
     /// Only assets of these classes

@@ -8,13 +8,14 @@ use std::{collections::HashMap, fmt::Write as _, ops::Range, sync::OnceLock};
 use bytes::Bytes;
 use cairn_api_types::{
     Action, AssetOrigin, BlockEvent, EventId, EventKind, EventTransaction, ProgressEvent, Reason,
-    TransactionEvent, TransactionStatus, operation_named,
+    RegisterChange, TransactionEvent, TransactionStatus, WholeTransactionEvent, operation_named,
 };
 use cairn_ledger::{
     block::{Block, Header},
     execution::Outcome,
     ids::{Height, PublicKey, TransactionId},
     json::{self, Strictness, Value},
+    terms::Subject,
     transaction::Operation,
 };
 use serde::Serialize;
@@ -23,7 +24,7 @@ use serde_json::value::RawValue;
 use super::filter::Details;
 use crate::{
     Query, StoreError,
-    origin::{origin_of, terms_in},
+    origin::{origin_of, register_terms_in, terms_in},
 };
 
 /// The properties of a transaction that filters use.
@@ -33,11 +34,15 @@ pub struct TransactionFields {
     pub(super) asset: Option<TransactionId>,
     pub(super) operation: Option<Operation>,
     pub(super) committed: bool,
-    /// Public keys in inputs and outputs, each once.
+    /// Public keys in inputs and outputs, and those that its change of a register names, each once.
     pub(super) owners: Vec<PublicKey>,
     action: Option<Action>,
     /// Only committed transactions have it, and only if it is needed.
     pub origin: Option<Box<AssetOrigin>>,
+    /// Only a committed transaction changes a register.
+    change: Option<Box<RegisterChange>>,
+    /// The class of a freeze. That of a handover is there only together with `origin`.
+    pub class_about: Option<String>,
 }
 
 /// Reads the origins of the assets of a block, each once.
@@ -63,6 +68,19 @@ impl TransactionFields {
         Self::of(bytes, committed, None).expect("only origins are read from the store")
     }
 
+    /// The asset that it freezes, unfreezes or hands over.
+    pub(super) fn asset_about(&self) -> Option<TransactionId> {
+        match self.change.as_ref()?.about? {
+            Subject::Asset(asset) => Some(asset),
+            Subject::Key(_) => None,
+        }
+    }
+
+    /// The asset of a handover, which does not name its class.
+    pub fn handed_over(&self) -> Option<TransactionId> {
+        self.change.as_ref()?.custody.and(self.asset_about())
+    }
+
     /// The event of the transaction at `index`. `text` is the transaction, if the event includes it.
     pub fn event(
         &self,
@@ -70,8 +88,8 @@ impl TransactionFields {
         index: u32,
         reason: Option<Reason>,
         text: Option<&[u8]>,
-    ) -> TransactionEvent {
-        TransactionEvent {
+    ) -> WholeTransactionEvent {
+        let decision = TransactionEvent {
             event: EventKind::Transaction,
             event_id: EventId { height: header.height, index: Some(index) },
             height: header.height,
@@ -89,7 +107,9 @@ impl TransactionFields {
             action: self.action,
             asset: self.origin.clone(),
             transaction: text.and_then(in_one_line),
-        }
+        };
+        let register = self.change.as_deref().cloned().unwrap_or_default();
+        WholeTransactionEvent { decision, register }
     }
 
     /// Reads the properties of a transaction as far as possible: a refused one may be malformed.
@@ -106,13 +126,29 @@ impl TransactionFields {
             Some(named) => named.as_str().and_then(|text| text.parse().ok()),
             None => terms.paid_asset().or(id),
         };
-        let mut origin = None;
+        let change = RegisterChange::of(register_terms_in(read.get("metadata")), terms.about);
+        let change = (committed && change != RegisterChange::default()).then(|| Box::new(change));
+        let class_about = change.as_ref().and_then(|it| Some(it.freeze.as_ref()?.class.clone()));
+        let (owners, action) = (owners(&read, change.as_deref()), Action::of(&terms));
+        let mut fields = Self {
+            id,
+            asset,
+            operation,
+            committed,
+            owners,
+            action,
+            origin: None,
+            change,
+            class_about,
+        };
         if let (true, Some(origins), Some(asset)) = (committed, origins, asset) {
             let earlier = if id == Some(asset) { None } else { origins.of(asset)? };
-            origin = Some(Box::new(origin_of(&read, &terms, earlier)));
+            fields.origin = Some(Box::new(origin_of(&read, &terms, earlier)));
+            if let Some(asset) = fields.handed_over() {
+                fields.class_about = origins.of(asset)?.and_then(|it| Some(it.class?.name));
+            }
         }
-        let (owners, action) = (owners(&read), Action::of(&terms));
-        Ok(Self { id, asset, operation, committed, owners, action, origin })
+        Ok(fields)
     }
 }
 
@@ -135,7 +171,7 @@ fn in_one_line(bytes: &[u8]) -> Option<EventTransaction> {
     RawValue::from_string(text.get().replace(['\n', '\r'], " ")).ok().map(EventTransaction)
 }
 
-fn owners(transaction: &Value<'_>) -> Vec<PublicKey> {
+fn owners(transaction: &Value<'_>, change: Option<&RegisterChange>) -> Vec<PublicKey> {
     let lists = [("inputs", "owners_before"), ("outputs", "public_keys")];
     let keys = lists.into_iter().flat_map(|(list, field)| {
         let members = transaction.get(list).and_then(Value::as_array).unwrap_or_default();
@@ -143,6 +179,14 @@ fn owners(transaction: &Value<'_>) -> Vec<PublicKey> {
     });
     let keys = keys.filter_map(|key| key.as_str()?.parse().ok());
     let mut keys: Vec<PublicKey> = keys.collect();
+    if let Some(RegisterChange { authority, custody, about, .. }) = change {
+        // The inputs of an act have the keys of the authority, and not those of the owners.
+        keys.extend(authority.iter().flat_map(|it| &it.from));
+        keys.extend(custody.map(|it| it.custodian));
+        if let Some(Subject::Key(frozen)) = about {
+            keys.push(*frozen);
+        }
+    }
     keys.sort_unstable();
     keys.dedup();
     keys
@@ -184,7 +228,7 @@ impl BlockEvents {
             };
             let read = TransactionFields::of(bytes, reason.is_none(), origins.as_mut())?;
             let event = read.event(header, index, reason, details.transaction.then_some(bytes));
-            texts.push(write(&mut text, event.event, event.event_id, &event));
+            texts.push(write(&mut text, event.decision.event, event.decision.event_id, &event));
             fields.push(read);
         }
         let event = block_event(header);

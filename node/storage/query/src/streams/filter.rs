@@ -17,13 +17,14 @@ pub struct Filter {
     pub blocks: bool,
     /// Whether refused transactions are selected too.
     pub refused: bool,
-    /// Only transactions of these assets.
+    /// Only transactions of these assets, and their freezes and handovers.
     pub assets: Vec<TransactionId>,
     /// Only transactions with one of these operations.
     pub operations: Vec<Operation>,
-    /// Only transactions with one of these keys in inputs or outputs.
+    /// Only transactions with one of these keys in inputs or outputs, or as the former owner in an act of an authority,
+    /// the subject of a freeze, or the next custodian.
     pub owners: Vec<PublicKey>,
-    /// Only committed transactions of assets of these classes.
+    /// Only committed transactions of assets of these classes, and the freezes and handovers within them.
     pub classes: Vec<String>,
     /// Only committed transactions of assets that one of these keys has issued.
     pub issuers: Vec<PublicKey>,
@@ -72,14 +73,17 @@ impl Filter {
     pub fn selects(&self, fields: &TransactionFields) -> bool {
         let Self { transactions, refused, assets, operations, owners, classes, issuers, .. } = self;
         let class = fields.origin.as_ref().and_then(|origin| origin.class.as_ref());
+        let named_classes = [class.map(|it| &it.name), fields.class_about.as_ref()];
+        let named_assets = [fields.asset, fields.asset_about()];
         let mut signers = fields.origin.iter().flat_map(|origin| &origin.issuers);
         *transactions
             && (fields.committed || *refused)
-            && (assets.is_empty() || fields.asset.is_some_and(|asset| assets.contains(&asset)))
+            && (assets.is_empty() || named_assets.iter().flatten().any(|it| assets.contains(it)))
             && (operations.is_empty()
                 || fields.operation.is_some_and(|operation| operations.contains(&operation)))
             && (owners.is_empty() || fields.owners.iter().any(|owner| owners.contains(owner)))
-            && (classes.is_empty() || class.is_some_and(|class| classes.contains(&class.name)))
+            && (classes.is_empty()
+                || named_classes.into_iter().flatten().any(|it| classes.contains(it)))
             && (issuers.is_empty() || signers.any(|key| issuers.contains(key)))
     }
 }

@@ -325,3 +325,30 @@ proptest! {
         })?;
     }
 }
+
+#[test]
+fn filters_select_acts_freezes_and_handovers_by_what_they_name() {
+    let (id, named) = (TransactionId([9; 32]), key(2).public());
+    let filters = [
+        Filter { owners: vec![named], ..Filter::default() },
+        Filter { assets: vec![id], ..Filter::default() },
+        Filter { classes: vec!["a".to_owned()], ..Filter::default() },
+    ];
+    let freeze = serde_json::json!({"class": "a", "number": 1, "frozen": true});
+    #[rustfmt::skip]
+    let table = [
+        (serde_json::json!({"authority": {"act": "reassign", "from": [named]}}),                   [true, false, false]),
+        (serde_json::json!({"about": {"key": named}, "freeze": freeze}),                           [true, false, true]),
+        (serde_json::json!({"about": {"asset": id}, "freeze": freeze}),                            [false, true, true]),
+        (serde_json::json!({"about": {"asset": id}, "custody": {"number": 1, "custodian": named}}), [true, true, false]),
+        (serde_json::json!({"about": {"asset": id}}),                                              [false, false, false]),
+    ];
+    for (terms, expected) in table {
+        let text = serde_json::json!({"metadata": {"$cairn": terms}}).to_string();
+        let fields =
+            |committed| events::TransactionFields::without_origin(text.as_bytes(), committed);
+        assert_eq!(filters.each_ref().map(|it| it.selects(&fields(true))), expected, "{terms}");
+        let with_refused = filters.clone().map(|it| Filter { refused: true, ..it });
+        assert!(!with_refused.iter().any(|it| it.selects(&fields(false))), "{terms}");
+    }
+}
