@@ -9,15 +9,24 @@ use cairn_ledger::{
     block::{Block, Header, Lineage},
     execution::Candidate,
     ids::Height,
-    link::Evidence,
+    link::{Evidence, Notice, ProvenNotice},
     validator_set::ValidatorSet,
 };
 use cairn_store::StoreError;
 
 use crate::Linker;
 
-/// Maximum number of blocks and notices in the cache. A notice takes about 1 KiB.
+/// Maximum number of blocks in the cache, together with the [`weight`] of their notices.
 const WEIGHT_MAX: usize = 8192;
+
+/// About the size of some notices, in KiB. That of a move takes one, and a class up to 32 more.
+pub(crate) fn weight(notices: &[ProvenNotice]) -> usize {
+    let text = |notice: &Notice| match notice {
+        Notice::Class(text) | Notice::Policy(text) => text.len(),
+        Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) => 0,
+    };
+    notices.iter().map(|it| 1 + text(&it.notice) / 1024).sum()
+}
 
 /// `None` for a block without notices.
 type BlockEvidence = Option<Arc<Evidence>>;
@@ -36,7 +45,7 @@ impl EvidenceCache {
     }
 
     fn insert(&mut self, height: Height, evidence: BlockEvidence) {
-        let weight = 1 + evidence.as_ref().map_or(0, |it| it.notices.len());
+        let weight = 1 + evidence.as_ref().map_or(0, |it| weight(&it.notices));
         while self.weight + weight > WEIGHT_MAX
             && let Some((oldest, its_weight)) = self.by_age.pop_front()
         {

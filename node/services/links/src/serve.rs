@@ -17,12 +17,12 @@ use cairn_ledger::{
 use cairn_store::{Located, StoreError};
 use tokio::time::timeout;
 
-use crate::{Linker, index::Topic, restate::Restatement};
+use crate::{Linker, evidence::weight, index::Topic, restate::Restatement};
 
 /// Each of the four parts of a page has at most so many blocks, so that none displaces another.
 const PART_BLOCKS_MAX: usize = NoticePage::BLOCKS_MAX / 4;
 
-/// A part ends with the block that gives it so many notices of moves.
+/// A part ends with the block that gives it so many notices of moves, or classes of that [`weight`].
 const PART_NOTICES_MAX: usize = 1024;
 
 /// Maximum number of classes and policies that one request gets.
@@ -191,7 +191,7 @@ impl<'a> PageBuilder<'a> {
         Ok(())
     }
 
-    /// Returns the number of notices that it has added.
+    /// Returns the [`weight`] of the notices that it has added.
     fn add_block(
         &mut self,
         height: Height,
@@ -203,7 +203,7 @@ impl<'a> PageBuilder<'a> {
         let wanted = all.notices.iter().filter(|it| is_wanted(&it.notice));
         let notices: Vec<_> =
             wanted.filter(|it| seen.insert(it.notice.encode())).cloned().collect();
-        let count = notices.len();
+        let count = weight(&notices);
         self.page
             .evidence
             .extend((count > 0).then(|| Evidence { block: all.block.clone(), notices }));
