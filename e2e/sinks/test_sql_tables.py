@@ -189,6 +189,7 @@ def test_the_check_finds_and_repairs_rows_of_every_table(
         "transactions": ("UPDATE {table} SET metadata = NULL " + first, 0, 1, 0),
         "refusals": ("UPDATE {table} SET original = ''", 0, 1, 0),
         "assets": ("UPDATE {table} SET data = data || jsonb_build_object('a', 1) " + first, 0, 1, 0),
+        "expiries": ("INSERT INTO {table} VALUES ('x', 1, now())", 0, 0, 1),
         "parents": (
             "ALTER TABLE {table} DROP CONSTRAINT parents_pkey; INSERT INTO {table} TABLE {table}",
             0,

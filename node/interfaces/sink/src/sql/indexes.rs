@@ -8,11 +8,15 @@ use tokio_postgres::error::SqlState;
 use crate::sql::{Connection, Error, Schema, position, tables::TABLES};
 
 /// Table, end of the name, and definition; besides the primary keys.
-const SECONDARY: [(&str, &str, &str); 20] = [
+const SECONDARY: [(&str, &str, &str); 24] = [
     ("transactions", "asset_id", "(asset_id)"),
     ("transactions", "time", "USING brin (time) WITH (autosummarize = on)"),
     ("transactions", "group_hash", "(group_hash) WHERE group_hash IS NOT NULL"),
     ("transactions", "idempotency_key", "(idempotency_key) WHERE idempotency_key IS NOT NULL"),
+    ("transactions", "revision", "(asset_id, height, index) WHERE metadata->'$cairn' ? 'revision'"),
+    ("transactions", "authority", "(asset_id) WHERE metadata->'$cairn' ? 'authority'"),
+    ("transactions", "freeze", "(id) WHERE metadata->'$cairn' ? 'freeze'"),
+    ("transactions", "custody", "(id) WHERE metadata->'$cairn' ? 'custody'"),
     ("assets", "class", "(class) WHERE class IS NOT NULL"),
     ("assets", "home_id", "(home_id) WHERE home_id IS NOT NULL"),
     ("move_steps", "asset_id", "(asset_id)"),

@@ -6,7 +6,7 @@ use crate::sql::{Connection, Error, Schema, indexes::identify_rows, shards, time
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 9] = [
+pub(crate) const LEDGER_STEPS: [&str; 10] = [
     include_str!("../../migrations/ledger/1-tables.sql"),
     include_str!("../../migrations/ledger/2-views.sql"),
     include_str!("../../migrations/ledger/3-functions.sql"),
@@ -16,6 +16,7 @@ pub(crate) const LEDGER_STEPS: [&str; 9] = [
     include_str!("../../migrations/shared/addresses.sql"),
     include_str!("../../migrations/shared/times.sql"),
     include_str!("../../migrations/ledger/9-times.sql"),
+    include_str!("../../migrations/ledger/10-registers.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search

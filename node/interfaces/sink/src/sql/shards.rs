@@ -18,6 +18,7 @@ const STEPS: [&str; 3] = [
     include_str!("../../migrations/shared/times.sql"),
 ];
 const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
+const REGISTER_VIEWS: &str = include_str!("../../migrations/shards/registers.sql");
 
 /// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.
 /// A ledger that is no shard can give its asset the id of any other, so its vouchers keep their own ids.
@@ -70,22 +71,29 @@ pub(crate) async fn merge(
     let is_current = format!(
         "SELECT FROM members WHERE (shard, chain_id) = ('{name}', '{chain}') AND to_regclass('shards') IS NOT NULL"
     );
-    if connection.rows(&is_current).await?.is_empty() {
-        let members = register(connection, name, chain).await?;
-        let written = connection.script(&views(&members)).await;
-        written.map_err(|it| {
-            it.context(format!("cannot add {name} to the views of {}", merged.name()))
-        })?;
+    let failed =
+        |it: Error| it.context(format!("cannot add {name} to the views of {}", merged.name()));
+    let is_new = connection.rows(&is_current).await?.is_empty();
+    if is_new {
+        register(connection, name, chain).await?;
+        connection.script(&views(VIEWS, &members(connection).await?)).await.map_err(failed)?;
+    }
+    // These need a step of each member. So in an upgrade the last sink writes them, and none waits for another.
+    let needs_registers = format!(
+        "SELECT WHERE ({is_new} OR to_regclass('holdings') IS NULL) \
+         AND NOT EXISTS (SELECT FROM members WHERE to_regclass(format('%I.holdings', shard)) IS NULL)"
+    );
+    if !connection.rows(&needs_registers).await?.is_empty() {
+        connection
+            .script(&views(REGISTER_VIEWS, &members(connection).await?))
+            .await
+            .map_err(failed)?;
     }
     connection.commit().await
 }
 
-/// Enters a schema and forgets the dropped ones. Returns all members.
-async fn register(
-    connection: &Connection,
-    name: &str,
-    chain: ChainId,
-) -> Result<Vec<Schema>, Error> {
+/// Enters a schema and forgets the dropped ones.
+async fn register(connection: &Connection, name: &str, chain: ChainId) -> Result<(), Error> {
     let change = format!(
         "DELETE FROM members WHERE shard = '{name}' OR to_regclass(format('%I.position', shard)) IS NULL; \
          INSERT INTO members VALUES ('{name}', '{chain}') ON CONFLICT DO NOTHING"
@@ -99,6 +107,10 @@ async fn register(
              or drop the schema {name} and let the sink read the right shard"
         )));
     }
+    Ok(())
+}
+
+async fn members(connection: &Connection) -> Result<Vec<Schema>, Error> {
     let names = connection.texts("SELECT shard FROM members ORDER BY shard").await?;
     names
         .iter()
@@ -107,8 +119,8 @@ async fn register(
 }
 
 /// Repeats each query between double braces for all members.
-fn views(members: &[Schema]) -> String {
-    let parts = VIEWS.split("{{").map(|part| {
+fn views(text: &str, members: &[Schema]) -> String {
+    let parts = text.split("{{").map(|part| {
         let Some((query, rest)) = part.split_once("}}") else { return part.to_owned() };
         let mut queries = Vec::from(ASSETS.map(|assets| query.replace("@assets@", assets)));
         queries.dedup();

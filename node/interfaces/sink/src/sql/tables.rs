@@ -105,6 +105,9 @@ tables! {
         height: Bigint, time: Time, issuers: Keys, class: Text, class_version: Bigint, data: Json,
         home_chain: Text, home_id: Text
     }
+    expiries [asset_id: Text] {
+        height: Bigint, expires_at: Time
+    }
     parents [asset_id: Text, parent_id: Text] {
         height: Bigint
     }
