@@ -25,6 +25,7 @@ cd "$data/project"
 code_of() { awk '/^```/ { is_code = /python/; next } is_code' "$@"; }
 code_of "$package"/{README,reference}.md >readme.py
 code_of "$package/shards.md" >sharded.py
-"$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py sharded.py
+code_of "$package/registers.md" >registers.py
+"$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py sharded.py registers.py
 export PYTHONPATH=$PWD/packages
 "$venv/bin/pytest" --quiet -p no:cacheprovider --basetemp "$data/tests" "$package/tests" "$@"

@@ -25,7 +25,7 @@ def test_a_forged_output_is_noticed_after_a_transaction_that_cannot_be_read(monk
             raise Transient("the backup is away", "STORE_UNAVAILABLE")
         return SimpleNamespace(asset="coin", terms={}, outputs=[(joint, 10), (joint, 10)])
 
-    monkeypatch.setattr(Wallet, "_holdings", holdings)
+    monkeypatch.setattr(Wallet, "holdings", holdings)
     monkeypatch.setattr(reads, "transaction", transaction)
     wallet = Wallet(SimpleNamespace(url="http://liar"), "coin", ["me"])
     with pytest.raises(InvalidAnswer, match="differs from its transaction"):

@@ -164,6 +164,9 @@ class Amounts(TypedDict):
 class Balance(Amounts):
     asset_id: str
     home: NotRequired[AssetHome | None]
+    decimals: NotRequired[int]
+    frozen_by: NotRequired[str | None]
+    expires_ms: NotRequired[int | None]
 
 
 class Movement(TypedDict):
@@ -181,6 +184,8 @@ class Movement(TypedDict):
     metadata: NotRequired[Json | None]
     erased: NotRequired[Erased | None]
     move: NotRequired[Json | None]
+    decimals: NotRequired[int]
+    authority: NotRequired[Json | None]
 
 
 class AccountStatement(TypedDict):

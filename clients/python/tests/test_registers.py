@@ -1,0 +1,420 @@
+"""The rules of registers, on two shards of protocol 4 with one validator each."""
+
+import asyncio
+import json
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import chdir
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal, localcontext
+from enum import Enum
+from pathlib import Path
+from typing import Annotated, Any, Literal
+from uuid import UUID
+
+import httpx
+import pytest
+from pydantic import BaseModel, ConfigDict, Field, HttpUrl, create_model
+from test_federation import LATER, URLS, patient
+from test_shards import LIST, dev
+
+from cairn_client import (
+    AsyncClient,
+    AsyncRecordTransaction,
+    Client,
+    Create,
+    Escrow,
+    Insufficient,
+    InvalidAnswer,
+    Move,
+    OutputReference,
+    PaymentError,
+    ReaderKeys,
+    RecordTransaction,
+    Rejected,
+    ShardError,
+    Shards,
+    SigningKey,
+    Swap,
+    Transfer,
+    Transient,
+    transport,
+)
+from cairn_client.canonical import Json
+from cairn_client.definitions import normalised
+from cairn_client.effects import Request
+from cairn_client.response import Response
+
+PAGE = Path("registers.py").resolve()
+alice, bob, judge, clerk = (SigningKey.generate() for _ in range(4))
+AUTHORITY = {"keys": [judge.address], "may": ["withdraw", "freeze", "reassign"]}
+
+
+@pytest.fixture(scope="module")
+def shards(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shards]:
+    with chdir(tmp_path_factory.mktemp("registers")), dev(2, protocol=4) as shards:
+        yield shards
+
+
+@pytest.fixture(scope="module")
+def url(shards: Shards) -> str:
+    return str(json.loads(LIST.read_text())["shards"][0]["urls"][0])
+
+
+@pytest.fixture(scope="module")
+def client(url: str) -> Iterator[Client]:
+    with patient(url) as client:
+        client.declare_class({"name": "note", "records": True}, alice)
+        client.declare_class({"name": "eur", "decimals": 2, "authority": AUTHORITY}, alice)
+        yield client
+
+
+def note(client: Client, **data: object) -> str:
+    return client.create(Create(data, class_="note"), alice).asset
+
+
+def euros(client: Client, shares: int) -> str:
+    return client.create(Create(class_="eur", to={alice.public: shares}), alice).asset
+
+
+def lie(monkeypatch: pytest.MonkeyPatch, url: str, route: str, change: Callable[[Json], Json]) -> None:
+    """Changes the answers that one URL gives for a route."""
+    honest = transport._response
+
+    def response(request: Request, answer: httpx.Response, body: bytes) -> Response:
+        if request.url == url and route in request.path:
+            body = json.dumps(change(json.loads(body))).encode()
+        return honest(request, answer, body)
+
+    monkeypatch.setattr(transport, "_response", response)
+
+
+def test_the_page_runs(url: str) -> None:
+    exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{url!r}, retries=100"), {})  # noqa: S102
+
+
+def test_protocol_3_names_what_needs_protocol_4() -> None:
+    old = patient(URLS)
+    asset = old.create(Create(), alice).asset
+    assert (old.standing(asset)["authority"], old.to_shares(asset, "7")) == (None, 7)
+    calls: list[Callable[[], object]] = [
+        lambda: old.declare_class({"name": "a", "decimals": 2}, alice),
+        lambda: old.declare_class({"name": "a", "data_schema": {"items": {"pattern": "a"}}}, alice),
+        lambda: old.record(asset),
+        lambda: list(old.records()),
+        lambda: old.update_record(asset, 1, {}, alice),
+        lambda: old.transact(print, alice),
+        lambda: old.freeze(asset, alice, reason="r"),
+        lambda: old.withdraw(asset, alice, from_=alice.public, reason="r"),
+        lambda: old.hand_over(asset, alice, to=bob.public),
+    ]
+    for call in calls:
+        with pytest.raises(PaymentError, match="needs protocol 4"):
+            call()
+
+
+def test_a_later_version_keeps_the_rules_and_lists_dropped_powers(client: Client) -> None:
+    client.declare_class(
+        {"name": "deed", "custody": True, "unique": ["no"], "compare": "exact", "authority": AUTHORITY}, alice
+    )
+    owners = {"administrators": [alice.public], "issuers": [alice.public]}
+    client.declare_class({"name": "deed", "version": 2, "unique": ["no"], **owners}, alice)
+    assert client.current_class("deed")["authority"]["may"] == ["freeze", "reassign", "withdraw"]
+    fewer = {"authority": {"keys": [clerk.public], "may": ["freeze"]}, "custody": None}
+    assert client.change_class("deed", fewer, alice) and not client.change_class("deed", fewer, alice)
+    now = client.current_class("deed")
+    assert (now["authority"]["dropped"], now["compare"]) == (["reassign", "withdraw"], "exact")
+    assert "custody" not in now
+    with pytest.raises(ValueError, match="never returns"):
+        client.change_class("deed", {"authority": AUTHORITY}, alice)
+    assert client.change_class("deed", {"authority": None}, alice)
+    assert client.current_class("deed")["authority"]["dropped"] == ["freeze", "reassign", "withdraw"]
+    assert not client.change_class("deed", {"authority": None}, alice)
+
+
+def test_amounts_are_never_rounded(client: Client) -> None:
+    with localcontext(prec=3):
+        assert client.to_shares("eur", Decimal("12345678901234.560")) == 1_234_567_890_123_456
+        assert str(client.to_decimal("eur", -1_234_567_890)) == "-12345678.90"
+    for amount in ("0.001", "1e3", "-1", "1,5", "9" * 18, Decimal("NaN"), Decimal("1e-99999999")):
+        with pytest.raises(ValueError):
+            client.to_shares("eur", amount)
+    for number in (1.5, 1):
+        with pytest.raises(TypeError):
+            client.to_shares("eur", number)
+    with pytest.raises(ValueError, match="to_shares"):
+        client.create(Create(class_="eur", to={alice.public: Decimal(1)}), alice)
+
+
+def test_one_validator_falsifies_neither_a_scale_nor_a_record_nor_a_freeze(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    money, id, other = euros(client, 1), note(client, n=1), note(client, n=7)
+    monkeypatch.setenv("no_proxy", "127.0.0.1,localhost")
+    both = patient([url, url.replace("127.0.0.1", "localhost")])
+    lie(monkeypatch, url, "/standing", lambda it: it | {"rules": it["rules"] | {"decimals": 9}})
+    lie(monkeypatch, url, "/freezes", lambda it: it | {"frozen": True})
+    lie(monkeypatch, url, "records/", lambda it: it | {"data": {"n": 1000}})
+    with pytest.raises(Transient, match="confirms the decimal places"):
+        both.to_shares(money, "1")
+    with pytest.raises(Transient, match="confirms the freeze"):
+        both.freeze(money, judge, reason="r")
+    assert both.transact(lambda it: it.get(id)["data"], alice) == ({"n": 1}, [])
+    lie(monkeypatch, url, "records/", lambda it: it | {"revision_id": other})
+    with pytest.raises(InvalidAnswer, match="is not revision 1"):
+        both.transact(lambda it: it.get(id), alice)
+
+
+def test_a_freeze_stops_an_asset_or_a_key_and_a_review_shows_it(client: Client) -> None:
+    money, ware = euros(client, 100), client.create(Create(to={bob.public: 1}), bob).asset
+    offer = client.offer(Swap(give={money: 5}, get={ware: 1}), alice, to=bob.public, until=LATER)
+    frozen = client.freeze(money, judge, reason="stolen")
+    assert frozen and not client.freeze(money, judge, reason="stolen")
+    review = client.review(offer)
+    assert review[bob.public] == {money: 5, ware: -1}
+    assert {id: it["frozen_by"] for id, it in review.standing.items()} == {money: frozen.id, ware: None}
+    with pytest.raises(Rejected, match="FROZEN"):
+        client.accept(offer, Swap(give={ware: 1}, get={money: 5}), bob)
+    assert client.unfreeze(money, judge, reason="found") and client.freezes(money)["number"] == 2
+
+    client.transfer(Transfer(money, to={clerk.public: 5}), alice)
+    with pytest.raises(Rejected, match="AUTHORITY_SIGNER"):
+        client.freeze("eur", alice, owner=clerk.public, reason="r")
+    client.freeze("eur", judge, owner=clerk.address, reason="sanction")
+    with pytest.raises(Rejected, match="FROZEN"):
+        client.transfer(Transfer(money, to={alice.public: 5}), clerk)
+    with pytest.raises(PaymentError, match="no authority may freeze"):
+        client.freeze(ware, judge, reason="r")
+    with pytest.raises(ValueError, match="with an `owner`"):
+        client.freeze("eur", judge, reason="r")
+
+
+def test_the_authority_takes_a_part_once_or_all_or_an_escrow(client: Client) -> None:
+    money = euros(client, 100)
+    escrow = client.transfer(Transfer(money, escrow=Escrow(bob.public, 10, LATER)), alice)
+    order: Any = {"from_": alice.public, "reason": "order 17"}
+    first, again = (client.withdraw(money, judge, amount=30, idempotency_key="17", **order) for _ in range(2))
+    assert first[0].id == again[0].id and client.supply(money)["retired"] == 30
+    with pytest.raises(PaymentError, match="for something else"):
+        client.withdraw(money, judge, amount=31, idempotency_key="17", **order)
+    with pytest.raises(Insufficient, match="only 60"):
+        client.withdraw(money, judge, amount=61, **order)
+    for missing in ({"amount": None}, {"spend": None}):
+        with pytest.raises(ValueError):
+            client.withdraw(money, judge, **missing, **order)
+    client.reassign(money, judge, to=bob.public, **order)
+    with pytest.raises(Insufficient, match="owns no shares"):
+        client.reassign(money, judge, to=bob.public, **order)
+    held = OutputReference(escrow.id, 0)
+    prepared = client.prepare_reassignment(money, judge.public, to=bob.public, spend=held, **order)
+    client.send(prepared.sign(judge).signed())
+    assert client.balance(bob.public, money) == 70
+
+
+def test_a_split_keeps_the_rules_and_a_custodian_hands_over(client: Client) -> None:
+    rules = {"custody": True, "conserved_field": "carats", "unique": ["mine+serial"], "compare": "looks"}
+    client.declare_class({"name": "stone", **rules}, alice)
+
+    def stone(serial: int, carats: str) -> Create:
+        return Create({"mine": "A", "serial": serial, "carats": carats}, class_="stone")
+
+    rough = client.create(stone(1, "4.2"), alice).asset
+    assert client.hand_over(rough, alice, to=bob.public) and not client.hand_over(rough, bob, to=bob.public)
+    client.hand_over(rough, bob, to=clerk.public, data={"waybill": 7})
+    with pytest.raises(Rejected, match="CUSTODY_SIGNER"):
+        client.hand_over(rough, bob, to=judge.public)
+    assert client.standing(rough)["custodian"] == clerk.public
+    with pytest.raises(Rejected, match="CLASS_CONSERVED"):
+        client.split(Transfer(rough, retire=1), [stone(2, "4"), stone(3, "0.21")], alice)
+    parts = client.split(Transfer(rough, retire=1), [stone(2, "4"), stone(3, "0.2")], alice)
+    assert client.resolve("stone/a+3") == parts[2].id
+
+
+def test_a_record_frees_its_unique_values(client: Client) -> None:
+    unique = ["vin", "plate.text?"]
+    rules = {"records": True, "unique": unique, "compare": "looks", "authority": AUTHORITY}
+    client.declare_class({"name": "car", **rules}, alice)
+    first = Create({"vin": "V1", "plate": {"text": "B 1"}}, class_="car", idempotency_key="V1")
+    car = client.create(first, alice).asset
+    client.update_record(car, 1, {"vin": "V1"}, alice)
+    with pytest.raises(Rejected, match="REVISION_CONFLICT"):
+        client.update_record(car, 1, {"vin": "V1"}, alice)
+    with pytest.raises(PaymentError, match="do not own"):
+        client.update_record(car, 2, {"vin": "V1"}, bob)
+    with pytest.raises(Rejected, match="CLASS_UNIQUE"):
+        client.create(Create({"vin": "v1"}, class_="car"), alice)
+    assert client.create(first, alice).id == car
+
+    second = client.prepare_create(
+        Create({"vin": "V2", "plate": {"text": "b 1"}}, class_="car"), alice.public
+    )
+    [report] = client.send_all([second.sign(alice).signed()])
+    assert client.resolve("car/plate.text=B 1") == report["id"]
+    client.withdraw(client.resolve("car/V2"), judge, from_=alice.public, reason="forged")
+    client.delete_record(car, 2, alice)
+    assert client.count_records(class_="car") == 0 and len(list(client.revisions(class_="car"))) == 5
+    assert client.record(car)["deleted"] and client.record(car, revision=2)["data"] == {"vin": "V1"}
+    with pytest.raises(PaymentError, match="is deleted"):
+        client.update_record(car, 3, {"vin": "V1"}, alice)
+    with pytest.raises(PaymentError, match="is no record"):
+        client.record(euros(client, 1))
+    client.create(Create(first.data, class_="car"), alice)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_eight_threads_that_each_add_one_end_at_eight(client: Client, count: int) -> None:
+    counters = [note(client, n=0) for _ in range(count)]
+
+    def add_one(transaction: RecordTransaction) -> int:
+        for id in counters:
+            transaction.set(id, {"n": (n := transaction.get(id)["data"]["n"] + 1)})
+        return n
+
+    with ThreadPoolExecutor(8) as pool:
+        results = pool.map(lambda _: client.transact(add_one, alice)[0], range(8))
+    assert sorted(results) == list(range(1, 9))
+    assert [(it["data"], it["revision"]) for it in map(client.record, counters)] == count * [({"n": 8}, 9)]
+
+
+def test_a_transaction_runs_again_if_a_record_that_it_has_only_read_changes(client: Client, url: str) -> None:
+    rate, price, seen = note(client, n=2), note(client, n=10), []
+
+    async def convert(transaction: AsyncRecordTransaction) -> None:
+        seen.append((await transaction.get(rate))["data"]["n"])
+        if seen == [2]:
+            client.update_record(rate, 1, {"n": 3}, alice)
+        transaction.set(price, {"n": 10 * seen[-1]})
+        transaction.insert(Create({"rate": seen[-1]}, class_="note"))
+
+    async def run() -> list[Json | None]:
+        async with AsyncClient(url, retries=100) as own:
+            _, sent = await own.transact(convert, alice)
+            return [(await own.record(it.asset))["data"] for it in sent]
+
+    assert (asyncio.run(run()), seen) == ([{"n": 30}, {"rate": 3}], [2, 3])
+
+
+def test_a_revision_seals_what_the_class_and_the_caller_name(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    keys = ReaderKeys.add_to("alice.reader")
+    client.publish_reader_key(keys, alice)
+    sealed = [{"field": "data.salary", "readers": [alice.public]}]
+    client.declare_class({"name": "staff", "records": True, "unique": ["no"], "sealed": sealed}, alice)
+    bodies, honest = [], transport._response
+    monkeypatch.setattr(transport, "_response", lambda *it: bodies.append(it[0].body or b"") or honest(*it))
+
+    id = client.create(Create({"no": 1, "salary": "secret 1"}, class_="staff"), alice).asset
+    data = {"no": 1, "salary": "secret 2", "home": "secret 3"}
+    sent = client.update_record(id, 1, data, alice, seal={"home": [alice.public]})
+    opened = {path: it.value for path, it in client.open(sent.id, keys).items()}
+    assert opened == {"metadata.document.salary": "secret 2", "metadata.document.home": "secret 3"}
+    with pytest.raises(ValueError, match="no is unique"):
+        client.create(Create({"no": "secret 4"}, class_="staff", seal={"no": [alice.public]}), alice)
+    with pytest.raises(ValueError, match="is an envelope"):
+        client.transact(lambda it: it.set(id, it.get(id)["data"]), alice)
+    assert any(bodies) and not any(b"secret" in it for it in bodies)
+
+
+class Colour(Enum):
+    RED = "red"
+
+
+class Part(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    serial: str
+    parts: list["Part"] = []
+
+
+class Cat(BaseModel):
+    kind: Literal["cat"]
+
+
+class Dog(BaseModel):
+    kind: Literal["dog"]
+
+
+# For each field its type, a valid value and an invalid one. Validators check no `format` of a date or an id.
+FIELDS: dict[str, tuple[Any, object, object]] = {
+    "integer": (int, 3, 1.5),
+    "bounded": (Annotated[float, Field(gt=0, le=100, multiple_of=0.01)], 19.99, 19.999),
+    "flag": (bool, True, "yes"),
+    "optional": (int | None, None, "none"),
+    "enum": (Colour, Colour.RED, "blue"),
+    "nested": (Part, {"serial": "A", "parts": [{"serial": "B"}]}, {"serial": "A", "parts": [{"seral": "B"}]}),
+    "optional_model": (Part | None, {"serial": "A"}, {}),
+    "date": (date, "2027-01-31", 20270131),
+    "datetime": (datetime, "2027-01-31T12:00:00Z", None),
+    "time": (time, "12:00", 12),
+    "duration": (timedelta, "P1D", 1),
+    "decimal": (Decimal, "9.50", []),
+    "money": (Annotated[Decimal, Field(json_schema_extra={"format": "decimal"})], "1234.56", "cheap"),
+    "uuid": (UUID, UUID(int=1), 1),
+    "url": (HttpUrl, "https://example.org/", ""),
+    "code": (Annotated[str, Field(pattern=r"^[A-Z]{2}-\d{3}$", max_length=6)], "AB-123", "AB-12x"),
+    "list": (Annotated[list[int], Field(min_length=1)], [1], []),
+    "set": (set[str], {"a"}, ["a", "a"]),
+    "tuple": (tuple[int, str], (1, "a"), ["a", 1]),
+    "mapping": (dict[str, int], {"a": 1}, {"a": "1"}),
+    "union": (int | str, "a", []),
+    "tagged": (Annotated[Cat | Dog, Field(discriminator="kind")], {"kind": "dog"}, {"kind": "cow"}),
+    "literal": (Literal["a", 1], 1, "b"),
+}
+
+
+def test_the_schemas_of_pydantic_are_taken_as_they_are(client: Client) -> None:
+    model = create_model("Everything", **{name: (it[0], ...) for name, it in FIELDS.items()})
+    definition = {"name": "all", "data_schema": model.model_json_schema(), "compare": "exact"}
+    with pytest.raises(ValueError, match="no such property as the unique field nested.seral"):
+        client.declare_class(definition | {"unique": ["code+nested.seral"]}, alice)
+    with pytest.raises(ValueError, match="no such property as optional_model.until"):
+        client.declare_class(definition | {"expires_field": "optional_model.until"}, alice)
+    client.declare_class(definition | {"unique": ["code+optional_model.serial?"]}, alice)
+    assert client.current_class("all")["data_schema"] == model.model_json_schema()
+    valid = model(**{name: it[1] for name, it in FIELDS.items()}).model_dump(mode="json")
+    for name, (_, _, invalid) in FIELDS.items():
+        with pytest.raises(Rejected, match="CLASS_SCHEMA") as refusal:
+            client.create(Create(valid | {name: invalid}, class_="all"), alice)
+        assert refusal.value.field.startswith(f"asset.data.{name}")
+    assert client.asset(client.create(Create(valid, class_="all"), alice).asset)["data"] == valid
+
+
+@pytest.mark.parametrize(
+    ("given", "wanted"),
+    [
+        ({"$schema": "http://json-schema.org/draft-07/schema#", "minimum": 1}, {"minimum": 1}),
+        ({"$schema": "https://example.org/own"}, None),
+        ({"anyOf": [{"items": {"$comment": "c"}}]}, {"anyOf": [{"items": {}}]}),
+        ({"$id": "i", "properties": {"$id": True}}, {"properties": {"$id": True}}),
+        ({"$id": "i", "$ref": "r"}, None),
+        ({"properties": {"title": {"description": "a" * 25_000, "x-a": 1}}}, {"properties": {"title": {}}}),
+    ],
+)
+def test_a_schema_loses_only_keywords_that_check_nothing(given: Json, wanted: Json | None) -> None:
+    assert normalised({"data_schema": given})["data_schema"] == (wanted or given)
+
+
+def test_the_authority_reaches_every_shard(shards: Shards, client: Client) -> None:
+    money, second = euros(client, 100), shards.names[1]
+    shards.move(Move(money, to_ledger=second, to=alice.public, amount=shards.to_shares(money, "0.4")), alice)
+    assert [it.shard for it in shards.freeze(money, judge, reason="r")] == shards.names
+    assert [it.value["frozen"] for it in shards.freezes(money)] == [True, True]
+    assert shards.standing(money).value["frozen_by"] and not shards.freeze(money, judge, reason="r")
+    with pytest.raises(ShardError, match="no single shard"):
+        shards.withdraw(money, judge, from_=alice.public, amount=70, reason="r")
+    shards.withdraw(money, judge, from_=alice.public, amount=50, reason="r")
+    assert len(shards.reassign(money, judge, from_=alice.public, to=bob.public, reason="r")) == 2
+    assert shards.to_decimal(money, shards.balance(bob.public, money).total) == Decimal("0.50")
+    assert len(shards.unfreeze(money, judge, reason="r")) == 2
+
+
+def test_a_record_is_updated_on_its_shard(shards: Shards, client: Client) -> None:
+    second = shards.names[1]
+    id = shards.shard(second).create(Create({"far": 1}, class_="note"), alice).asset
+    assert shards.update_record(id, 1, {"far": 2}, alice).shard == second
+    assert [it.value["data"] for it in shards.record_history(id)] == [{"far": 1}, {"far": 2}]
+    assert [(it.shard, it.value) for it in shards.records(filter="asset.far = 2")] == [
+        (second, shards.record(id).value)
+    ]
+    shards.delete_record(id, 2, alice)
+    assert shards.count_records(filter="asset.far = 2").total == 0
