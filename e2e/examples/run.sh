@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the applications in examples/ against a federation of four. Exits with 75 if what those in Python need
-# cannot be installed.
+# Runs the applications in examples/ against a federation of four, and those that need protocol 4 against a ledger of
+# their own. Exits with 75 if what they need cannot be installed.
 # Usage: run.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -70,4 +70,10 @@ python notary.py stamp "$data/contract.txt" >/dev/null
 expect "existed when block" python notary.py check "$data/contract.txt" --genesis "$data/federation/genesis.json"
 echo "another one" >"$data/contract.txt"
 expect "has changed" python notary.py check "$data/contract.txt" --genesis "$data/federation/genesis.json"
+
+../../clients/typescript/project.sh "$data" >/dev/null ||
+  { echo "the library for TypeScript cannot be built and installed" >&2; exit 75; }
+# Under root, PostgreSQL runs as another user. If that cannot enter here, its data goes elsewhere and stays.
+chmod a+x "$data"
+python ../../e2e/examples/registers.py "$data" $((port + 50))
 echo "the examples work"
