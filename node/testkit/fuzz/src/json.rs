@@ -1,6 +1,7 @@
-//! The ledger's JSON parser and its canonical form, compared with `serde_json`; and whole
+//! The ledger's JSON parser and its canonical form, compared with `serde_json`; schemas; and whole
 //! transactions.
 
+mod schemas;
 mod transactions;
 
 use cairn_ledger::json::{self, JsonError, Spelling, Strictness, Value};
@@ -22,6 +23,7 @@ fn check(input: &[u8]) {
     compare_with_serde(input);
     if let Ok(value) = &lenient {
         check_canonical(value);
+        schemas::check(input, value);
     }
     transactions::check(input, lenient.ok());
 }
@@ -36,7 +38,12 @@ fn seeds() -> Vec<Vec<u8>> {
             .to_owned(),
         "[".repeat(64) + &"]".repeat(64),
     ];
-    texts.map(String::into_bytes).into_iter().chain(transactions::seeds()).collect()
+    texts
+        .map(String::into_bytes)
+        .into_iter()
+        .chain(schemas::seeds())
+        .chain(transactions::seeds())
+        .collect()
 }
 
 /// Both parsers accept the same texts, and read the same values from them.

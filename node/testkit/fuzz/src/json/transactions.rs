@@ -4,16 +4,18 @@ use std::{collections::HashSet, sync::LazyLock};
 
 use cairn_ledger::{
     block::Parts,
+    class::Class,
     condition::Condition,
     execution::Outcome,
     federation::Member,
     ids::{OutputReference, PublicKey, TransactionId},
     json::{self, Spelling, Strictness, Value},
-    limits::{AMOUNT_MAX, TRANSACTION_BYTES_MAX},
+    limits::{AMOUNT_MAX, ERASED_EXCESS_MAX, TRANSACTION_BYTES_MAX},
+    protocol::Protocol,
     refusal::Refusal,
     registry,
     transaction::{
-        self, Parsed,
+        self, Declaration, Parsed,
         build::{self, Share, Spend},
         prepared::Prepared,
     },
@@ -21,7 +23,7 @@ use cairn_ledger::{
 use serde_json::json;
 use sha3::{Digest, Sha3_256};
 
-use super::spelled;
+use super::{schemas, spelled};
 use crate::{
     bounded,
     federation::{GENESIS, KEYS},
@@ -75,14 +77,14 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let payment = build::transfer(asset, "null", &own, &shares[..1], &[bob]).expect(VALID);
 
     let plain = vec![create, transfer.expect(VALID), election, vote, payment];
-    let signed = [plain, with_terms(asset)].concat();
+    let signed = [plain, with_terms(asset), of_registers(asset)].concat();
     for seed in &signed {
         transaction::parse(seed.as_slice().into(), Strictness::Strict).expect(VALID);
     }
     signed.into_iter().chain([unsigned, prepared.to_json()]).collect()
 }
 
-/// Transactions that together have all terms.
+/// Transactions that together have all terms of protocol 3.
 fn with_terms(asset: TransactionId) -> Vec<Vec<u8>> {
     let [alice, bob, ..] = &*KEYS;
     let (chain, keys) = (GENESIS.chain(), [alice.public(), bob.public()]);
@@ -121,6 +123,64 @@ fn with_terms(asset: TransactionId) -> Vec<Vec<u8>> {
     creates.into_iter().chain([transfer]).map(|seed| seed.expect(VALID)).collect()
 }
 
+/// Transactions that together have all terms and rules of registers.
+fn of_registers(asset: TransactionId) -> Vec<Vec<u8>> {
+    let [alice, bob, ..] = &*KEYS;
+    let (own, other) = (alice.public(), bob.public());
+    let declaration = json!({
+        "name": "b", "version": 2, "administrators": [], "issuers": [own], "decimals": 3,
+        "unique": ["a.b+n?"], "compare": "exact", "expires_field": "until", "data_schema": schemas::full(),
+        "authority": {"keys": [own], "threshold": 1, "may": ["freeze"], "dropped": ["withdraw"]},
+    });
+    let class = json!({"name": "b", "version": 1, "unique": ["a.b+n?", "plate?"]});
+    let (records, data) =
+        (json!({"records": true, "compare": "looks"}), json!({"a": {"b": "Straße ①"}, "n": 7}));
+    let figures = json!({"expires_field": "valid.until", "conserved_field": "kg"});
+    let read = json!([{"record": asset, "revision": 3}]);
+    let creates = [
+        (declaration, json!({"declares": "class"})),
+        (
+            data.clone(),
+            json!({"class": class, "register": records, "claims": [2, 0], "unchanged": read}),
+        ),
+        (
+            json!({"valid": {"until": "2028-02-29T18:00:00.5+01:00"}, "kg": "0.25"}),
+            json!({"class": {"name": "b", "version": 1}, "register": figures}),
+        ),
+        (
+            json!({"reason": "stolen"}),
+            json!({"about": {"key": other}, "freeze": {"class": "b", "number": 1, "frozen": true}}),
+        ),
+        (
+            json!(null),
+            json!({"about": {"asset": asset}, "custody": {"number": 2, "custodian": other, "owned_in": asset}}),
+        ),
+    ];
+    let revision = json!({"number": 2, "class": class});
+    let act = |name| json!({"act": name, "from": [other]});
+    let transfers = [
+        json!({"document": data, "$cairn": {"revision": revision, "register": records, "claims": [1, 0]}}),
+        json!({"reason": "lost", "$cairn": {"authority": act("reassign")}}),
+        json!({
+            "reason": "false",
+            "$cairn": {"authority": act("withdraw"), "retire": 0, "revision": revision, "register": records},
+        }),
+    ];
+    let text = |mut metadata: serde_json::Value| {
+        metadata["$cairn"]["chain"] = json!(GENESIS.chain());
+        metadata["$cairn"]["salt"] = json!(asset);
+        metadata.to_string()
+    };
+    let (shares, spends) =
+        ([Share::to(own, 1)], [Spend::of(own, OutputReference { transaction: asset, index: 0 })]);
+    let creates = creates.map(|(data, terms)| {
+        build::create(&data.to_string(), &text(json!({"$cairn": terms})), &shares, alice)
+    });
+    let transfers =
+        transfers.map(|it| build::transfer(asset, &text(it), &spends, &shares, &[alice]));
+    creates.into_iter().chain(transfers).map(|seed| seed.expect(VALID)).collect()
+}
+
 fn check_prepared(input: &[u8]) {
     let Ok(prepared) = bounded(input, || Prepared::read(input)) else { return };
     if input.len() <= TRANSACTION_BYTES_MAX {
@@ -140,6 +200,7 @@ fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
     assert_eq!((strict.inputs(), strict.outputs()), (lenient.inputs(), lenient.outputs()));
     // Stores replay blocks by the lenient rules.
     assert_eq!((strict.terms(), strict.entries()), (lenient.terms(), lenient.entries()));
+    assert_eq!(strict.register_terms(), lenient.register_terms());
     let mut keys = HashSet::new();
     assert!(strict.entries().iter().all(|(key, _)| registry::is_key(key) && keys.insert(*key)));
 
@@ -149,9 +210,20 @@ fn check_signed(input: &[u8]) -> Result<TransactionId, Refusal> {
     let total: u128 = strict.outputs().iter().map(|output| u128::from(output.amount)).sum();
     assert!((1..=u128::from(AMOUNT_MAX)).contains(&total), "the outputs have {total}");
     check_parts(input);
+    check_class(&strict);
     check_erased(&strict);
     check_signatures(strict);
     Ok(id)
+}
+
+/// The registry reads every class by the newest protocol, so one that protocol 3 accepts must mean the same there.
+fn check_class(parsed: &Parsed) {
+    let Some(Declaration::Class(class)) = parsed.declaration() else { return };
+    let whole = read(parsed.bytes());
+    let data = whole.get("asset").and_then(|it| it.get("data")).expect("a class is data");
+    if let Ok((earlier, rules)) = Class::parse_by(&spelled(data, Spelling::Python), Protocol::V3) {
+        assert_eq!((&earlier, Some(&rules)), (&**class, parsed.declared_rules()));
+    }
 }
 
 /// The erased form has the same leaf and entries, and cannot be sent.
@@ -162,9 +234,11 @@ fn check_erased(whole: &Parsed) {
     let Ok(bytes) = erasure::erased_form(whole.bytes(), &Outcome::Committed, mark) else { return };
     let leaf = |bytes: &[u8]| leaf_of_parts(0, bytes, &Outcome::Committed);
     assert_eq!(leaf(&bytes), leaf(whole.bytes()));
+    assert!(bytes.len() <= whole.bytes().len() + ERASED_EXCESS_MAX);
     assert!(transaction::parse(bytes.clone(), Strictness::Strict).is_err());
     let erased = transaction::parse_stored(bytes).expect("an erased form can be read");
     assert_eq!((erased.mark(), erased.entries()), (Some(mark), whole.entries()));
+    assert_eq!(erased.register_terms(), whole.register_terms());
 }
 
 /// A leaf finds the free-form data with `serde_json`, and must find what the ledger's parser does.
