@@ -3,6 +3,7 @@
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
+//! From 5,000,000 on, two shards keep registers.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
@@ -28,6 +29,7 @@ mod observers;
 mod plants;
 mod proposals;
 mod recovery;
+mod registers;
 mod roster;
 mod slots;
 mod terms;
@@ -95,6 +97,7 @@ fn asked(name: &str) -> Option<u64> {
 fn every_seed_is_safe_and_finally_live() {
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
         match seed {
+            registers::REGISTERS.. => println!("{:?}", registers::run(seed)),
             moves::MOVES.. => println!("{:?}", moves::run(seed)),
             _ => println!("{:?}", world::run(seed, Planted::Nothing)),
         }

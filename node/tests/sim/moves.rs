@@ -5,7 +5,7 @@
 //! sequences on the same ledgers, and `motions` the disputes of protocol 4.
 
 mod cases;
-mod ledger;
+pub(crate) mod ledger;
 mod liar;
 mod motions;
 mod world;

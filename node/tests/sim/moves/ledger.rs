@@ -8,7 +8,7 @@ use std::{
 
 use cairn_ledger::{
     audit::Audit,
-    block::{Block, Header, Lineage, Tip, seal_with},
+    block::{Block, Header, Lineage, Place, Tip, seal_with},
     execution::{self, Outcome},
     federation::FederationTip,
     genesis::{Genesis, Validator},
@@ -19,7 +19,7 @@ use cairn_ledger::{
     registry::Registry,
     rules::{OutputRow, OutputState, Reads, View},
     signature::SigningKey,
-    state::StateHash,
+    state::{RowSum, StateHash},
     terms::{ClassReference, Terms},
     transaction::{
         Parsed,
@@ -32,19 +32,19 @@ use cairn_ledger::{
 use cairn_moves::{Attempt, Author, Plan, evidence_of_block, evidence_of_executed, proof_of_block};
 use cairn_store::testing::{Draft, key};
 
-pub(super) const OK: &str = "committed";
+pub(crate) const OK: &str = "committed";
 
 /// The key that owns all shares.
-pub(super) fn owner() -> Arc<SigningKey> {
+pub(crate) fn owner() -> Arc<SigningKey> {
     Arc::new(key(0))
 }
 
-pub(super) fn parsed(bytes: &[u8]) -> Parsed {
+pub(crate) fn parsed(bytes: &[u8]) -> Parsed {
     parse_stored(bytes.into()).unwrap()
 }
 
 #[derive(Clone)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     genesis: Arc<Genesis>,
     /// The private halves of all keys that validators ever had.
     keys: BTreeMap<PublicKey, Arc<SigningKey>>,
@@ -53,22 +53,22 @@ pub(super) struct Ledger {
     state: StateHash,
     committed: HashSet<TransactionId>,
     rows: BTreeMap<OutputReference, OutputState>,
-    pub(super) tip: Tip,
-    pub(super) federation: FederationTip,
-    pub(super) clock_ms: u64,
+    pub(crate) tip: Tip,
+    pub(crate) federation: FederationTip,
+    pub(crate) clock_ms: u64,
     /// Each block with its voters.
-    pub(super) blocks: Vec<(Block, Arc<ValidatorSet>)>,
-    pub(super) evidence: Vec<Evidence>,
-    pub(super) proofs: Vec<LinkProof>,
+    pub(crate) blocks: Vec<(Block, Arc<ValidatorSet>)>,
+    pub(crate) evidence: Vec<Evidence>,
+    pub(crate) proofs: Vec<LinkProof>,
 }
 
 impl Ledger {
     /// Its validators have names of the greatest length.
-    pub(super) fn new(number: u32, validators: u32) -> Self {
+    pub(crate) fn new(number: u32, validators: u32) -> Self {
         Self::of_protocol(3, number, validators)
     }
 
-    pub(super) fn of_protocol(protocol: u16, number: u32, validators: u32) -> Self {
+    pub(crate) fn of_protocol(protocol: u16, number: u32, validators: u32) -> Self {
         let first = (number + 1) << 24;
         let keys: Vec<_> = (0..2 * validators).map(|at| Arc::new(key(first - at))).collect();
         let validators = keys.chunks(2).enumerate().map(|(at, keys)| Validator {
@@ -105,26 +105,26 @@ impl Ledger {
         }
     }
 
-    pub(super) fn chain(&self) -> ChainId {
+    pub(crate) fn chain(&self) -> ChainId {
         self.tip.chain
     }
 
-    pub(super) fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.tip.next_time(self.clock_ms)
     }
 
-    pub(super) fn members(&self) -> Vec<Arc<SigningKey>> {
+    pub(crate) fn members(&self) -> Vec<Arc<SigningKey>> {
         let validators = self.federation.set().validators().iter();
         validators.map(|it| Arc::clone(&self.keys[&it.member_key])).collect()
     }
 
     /// Decides a block, and returns [`OK`] or the code of the refusal for each transaction.
-    pub(super) fn decide(&mut self, transactions: &[impl AsRef<[u8]>]) -> Vec<&'static str> {
+    pub(crate) fn decide(&mut self, transactions: &[impl AsRef<[u8]>]) -> Vec<&'static str> {
         self.append(transactions.iter().map(|it| it.as_ref().into()).collect(), false)
     }
 
     #[track_caller]
-    pub(super) fn commit(&mut self, transactions: &[impl AsRef<[u8]>]) {
+    pub(crate) fn commit(&mut self, transactions: &[impl AsRef<[u8]>]) {
         let codes = self.decide(transactions);
         assert!(codes.iter().all(|it| *it == OK), "{:?}", self.blocks.last().unwrap().0.outcomes);
     }
@@ -189,7 +189,7 @@ impl Ledger {
     }
 
     /// The voters of the block at index `like` sign a next block with these transactions, whatever the rules say.
-    pub(super) fn forge(&self, like: usize, transactions: &[Vec<u8>]) -> Evidence {
+    pub(crate) fn forge(&self, like: usize, transactions: &[Vec<u8>]) -> Evidence {
         let (mut block, voters) = self.blocks[like].clone();
         block.body = transactions.iter().map(|it| it[..].into()).collect();
         block.outcomes = vec![Outcome::Committed; transactions.len()];
@@ -201,7 +201,7 @@ impl Ledger {
     }
 
     /// The current validators sign two blocks of one height.
-    pub(super) fn fork(&mut self) -> LinkProof {
+    pub(crate) fn fork(&mut self) -> LinkProof {
         self.decide(&[b"{}"]);
         let (block, voters) = self.blocks.last().unwrap();
         let [real, mut other] = [(); 2].map(|()| cairn_ledger::link::Certified::of(block, voters));
@@ -211,7 +211,7 @@ impl Ledger {
     }
 
     /// The first `count` members replace their consensus keys, in an ordinary block or by a recovery.
-    pub(super) fn replace_keys(&mut self, count: usize, recovers: bool) {
+    pub(crate) fn replace_keys(&mut self, count: usize, recovers: bool) {
         let (record, height, mut body) =
             (Arc::clone(self.federation.record()), self.tip.height, Vec::new());
         for member in &self.members()[..count] {
@@ -227,7 +227,7 @@ impl Ledger {
     }
 
     /// Elects another power for the first validator. A second call restores the set.
-    pub(super) fn change_power(&mut self) {
+    pub(crate) fn change_power(&mut self) {
         let (members, set) = (self.members(), Arc::clone(self.federation.set()));
         let mut change = self.federation.record().members().next().unwrap();
         change.validator.power ^= 1;
@@ -243,7 +243,7 @@ impl Ledger {
     }
 
     /// Signs with new salt, as a validator or as a stranger.
-    pub(super) fn sign<T>(
+    pub(crate) fn sign<T>(
         &mut self,
         reserved: bool,
         sign: impl FnOnce(&Author<'_>, &Self) -> T,
@@ -256,7 +256,7 @@ impl Ledger {
     }
 
     /// A link to this ledger as it is now.
-    pub(super) fn as_link(&self, number: u32) -> Link {
+    pub(crate) fn as_link(&self, number: u32) -> Link {
         let lineage = Lineage::of(self.federation.set(), self.federation.recoveries());
         Link {
             name: self.genesis.name().to_owned(),
@@ -274,7 +274,7 @@ impl Ledger {
     }
 
     /// The votes of the smallest quorum for a link, then its declaration.
-    pub(super) fn election(&mut self, link: &Link) -> Vec<Vec<u8>> {
+    pub(crate) fn election(&mut self, link: &Link) -> Vec<Vec<u8>> {
         let (members, count) = (self.members(), self.read(|it, view| it.link_count(view)));
         self.sign(false, |author, _| {
             let votes = members[..=members.len() * 2 / 3]
@@ -285,13 +285,13 @@ impl Ledger {
     }
 
     #[track_caller]
-    pub(super) fn elect(&mut self, link: &Link) {
+    pub(crate) fn elect(&mut self, link: &Link) {
         let election = self.election(link);
         self.commit(&election);
     }
 
     /// The transactions that bring its link up to date, as far as proofs can.
-    pub(super) fn advances(&mut self, other: &Self) -> Vec<Vec<u8>> {
+    pub(crate) fn advances(&mut self, other: &Self) -> Vec<Vec<u8>> {
         let mut link = self.link(other.chain());
         self.sign(false, |author, _| {
             let steps = other.proofs.iter().filter_map(|proof| {
@@ -304,7 +304,7 @@ impl Ledger {
     }
 
     /// What an honest carrier sends. That of a validator has `reserved`.
-    pub(super) fn plan(
+    pub(crate) fn plan(
         &mut self,
         other: ChainId,
         evidence: &[Evidence],
@@ -317,7 +317,7 @@ impl Ledger {
     }
 
     /// A valid lock of shares of an output. The change is output 1.
-    pub(super) fn lock(&self, at: OutputReference, to: ChainId, amount: u64) -> Draft {
+    pub(crate) fn lock(&self, at: OutputReference, to: ChainId, amount: u64) -> Draft {
         let OutputState::Unspent(OutputRow { asset, amount: all, .. }) = self.rows[&at] else {
             panic!("{at:?} is spent")
         };
@@ -342,7 +342,7 @@ impl Ledger {
     }
 
     /// Executes all blocks again, as `cairn verify ledger` does.
-    pub(super) fn audit(&self) {
+    pub(crate) fn audit(&self) {
         let mut audit = Audit::new(Arc::clone(&self.genesis));
         for (block, voters) in &self.blocks {
             audit.check(&block.encode(voters.founders())).unwrap();
@@ -353,8 +353,33 @@ impl Ledger {
         assert!(stored.eq(self.evidence.clone()), "stored blocks prove the same as executed ones");
     }
 
+    /// Continues with a hash that is computed from the rows, as a node does that joins from a snapshot.
+    pub(crate) fn restart(&mut self) {
+        let (mut outputs, mut past) = (StateHash::default(), RowSum::default());
+        for (at, state) in &self.rows {
+            match state {
+                OutputState::Unspent(row) => outputs.add(at, row),
+                OutputState::Spent(by) => past.add_spender(&(*at, *by)),
+                OutputState::Unknown => {}
+            }
+        }
+        for (Block { header, body, outcomes, .. }, _) in &self.blocks {
+            let all = (0..).zip(body).zip(outcomes);
+            for ((index, bytes), _) in all.filter(|(_, it)| **it == Outcome::Committed) {
+                let (it, place) = (parsed(bytes), Place { height: header.height, index });
+                past.add_committed(&it.id(), place, it.asset() == it.id());
+                let is_stored = |(key, value): &(OutputReference, TransactionId)| {
+                    self.rows[key] == OutputState::Spent(*value)
+                };
+                assert!(it.entries().iter().all(is_stored), "a replay gives the same entries");
+            }
+        }
+        self.state = outputs.with_past(past, self.state.blocks().unwrap().clone());
+        assert_eq!(self.state.root(), self.tip.state_root, "the rows have the hash of the state");
+    }
+
     /// The unspent outputs of an asset, with their amounts.
-    pub(super) fn outputs(&self, asset: TransactionId) -> Vec<(OutputReference, u64)> {
+    pub(crate) fn outputs(&self, asset: TransactionId) -> Vec<(OutputReference, u64)> {
         let unspent = self.rows.iter().filter_map(|(at, state)| match state {
             OutputState::Unspent(row) if row.asset == asset => Some((*at, row.amount)),
             _ => None,
@@ -362,23 +387,23 @@ impl Ledger {
         unspent.collect()
     }
 
-    pub(super) fn shares(&self, asset: TransactionId) -> u64 {
+    pub(crate) fn shares(&self, asset: TransactionId) -> u64 {
         self.outputs(asset).iter().map(|(_, amount)| amount).sum()
     }
 
-    pub(super) fn link(&self, other: ChainId) -> Link {
+    pub(crate) fn link(&self, other: ChainId) -> Link {
         Link::clone(&self.read(|it, view| it.link(view, other)).unwrap())
     }
 
-    pub(super) fn tallies(&self, other: ChainId, asset: TransactionId) -> Tallies {
+    pub(crate) fn tallies(&self, other: ChainId, asset: TransactionId) -> Tallies {
         self.read(|it, view| it.tallies(view, other, asset))
     }
 
-    pub(super) fn state_of(&self, record: &Move) -> MoveState {
+    pub(crate) fn state_of(&self, record: &Move) -> MoveState {
         self.read(|it, view| it.move_state(view, record.id()))
     }
 
-    pub(super) fn read<T>(&self, read: impl FnOnce(&mut Registry<'_>, &View) -> T) -> T {
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&mut Registry<'_>, &View) -> T) -> T {
         Registry::with(|it| self.view(it), |it| read(it, &View::default())).unwrap()
     }
 

@@ -1,0 +1,76 @@
+//! The seeds with registers on two shards: authority, records, expiry, conserved fields, custody and unique values,
+//! together with swaps, escrow, moves, erasure and restarts. The ledgers are those of `moves`.
+//!
+//! `clients` choose each `deed` from a stale state, and some of them lie. `model` is a second implementation of the
+//! rules of the `classes`, which judges every outcome. `world` decides the blocks, and has the invariants.
+
+mod classes;
+mod clients;
+mod deed;
+mod model;
+mod world;
+
+use std::collections::BTreeMap;
+
+pub(crate) use world::run;
+
+/// The first of these seeds.
+pub(crate) const REGISTERS: u64 = 5_000_000;
+
+const SEEDS: u64 = 12;
+
+/// What the runs must contain, apart from refusals.
+const EVENTS: &str = "version asset record part issue transfer retirement escrow escrow-claimed
+    escrow-refunded stopped-refund expired-retirement swap update guarded-update deletion value-taken-again
+    values-exchanged freeze thaw early-freeze reassignment withdrawal stopped-act handover handover-by-custodian
+    lock arrival return move-refunded erased erased-refusal restart";
+
+/// The codes that the runs must contain.
+const REFUSALS: &str = "FROZEN ASSET_EXPIRED AUTHORITY_SIGNER AUTHORITY_POWER REVISION_CONFLICT
+    CLASS_SHARES CLASS_CONSERVED CUSTODY_SIGNER NUMBER_TAKEN CLASS_UNIQUE CLASS_MISMATCH CLASS_VERSION
+    DOUBLE_SPEND ESCROW_EXPIRED ESCROW_LOCKED GROUP_CONFLICT GROUP_REFUSED MOVE_ASSET SIG_INVALID";
+
+/// Each of these must once be the only objection to a request. So a ledger that lacks its rule fails a run.
+const OBJECTIONS: &str =
+    "Frozen FrozenReceiver Expired ExpiredIssue NotAuthority NoPower OldAsset RestTaken
+    StaleRevision ChangedRead Unrevised Number Shares Gain VoucherSplit NotCustodian StaysHome
+    ValueHeld ClaimNumber";
+
+#[test]
+fn registers_hold_under_stale_clients_liars_moves_and_erasure() {
+    let counts = parking_lot::Mutex::new(BTreeMap::<_, u32>::new());
+    crate::run_seeds(REGISTERS, SEEDS, &|seed| {
+        run(seed).into_iter().for_each(|event| *counts.lock().entry(event).or_default() += 1);
+    });
+    let counts = counts.into_inner();
+    println!("{counts:?}");
+    let expected = [EVENTS, REFUSALS, OBJECTIONS].into_iter().flat_map(str::split_whitespace);
+    let missing: Vec<_> = expected.filter(|it| !counts.contains_key(*it)).collect();
+    assert!(missing.is_empty(), "no run has {missing:?}");
+    assert_eq!(run(REGISTERS), run(REGISTERS), "one seed is one run");
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn each_planted_bug_of_registers_is_found() {
+    use cairn_ledger::federation::plants::{Plant, plant};
+    let bugs: [(Plant, &[&str]); 8] = [
+        (Plant::AnybodyIsAuthority, &["NotAuthority"]),
+        (Plant::PowerOverOldAssets, &["OldAsset"]),
+        (Plant::FrozenMoves, &["Frozen"]),
+        (Plant::ExpiredMoves, &["Expired"]),
+        (Plant::NumberTwice, &["written once", "Number", "StaleRevision", "ChangedRead"]),
+        (Plant::ChangedReadCounts, &["ChangedRead"]),
+        (Plant::SplitGains, &["Gain"]),
+        (Plant::UniqueTwice, &["ValueHeld"]),
+    ];
+    for (bug, signs) in bugs {
+        let found = crate::first_failure(2, REGISTERS..REGISTERS + SEEDS, &|seed| {
+            plant(Some(bug));
+            run(seed);
+        });
+        let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+        println!("{bug:?}: seed {seed}: {why}");
+        assert!(signs.iter().any(|it| why.contains(it)), "{bug:?} fails otherwise: {why}");
+    }
+}
