@@ -12,7 +12,7 @@ use std::{
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{ShardEntry, ShardList};
-use cairn_ledger::ids::ChainId;
+use cairn_ledger::{ids::ChainId, protocol::Protocol};
 
 use crate::dev::{
     genesis,
@@ -73,10 +73,13 @@ pub(super) fn plan(
     }
     let step = layout::port_span(validators, first).next_multiple_of(PORT_STEP);
     let ledger = |index: u16| {
+        // A new shard with the default protocol would refuse the classes of a later one.
+        let is_new = !directory_of(directory, index).exists();
+        let applies = |asked: &u16| index == 0 || is_new && *asked > Protocol::DEFAULT.number();
         let plan = DevOptions {
             shard: shards.map(|_| index),
             validators: Some(validators),
-            protocol: first.protocol.filter(|_| index == 0),
+            protocol: first.protocol.filter(applies),
             base_port: first.base_port.saturating_add(step * index),
             ..*first
         };
