@@ -31,5 +31,5 @@ ln -s "$tools/node_modules" "$build"
 cd "$data/project"
 echo '{ "type": "module" }' >package.json
 npm install --prefer-offline --ignore-scripts "$build"/*.tgz "${pinned[@]}" >&2
-ln -s "$tools"/node_modules/{@types,dayjs,decimal.js,fast-check,pg,sequelize} node_modules
+ln -s "$tools"/node_modules/{@types,dayjs,decimal.js,fast-check,pg,sequelize,zod} node_modules
 echo "$tools"

@@ -16,12 +16,13 @@ tools=$(./project.sh "$data")
 cp test/* "$data/project"
 code_of() { awk '/^```/ { inside = /^```ts/; next } inside' "$@"; }
 code_of README.md reference.md >"$data/project/readme.ts"
+code_of registers.md >"$data/project/registers.ts"
 code_of shards.md >"$data/project/sharded.ts"
 code_of "$root/docs/guides/both-or-neither.md" >"$data/project/both-or-neither.ts"
 cd "$data/project"
 ln -s ../federation cairn-dev
 "$tools/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext \
-  --typeRoots "$tools/node_modules/@types" --types node readme.ts sharded.ts both-or-neither.ts
+  --typeRoots "$tools/node_modules/@types" --types node readme.ts registers.ts sharded.ts both-or-neither.ts
 
 CHROMIUM=$(command -v chromium || command -v chromium-browser || command -v google-chrome) ||
   echo "SKIPPED, not tested: the library in a browser, because there is no chromium: apt-get install chromium" >&2
@@ -29,7 +30,7 @@ CAIRN_URL=$(federation_urls "$port")
 PYTHON=$("$root/clients/python/tests/environment.sh")/bin/python
 export PYTHON PYTHONPATH=$root/clients/python/src PYTHONDONTWRITEBYTECODE=1 no_proxy=127.0.0.1
 export CHROMIUM CAIRN_URL CAIRN=$cairn ROOT=$root TOOLS=$tools
-node --test --test-reporter=spec --test-concurrency=2 {browser,certified,demands,digests,wallet,faults,outbox,privacy,shards,times,values,vectors}.test.mjs
+node --test --test-reporter=spec --test-concurrency=2 {browser,certified,demands,digests,wallet,faults,outbox,privacy,registers,shards,times,values,vectors}.test.mjs
 # It changes the policy, so it runs alone.
 node --test --test-reporter=spec declarations.test.mjs
 # It kills a validator, so it runs last.

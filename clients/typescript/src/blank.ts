@@ -1,10 +1,11 @@
 // The metadata of a merge or a move that the client makes on its own, where a class requires some. A copy of the
 // payment's metadata would outlast the payment's erasure. So the caller gives separate metadata, or each required field
 // is blank.
-import type { Schema } from './definitions.js'
 import { hasCode, PaymentError } from './errors.js'
 import { fieldsOf } from './fields.js'
+import { outline } from './outline.js'
 import { classOfAsset, type Reads } from './reads.js'
+import type { Schema } from './schemas.js'
 import { pathsOf, type Seal } from './seal-paths.js'
 
 const LENGTH_MAX = 65_536
@@ -26,7 +27,7 @@ export async function withLeastMetadata<T>(
   } catch (error) {
     if (!hasCode(error, 'CLASS_SCHEMA')) throw error
   }
-  const metadata = Object(blank({ ...Object((await classOfAsset(client, asset)).metadata_schema), type: 'object' }))
+  const metadata = Object(blank({ ...outline((await classOfAsset(client, asset)).metadata_schema), type: 'object' }))
   return writeSealed(metadata).catch((cause) => {
     const message =
       'the shares have to be merged or moved first, and their class requires metadata that cannot be blank: ' +

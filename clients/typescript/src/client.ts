@@ -1,13 +1,22 @@
+import { checkedReassignment, checkedWithdrawal, prepareAct, type Reassignment, type Withdrawal } from './acts.js'
 import type { Api } from './api.js'
 import { sendAll } from './batches.js'
 import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
 import { type ClassDefinition, type Create, creationOf } from './create.js'
 import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
-import { type Digest, type DigestProof, fetchDigest, fetchExtension, fetchInclusion, type InclusionProof } from './digests.js'
+import {
+  type Digest,
+  type DigestProof,
+  fetchDigest,
+  fetchExtension,
+  fetchInclusion,
+  type InclusionProof,
+} from './digests.js'
 import type { SealedField } from './envelope.js'
 import { type Erase, erasureStatus, planErasure } from './erasure.js'
 import { Rejected } from './errors.js'
 import { type AttachedBy, verifyFile } from './files.js'
+import { type Freeze, type FreezeTarget, freezesOf, frozenOf, prepareFreeze } from './freezes.js'
 import { checkGroup, Group } from './group.js'
 import { Http, parted, route, type Settings } from './http.js'
 import { bareKey, type PublicKey } from './keys.js'
@@ -22,7 +31,8 @@ import type { ReaderKeys } from './reader-keys.js'
 import { readerKey } from './readers.js'
 import { Reads } from './reads.js'
 import { fetchReceipt, type Receipt, type Trust } from './receipts.js'
-import { type Party, review } from './review.js'
+import { checkedDeletion, checkedUpdate, type Deletion, prepareChange, type Update } from './records.js'
+import { type Party, review, withStanding } from './review.js'
 import { type Search, search, type TextMatches } from './search.js'
 import { type Sent, Submission, type Wait } from './sending.js'
 import type { Signed } from './signed.js'
@@ -88,17 +98,49 @@ export class Client extends Reads {
     return prepareTransfer(this, transfer, owners)
   }
 
+  /** The next revision of a record without signatures. */
+  async prepareUpdate(update: Update, owners: PublicKey[]): Promise<Prepared> {
+    return prepareChange(this, checkedUpdate(update), owners.map(bareKey))
+  }
+
+  async prepareDeletion(deletion: Deletion, owners: PublicKey[]): Promise<Prepared> {
+    return prepareChange(this, checkedDeletion(deletion), owners.map(bareKey))
+  }
+
+  /** A freeze for these keys of the authority to sign, or `undefined` if it is in force already. */
+  async prepareFreeze(freeze: Freeze, signers: PublicKey[]): Promise<Prepared | undefined> {
+    return prepareFreeze(this, await frozenOf(this, freeze, ['reason']), true, freeze.reason, signers.map(bareKey))
+  }
+
+  async prepareUnfreeze(freeze: Freeze, signers: PublicKey[]): Promise<Prepared | undefined> {
+    return prepareFreeze(this, await frozenOf(this, freeze, ['reason']), false, freeze.reason, signers.map(bareKey))
+  }
+
+  /** The first transaction of a reassignment, for these keys of the authority to sign. */
+  async prepareReassignment(reassignment: Reassignment, signers: PublicKey[]): Promise<Prepared> {
+    return prepareAct(this, checkedReassignment(reassignment), signers.map(bareKey))
+  }
+
+  async prepareWithdrawal(withdrawal: Withdrawal, signers: PublicKey[]): Promise<Prepared> {
+    return prepareAct(this, checkedWithdrawal(withdrawal), signers.map(bareKey))
+  }
+
+  /** Whether the authority of a class has frozen an asset or a key on this ledger. */
+  async freezes(target: FreezeTarget): Promise<Api['Freezes']> {
+    return freezesOf(this, await frozenOf(this, target))
+  }
+
   /** Makes a group of transactions without signatures. */
   async bind(members: readonly Prepared[], until: Deadline): Promise<Group> {
     return Group.bind(members, await this.chainForTerms(), deadlineMs(until))
   }
 
-  /** Who gives and gets what in a group. */
-  review(group: Group): Promise<Party[]> {
-    return review(this, group)
+  /** Who gives and gets what in a group, and the standing of those assets. */
+  async review(group: Group): Promise<Party[]> {
+    return withStanding(this, await review(this, group))
   }
 
-  /** The id of the only asset with a name, such as `diamond/A-17`. Two of several validators must agree. */
+  /** The id of the only asset with a name, such as `diamond/A-17` or `kwh/P1+2027-01`. Two of several validators must agree. */
   resolve(name: string): Promise<string> {
     return resolve(name, async () => [this])
   }

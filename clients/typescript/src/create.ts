@@ -1,5 +1,6 @@
 // Builds the CREATE of an asset, an issue or a statement.
 import type { Api } from './api.js'
+import { claimsOf } from './claims.js'
 import { allOf, type Condition } from './conditions.js'
 import { confirmedCurrent } from './demands.js'
 import { hasCode, PaymentError, Transient, unlessAbsent, unlessPruned, unlessTransient } from './errors.js'
@@ -10,6 +11,7 @@ import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_CREATIONS } f
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { classOfAsset, creation, currentIfAbsent, Reads } from './reads.js'
+import { type ClassReference, type RegisterRules, repeatedRules } from './registers.js'
 import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
@@ -48,7 +50,7 @@ export interface Create extends WriteOptions {
 }
 
 /** A version of a class. By default it is version 1, and its signers are its administrators and issuers. */
-export interface ClassDefinition {
+export interface ClassDefinition extends RegisterRules {
   name: string
   version?: number
   description?: string
@@ -77,16 +79,22 @@ export async function creationOf(
   given: Create,
   issuers: PublicKey[],
   signer?: Signer,
+  unchanged?: Terms['unchanged'],
 ): Promise<Template> {
   const asset = checkedCreate(given)
   // The ledger also takes the id of a transfer, and no asset would show that statement.
   if (asset.about && 'asset' in asset.about) await creation(client, asset.about.asset)
   const { data = null, to = allOf(issuers), amount = 1n, shares = [{ to, amount }], issue, about, parents } = asset
-  const terms = { issue, about, parents, class: await classOf(client, asset) }
+  const of = await classOf(client, asset)
+  const terms = { issue, about, parents, class: of?.class, register: of && repeatedRules(of.rules), unchanged }
   const metadata = await metadataOf(client, asset, terms)
   const idempotency = idempotencyKey(issuers[0] ?? '', asset.idempotencyKey)
-  const clear = Prepared.create(data, issuers, { shares, metadata, terms: { idempotency } })
-  return { clear, protection: await Protection.of(client, clear.fields, asset.seal, signer) }
+  const build = (claims?: number[]) =>
+    Prepared.create(data, issuers, { shares, metadata, terms: { idempotency, claims } })
+  const clear = build()
+  const protection = await Protection.of(client, clear.fields, asset.seal, signer)
+  const claims = of && (await claimsOf(client, { ...of, data }, protection))
+  return { clear: claims ? build(claims) : clear, protection }
 }
 
 export function earlierCreate(client: Reads, { clear, protection }: Template): Promise<Sent | undefined> {
@@ -128,7 +136,11 @@ export function checkedSubject(about: Subject): Subject {
   return asset ? { asset } : { key: bareKey(key) }
 }
 
-async function classOf(client: Reads, asset: Create): Promise<Terms['class']> {
+/** The term `class`, and the rules of a register that apply. A further issue has none. */
+async function classOf(
+  client: Reads,
+  asset: Create,
+): Promise<{ class: ClassReference; rules: RegisterRules } | undefined> {
   const { issue, class: given } = asset
   const origin = issue && (await unlessPruned(client.transaction(issue)))
   const name = issue ? (origin ? origin.terms.class : await classOfAsset(client, issue))?.name : given
@@ -139,8 +151,8 @@ async function classOf(client: Reads, asset: Create): Promise<Terms['class']> {
   // A further issue is sealed by the version of its asset.
   const hasData = !issue && [asset.data, asset.metadata].some((it) => Object.keys(it ?? {}).length > 0)
   const { version, definition } = hasData ? await confirmedCurrent(client, name, listed) : listed
-  const { unique } = definition as Partial<ClassDefinition>
-  return { name, version, unique: issue || !unique?.length ? undefined : unique }
+  const { unique, ...rules } = issue ? ({} as Partial<ClassDefinition>) : (definition as Partial<ClassDefinition>)
+  return { class: { name, version, unique: unique?.length ? unique : undefined }, rules }
 }
 
 export async function currentClass(client: Reads, name: string): Promise<Api['ClassVersion']> {
@@ -150,7 +162,7 @@ export async function currentClass(client: Reads, name: string): Promise<Api['Cl
 }
 
 /** A later shard waits until it has the version of the first, unless the first is down. */
-async function newestClass(client: Reads, name: string): Promise<Api['ClassVersion']> {
+export async function newestClass(client: Reads, name: string): Promise<Api['ClassVersion']> {
   const { firstShard, state, signal } = client.http
   const newest = state.shard?.first && (await unlessTransient(currentClass(new Reads(firstShard), name)))
   if (!newest) return currentClass(client, name)

@@ -3,13 +3,14 @@ import type { Api } from './api.js'
 import type { Client } from './client.js'
 import { allOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { checkFields, normalised } from './definitions.js'
+import { beyondProtocol3, checkFields, normalised } from './definitions.js'
 import { InvalidAnswer, PaymentError, Rejected, unlessAbsent } from './errors.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { ownMembers } from './options.js'
 import { Prepared } from './prepared.js'
-import { agreed } from './reads.js'
+import { agreed, currentIfAbsent, type Reads } from './reads.js'
+import { type RegisterRules, RULES, withKeptRules } from './registers.js'
 import type { Terms } from './terms.js'
 
 /** The fields of a class that change; `null` removes one. */
@@ -19,7 +20,8 @@ export type ClassChanges = { [F in Exclude<keyof ClassDefinition, 'name' | 'vers
 export type Policy = Required<Omit<Api['PolicyFields'], 'number'>>
 
 export async function prepareClass(client: Client, given: ClassDefinition, signers: PublicKey[]): Promise<Prepared> {
-  const [definition, keys] = [normalised(given), signers.map(bareKey)]
+  const [own, keys] = [normalised(given), signers.map(bareKey)]
+  const definition = withKeptRules(own, await formerRules(client, own))
   try {
     checkFields(definition)
   } catch (error) {
@@ -27,6 +29,8 @@ export async function prepareClass(client: Client, given: ClassDefinition, signe
     if (!current) throw error
     checkFields(definition, Object(current.definition))
   }
+  const later = beyondProtocol3(definition)
+  if (later) await client.chainForRegisters(later)
   const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
   // Defaults in a later version would silently remove the other administrators and issuers.
   return declaration(client, 'class', (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition, keys)
@@ -36,10 +40,10 @@ export async function nextVersion(client: Client, name: string, changes: ClassCh
   if ('name' in changes || 'version' in changes) throw new TypeError('changes of a class have no name and no version')
   const current = await confirmedClass(client, name)
   const given = Object.fromEntries(Object.entries(ownMembers(changes)).filter(([, it]) => it !== undefined))
-  const wanted = normalised(
-    Object.fromEntries(Object.entries({ ...current, ...given }).filter(([, it]) => it !== null)),
-  )
-  if (canonical(wanted) === canonical(current)) return undefined
+  // A rule of a register would be kept if it were left out.
+  const stays = ([field, it]: [string, unknown]) => it !== null || RULES.some((rule) => rule === field)
+  const wanted = normalised(Object.fromEntries(Object.entries({ ...current, ...given }).filter(stays)))
+  if (canonical(withKeptRules(wanted, current)) === canonical(withKeptRules(current))) return undefined
   return { ...wanted, name, version: Number(current.version) + 1 }
 }
 
@@ -81,6 +85,16 @@ export async function voteForPolicy(client: Client, policy: Policy, member: Sign
 export async function declaration(client: Client, declares: Terms['declares'], data: object, keys: PublicKey[]) {
   const terms = { declares, chain: await client.chainForTerms() }
   return Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms })
+}
+
+/** Those of the version before. One validator alone could add a key to the authority. */
+async function formerRules(client: Client, { name, version = 1 }: ClassDefinition): Promise<RegisterRules> {
+  if (version <= 1 || !(await client.hasRegisters())) return {}
+  const former = async (at: Reads) => {
+    const found = await unlessAbsent(currentIfAbsent(at, () => at.class(name, { version: version - 1 })))
+    return Object(found?.definition)
+  }
+  return agreed(client, `version ${version - 1} of ${name}`, former)
 }
 
 /** The current version, if two of several validators have it. One alone could invent an issuer. */

@@ -1,21 +1,18 @@
 // Prepares the definition of a class, and checks its sealed and unique fields against its schemas.
+import { utf8ToBytes } from '@noble/hashes/utils.js'
 import type { ClassDefinition } from './create.js'
-import { copiedObject } from './json.js'
+import { canonical, copiedObject } from './json.js'
 import { bareKey } from './keys.js'
 import { ownMembers } from './options.js'
+import { outline } from './outline.js'
+import { RULES, uniquePaths } from './registers.js'
+import { dropRemarks, laterKeyword, type Schema } from './schemas.js'
 import { periodSeconds } from './times.js'
 
 const SEALED_MAX = 16
+const BYTES_MAX_IN_PROTOCOL_3 = 8 * 1024
 /** The marks of another syntax, or a root in another case. */
 const MALFORMED = /[[\]*$/,;]|^\w+\.(meta)?data(\.|$)/i
-
-/** The keywords that the library reads. */
-export interface Schema {
-  type?: string | string[]
-  properties?: Record<string, unknown>
-  required?: string[]
-  [keyword: string]: unknown
-}
 
 /** What the schemas say about a path. `outer` is a field on the way that is no object. */
 type Lookup =
@@ -26,7 +23,13 @@ export function normalised(given: object): ClassDefinition {
   const definition = copiedObject('a definition', 'toJSON' in given ? given : ownMembers(given)) as ClassDefinition
   dropRemarks(definition.data_schema)
   dropRemarks(definition.metadata_schema)
-  const { erasure } = definition
+  const { erasure, authority } = definition
+  if (authority) {
+    if (!Array.isArray(authority.keys) || !Array.isArray(authority.may))
+      throw new TypeError("an authority has keys and may, such as { keys: [publicKey], may: ['freeze'] }")
+    authority.keys = [...new Set(authority.keys.map(bareKey))]
+    authority.may = [...new Set(authority.may)]
+  }
   if (erasure?.retention_seconds) erasure.retention_seconds = periodSeconds(erasure.retention_seconds)
   definition.administrators &&= definition.administrators.map(bareKey)
   definition.issuers &&= definition.issuers.map(bareKey)
@@ -50,13 +53,27 @@ export function checkFields(definition: ClassDefinition, current?: ClassDefiniti
       path,
       paths.filter((it) => member(it) === member(path)),
     )
-  for (const field of current ? [] : (definition.unique ?? [])) {
+  for (const field of [definition.expires_field, definition.conserved_field]) {
+    if (field && !['listed', 'open'].includes(lookUp(definition, `data.${field}`).is))
+      throw new RangeError(`the schema has no such property as the field ${field}: correct it, or add it`)
+  }
+  for (const field of current ? [] : uniquePaths(definition)) {
     const found = lookUp(definition, `data.${field}`)
     if (found.is === 'listed' && !allows(found.schema, 'string', 'integer', 'number'))
       throw new RangeError(`the unique field ${field} is a string or an integer, and the schema allows neither`)
     if (found.is !== 'listed' && found.is !== 'open')
       throw new RangeError(`the schema has no such property as the unique field ${field}, which never changes`)
   }
+}
+
+/** What a definition has that needs protocol 4, if anything. */
+export function beyondProtocol3(definition: ClassDefinition): string | undefined {
+  const rule = RULES.find((it) => it in definition)
+  if (rule) return `${rule} in a class`
+  const keyword = laterKeyword([definition.data_schema, definition.metadata_schema])
+  if (keyword) return `${keyword} in this schema`
+  const isLong = utf8ToBytes(canonical(definition, 'written')).length > BYTES_MAX_IN_PROTOCOL_3
+  return isLong ? `a class of more than ${BYTES_MAX_IN_PROTOCOL_3} bytes` : undefined
 }
 
 function pathsOf(definition: ClassDefinition, name: string): string[] {
@@ -88,7 +105,7 @@ function checkSealed(definition: ClassDefinition, name: string, paths: string[])
 
 function lookUp(definition: ClassDefinition, path: string): Lookup {
   const names = path.split('.')
-  let schema: Schema = Object(names[0] === 'data' ? definition.data_schema : definition.metadata_schema)
+  let schema = outline(names[0] === 'data' ? definition.data_schema : definition.metadata_schema)
   for (const [depth, name] of names.slice(1).entries()) {
     const { properties, required, additionalProperties } = schema
     if (!allows(schema, 'object')) return { is: 'within', outer: String(names[depth]) }
@@ -102,13 +119,4 @@ function lookUp(definition: ClassDefinition, path: string): Lookup {
 
 function allows({ type }: Schema, ...wanted: string[]): boolean {
   return [type ?? wanted].flat().some((it) => wanted.includes(it))
-}
-
-/** These keywords check nothing, and the ledger refuses their names. */
-function dropRemarks(given: unknown): void {
-  if (!given) return
-  const schema: Schema = Object(given)
-  for (const name of ['$schema', '$id', '$comment']) delete schema[name]
-  for (const inner of [...Object.values(schema.properties ?? {}), schema.items, schema.additionalProperties])
-    dropRemarks(inner)
 }

@@ -5,6 +5,7 @@ import { unlessStoreUnavailable } from './errors.js'
 import type { Content } from './fields.js'
 import type { PublicKey } from './keys.js'
 import { agreed, classOfAsset, creation, currentIfAbsent, type Reads } from './reads.js'
+import { repeatedRules } from './registers.js'
 
 const REMEMBERED_MAX = 10_000
 
@@ -38,6 +39,7 @@ export async function confirmedCurrent(client: Reads, name: string, listed: Vers
   const found = await agreed(client, `the fields that ${name} wants sealed`, current, (it) => [
     it.version,
     Object(it.definition).unique ?? [],
+    repeatedRules(Object(it.definition)) ?? null,
   ])
   if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, { ...found, since: performance.now() })

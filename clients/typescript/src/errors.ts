@@ -100,6 +100,11 @@ export function unlessTransient<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((error) => (error instanceof Transient ? undefined : Promise.reject(error)))
 }
 
+/** Whether another transaction came first, so that a new attempt may succeed. */
+export function isOvertaken(error: unknown): boolean {
+  return hasCode(error, 'DOUBLE_SPEND', 'NUMBER_TAKEN', 'REVISION_CONFLICT')
+}
+
 export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {
   return error instanceof CairnError && codes.includes(error.code ?? '')
 }

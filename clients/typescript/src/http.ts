@@ -31,6 +31,8 @@ interface State {
   urls: string[]
   seenHeight: number
   chain?: string
+  /** A chain never returns to an earlier protocol. */
+  hasRegisters?: boolean
   /** Its entry in a list of shards. The first shard has no `first`. */
   shard?: { name: string; chain?: string; first?: State }
 }
@@ -92,6 +94,7 @@ export class Http {
   /** The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another. */
   forgetChain(): void {
     this.state.chain = undefined
+    this.state.hasRegisters = undefined
     this.failOver(this.url)
   }
 

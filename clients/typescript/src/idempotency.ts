@@ -38,7 +38,8 @@ export async function hasUsed(client: Reads, payer: PublicKey, text?: string): P
   return text !== undefined && (await useOf(client, idempotencyKey(payer, text))) !== undefined
 }
 
-async function useOf(client: Reads, { payer, key }: IdempotencyKey, min_height = 0) {
+/** The committed transaction that the payer has signed with this key, and the answer that has it. */
+export async function useOf(client: Reads, { payer, key }: IdempotencyKey, min_height = 0) {
   const path = route`idempotency-keys/${payer}/${key}`
   const answer = await client.http.read(path, { min_height })
   if (answer.status === 404) return undefined

@@ -66,6 +66,10 @@ export function copiedObject(name: string, value: unknown): object | null {
   return parseExact(text) as object | null
 }
 
+export function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof JsonNumber)
+}
+
 /** Whether a number is probably an integer of 64 bits that JavaScript has rounded. */
 function isRoundedInteger(token: string): boolean {
   const size = Math.abs(Number(token))

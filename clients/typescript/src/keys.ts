@@ -101,3 +101,8 @@ function addressBytes(address: string): Uint8Array {
   if (bytes && bytes.length === 32 && /^\w+$/.test(address)) return bytes
   throw new TypeError('this is no public key, and no address with a right checksum: copy it again')
 }
+
+/** Each key once, in the order of the signers. */
+export function publicKeys(signers: readonly Signer[]): PublicKey[] {
+  return [...new Set(signers.map((it) => it.publicKey))]
+}

@@ -30,7 +30,10 @@ async function candidates(at: Reads, name: string, text?: string): Promise<strin
   if (text === undefined)
     return (await at.get<Page<{ id: string }>>('assets', { class: name, limit: 2 })).items.map((it) => it.id)
   const fields: string[] = Object(version.definition).unique ?? []
-  const values = (field: string) => (text.startsWith(`${field}=`) ? [text, text.slice(field.length + 1)] : [text])
+  const values = (field: string) => {
+    const start = [`${field}=`, `${field.replace(/\?$/, '')}=`].find((it) => text.startsWith(it))
+    return start ? [text, text.slice(start.length)] : [text]
+  }
   const found = await Promise.all(fields.flatMap((field) => values(field).map((it) => at.uniqueAsset(name, field, it))))
   return found.filter((it) => it !== undefined)
 }

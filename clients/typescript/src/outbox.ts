@@ -2,7 +2,9 @@
 import type { Client } from './client.js'
 import { type Create, creationOf } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError, Rejected, Transient } from './errors.js'
+import { withoutTerms } from './fields.js'
 import { checkGroup } from './group.js'
+import { canonical } from './json.js'
 import type { Signer } from './keys.js'
 import { checkOptions } from './options.js'
 import { Payment, type Transfer } from './payment.js'
@@ -154,7 +156,9 @@ export class Outbox {
       'asset' in write
         ? (await Payment.of(client, write, [to], { signer: this.#signer })).template()
         : await creationOf(client, write, [to], this.#signer)
-    const request = { template: template.toText(), chain: await client.chainForTerms() }
+    // The claims of a record change once it is committed, and a repetition must have the same template.
+    const repeatable = new Prepared(canonical(withoutTerms(template.fields, 'claims'), 'written'))
+    const request = { template: repeatable.toText(), chain: await client.chainForTerms() }
     const claim = await ask({ ...request, height: client.seenHeight }).catch(async (error) => {
       if (hasCode(error, 'CHAIN_MISMATCH')) client.http.forgetChain()
       if (!hasCode(error, 'INSUFFICIENT')) throw error

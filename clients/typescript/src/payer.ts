@@ -2,7 +2,7 @@
 // signing it again is safe whatever a validator says.
 import { withLeastMetadata } from './blank.js'
 import type { Template } from './create.js'
-import { hasCode, OutcomeUnknown, PaymentError } from './errors.js'
+import { hasCode, PaymentError } from './errors.js'
 import { findEarlier } from './idempotency.js'
 import { canonical } from './json.js'
 import type { Signer } from './keys.js'
@@ -17,13 +17,9 @@ import { type Sent, Submission } from './sending.js'
 import type { Signed } from './signed.js'
 import { withTerms } from './terms.js'
 import type { Unspent } from './transaction.js'
-import { sleep } from './waiting.js'
 
 /** How often a payment chooses its outputs. Each time another payment of the same owner was committed. */
 const CHOICES_MAX = 1000
-/** For so long a pending transaction may hold the inputs. */
-const PENDING_WITHIN_MS = 60_000
-const PAUSE_MS_MAX = 500
 
 export async function pay(payment: Payment, signers: [Signer, ...Signer[]], reservations: Reservations): Promise<Sent> {
   const { http } = payment.client
@@ -81,21 +77,8 @@ export async function earlierDespite<T>(error: unknown, earlier: Promise<T | und
 
 /** Returns `undefined` if another transaction has taken an input. */
 async function attempt(payment: Payment, signed: Signed): Promise<Sent | undefined> {
-  const { http } = payment.client
-  const submission = new Submission(http, [signed])
-  const deadline = performance.now() + PENDING_WITHIN_MS
-  let outcome = await submission.send()
-  try {
-    // The rival can still lose, and a validator that was asked before may hold these bytes.
-    for (let pause = 20; hasCode(outcome, 'INPUT_PENDING'); pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
-      if (performance.now() > deadline) throw outcome
-      await sleep(pause * (0.5 + Math.random()), http.signal)
-      if (pause === PAUSE_MS_MAX) http.failOver(http.url)
-      outcome = await submission.send()
-    }
-  } catch (error) {
-    throw error instanceof OutcomeUnknown ? error : new OutcomeUnknown(signed, error)
-  }
+  const submission = new Submission(payment.client.http, [signed])
+  const outcome = await submission.outlast()
   if (Array.isArray(outcome)) return outcome[0]
   payment.height = Math.max(payment.height, submission.height)
   if (!hasCode(outcome, 'DOUBLE_SPEND')) throw outcome

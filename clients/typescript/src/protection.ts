@@ -58,6 +58,13 @@ export class Protection {
     return sizes.reduce((total, it) => total + it, 0)
   }
 
+  /** The same for a revision, which has the data of its record in the metadata. */
+  ofRevision(): Protection {
+    const moved = <T>(all: Map<string, T>) =>
+      new Map([...all].map(([path, it]) => [path.replace(/^data\./, 'metadata.document.'), it]))
+    return new Protection(moved(this.values), moved(this.readers), this.chain, this.checker)
+  }
+
   /** Envelopes are bound to the rest, so only a deadline and a group can follow. */
   async apply(prepared: Prepared, salt?: string): Promise<Prepared> {
     if (!hasData(prepared.fields)) return prepared

@@ -1,6 +1,7 @@
 import type { Answer } from './answer.js'
 import type { Api, Query } from './api.js'
 import type { ClassDefinition } from './create.js'
+import { Decimals } from './decimals.js'
 import {
   CairnError,
   hasCode,
@@ -17,9 +18,13 @@ import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { ownMembers } from './options.js'
 import { Pages } from './pages.js'
+import type { Standing } from './registers.js'
 import type { Signed } from './signed.js'
 import { type Terms, voucherId } from './terms.js'
 import type { OutputReference, Unspent } from './transaction.js'
+
+/** A revision of a record. Its data is `null` if it deletes the record, or is erased. */
+export type Revision<T = Record<string, unknown>> = Omit<Api['Record'], 'data'> & { data: T | null }
 
 /** The reads of a `Client`. Each sees the client's earlier writes and reads. An unknown id throws `NOT_FOUND`. */
 export class Reads {
@@ -106,6 +111,51 @@ export class Reads {
     return new Pages(this.http, 'erasures', query)
   }
 
+  /** The last revision of a record, or the one that `revision` names. */
+  async record<T = Record<string, unknown>>(id: string, query?: Query<'records/{id}'>): Promise<Revision<T>> {
+    try {
+      return await currentIfAbsent(this, () => this.get(route`records/${id}`, query))
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error
+      await this.chainForRegisters()
+      throw (await this.standing(id)).rules.records ? error : noRecord(id)
+    }
+  }
+
+  /** The revisions of a record, oldest first. */
+  recordHistory<T = Record<string, unknown>>(id: string, query?: Query<'records/{id}/revisions'>): Pages<Revision<T>> {
+    return new Pages(this.http, route`records/${id}/revisions`, query)
+  }
+
+  /** The last revisions of the records that match and are not deleted. */
+  records<T = Record<string, unknown>>(query?: Query<'records'>): Pages<Revision<T>> {
+    return new Pages(this.http, 'records', query)
+  }
+
+  /** The number of those. */
+  async countRecords(query?: Query<'records/count'>): Promise<Api['Count']> {
+    return this.get('records/count', query)
+  }
+
+  /** The revisions of all records that match, oldest first. */
+  revisions<T = Record<string, unknown>>(query?: Query<'revisions'>): Pages<Revision<T>> {
+    return new Pages(this.http, 'revisions', query)
+  }
+
+  /** Whether an asset is frozen or expires, and what an authority may do with it. Before protocol 4 nothing stops one. */
+  async standing(asset: string, query?: Query<'assets/{id}/standing'>): Promise<Standing> {
+    const path = route`assets/${asset}/standing`
+    if (await this.hasRegisters()) return currentIfAbsent(this, () => this.get(path, query))
+    const none = { class: null, authority: null, frozen_by: null, expires_ms: null, custodian: null, revision_id: null }
+    return { ...none, rules: {}, handovers: 0, revision: 0, deleted: false, as_of: this.http.state.seenHeight }
+  }
+
+  /** The scale of an asset's amounts. A false one would multiply a payment, so two validators must have any but 0. */
+  async decimals(asset: string): Promise<Decimals> {
+    const places = async (at: Reads) => (await at.standing(asset)).rules.decimals ?? 0
+    return new Decimals((await places(this)) && (await agreed(this, `the decimal places of ${asset}`, places)))
+  }
+
   /** What this ledger knows of a move, by its id or that of its lock. */
   async moveReport(id: string, query?: Query<'moves/{id}'>): Promise<Api['MoveReport']> {
     return this.get(route`moves/${id}`, query)
@@ -153,11 +203,7 @@ export class Reads {
   /** The id of the chain. Throws `PROTOCOL` before protocol 3. */
   async chainForTerms(): Promise<string> {
     if (this.http.state.chain) return this.http.state.chain
-    const first = await this.status()
-    // A validator that has not caught up yet may not know of an upgrade. An old program rejects the parameter.
-    const lags = first.lag > 0 || first.ready === false || first.quorum === false
-    const current = () => this.status({ current: true }).catch((it) => (it instanceof Rejected ? first : Promise.reject(it)))
-    const { protocol, chain_id } = lags && !(first.protocol >= 3) ? await current() : first
+    const { protocol, chain_id } = await statusFor(this, 3)
     if (!(protocol >= 3))
       throw new PaymentError(`the chain has protocol ${protocol}: upgrade it to 3`, { code: 'PROTOCOL' })
     const { shard } = this.http.state
@@ -170,6 +216,22 @@ export class Reads {
     return chain_id
   }
 
+  /** Whether the chain has protocol 4, and so the rules of registers. */
+  async hasRegisters(): Promise<boolean> {
+    this.http.state.hasRegisters ||= (await statusFor(this, 4)).protocol >= 4
+    return this.http.state.hasRegisters
+  }
+
+  /** The id of the chain. Throws `PROTOCOL` before protocol 4, and names `what` needs it. */
+  async chainForRegisters(what = 'this'): Promise<string> {
+    const chain = await this.chainForTerms()
+    if (await this.hasRegisters()) return chain
+    await this.currentHeight()
+    if (await this.hasRegisters()) return chain
+    const message = `${what} needs protocol 4, and this chain has protocol 3: its members can upgrade it`
+    throw new PaymentError(message, { code: 'PROTOCOL' })
+  }
+
   /** A committed transaction, which is checked against its id, or after an erasure with a second validator. */
   async transaction(id: string): Promise<Signed> {
     const path = route`transactions/${id}`
@@ -177,6 +239,20 @@ export class Reads {
     if (found.id !== id) throw new InvalidAnswer(`the validator shows ${found.id} as transaction ${id}`)
     return found
   }
+}
+
+/** A validator that has not caught up yet may not know of an upgrade to this protocol. */
+async function statusFor(client: Reads, protocol: number): Promise<Api['Status']> {
+  const first = await client.status()
+  const lags = first.lag > 0 || first.ready === false || first.quorum === false
+  if (!lags || first.protocol >= protocol) return first
+  // An old program rejects the parameter.
+  return client.status({ current: true }).catch((it) => (it instanceof Rejected ? first : Promise.reject(it)))
+}
+
+export function noRecord(asset: string): PaymentError {
+  const message = `asset ${asset} is no record: its class was not created with records`
+  return new PaymentError(message, { code: 'NO_RECORD' })
 }
 
 /** The transaction in the answer of this route. No id proves an erased one, so two validators must have it. */

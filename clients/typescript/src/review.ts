@@ -6,6 +6,7 @@ import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { checkOptions, deadlineMs, ownMetadata } from './options.js'
 import { agreed, type Made, madeOutputs, type Reads, unproven } from './reads.js'
+import type { Standing } from './registers.js'
 import { nameOf, type Share, sharesOf, sum, type Transaction } from './transaction.js'
 
 /** Amounts by the id of their asset. Change does not count, and neither do assets that the group creates. */
@@ -24,6 +25,21 @@ export interface Expected extends Side {
 
 export interface Party extends Side {
   owners: Condition
+  /** From protocol 4 on: whether each of these assets is frozen or expires, and what an authority may do with it. */
+  standing?: Record<string, Standing>
+}
+
+/** The parties with the standing of their assets. */
+export async function withStanding(client: Reads, parties: Party[]): Promise<Party[]> {
+  if (!(await client.hasRegisters())) return parties
+  await client.currentHeight()
+  const assetsOf = ({ gives, gets }: Side) => Object.keys({ ...gives, ...gets })
+  const all = new Map<string, Standing>()
+  for (const asset of new Set(parties.flatMap(assetsOf))) all.set(asset, await client.standing(asset))
+  return parties.map((party) => ({
+    ...party,
+    standing: Object.fromEntries([...all].filter(([asset]) => assetsOf(party).includes(asset))),
+  }))
 }
 
 export async function review(client: Reads, group: Group): Promise<Party[]> {
@@ -40,7 +56,8 @@ export async function review(client: Reads, group: Group): Promise<Party[]> {
     const asset = fields.asset?.id ?? terms.issue
     if (!asset) continue
     const spends = fields.inputs.flatMap((it) => it.fulfills ?? [])
-    const spent = (await unlessPruned(madeOutputs(client, asset, spends))) ?? (await spentInState(client, asset, fields))
+    const spent =
+      (await unlessPruned(madeOutputs(client, asset, spends))) ?? (await spentInState(client, asset, fields))
     // The ledger itself checks the signer and the sum. So with one owner, a false output changes no result.
     const owners = [...spent.map((it) => it.to), ...fields.inputs.map((it) => conditionOf(it.fulfillment))]
     const doubtful = spent.find((it) => it.isUnproven)
@@ -89,7 +106,7 @@ async function spentInState(client: Reads, asset_id: string, fields: Transaction
 
 /** Checks the options of an offer. `accept` also takes a `Party`, or the options of the offer with the sides exchanged. */
 export function checkSide(side: Expected): void {
-  checkOptions(side, ['gives', 'gets', 'metadata', 'with', 'until', 'seal', 'owners'])
+  checkOptions(side, ['gives', 'gets', 'metadata', 'with', 'until', 'seal', 'owners', 'standing'])
   if ('with' in side) bareKey(side.with as PublicKey)
   if (Object.keys(ownMetadata(side.metadata) ?? {}).some((it) => !(it in { ...side.gives, ...side.gets })))
     throw new TypeError('metadata of a swap is by the id of one of its assets')

@@ -1,5 +1,5 @@
 // Decides which fields of a write are sealed. A path that matches nothing, or only nearly, stops the write.
-import { JsonNumber } from './json.js'
+import { isObject } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { ownMembers } from './options.js'
 
@@ -92,8 +92,4 @@ function withInner(path: string, value: unknown): string[] {
     path,
     ...Object.entries(isObject(value) ? value : {}).flatMap(([name, it]) => withInner(`${path}.${name}`, it)),
   ]
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof JsonNumber)
 }

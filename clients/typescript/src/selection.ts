@@ -52,7 +52,8 @@ export function mergeable(outputs: Unspent[], room: number): Unspent[] | undefin
   return equals.map((it) => fitting(it, room)).find((it) => it.length > 1)
 }
 
-function covering(outputs: Unspent[], amount: bigint): Unspent[] {
+/** The first outputs that together have the amount. */
+export function covering(outputs: Unspent[], amount: bigint): Unspent[] {
   let covered = 0n
   const last = outputs.findIndex((it) => {
     covered += it.amount

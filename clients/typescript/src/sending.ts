@@ -3,8 +3,10 @@ import { Answer } from './answer.js'
 import type { Api } from './api.js'
 import { CairnError, hasCode, InvalidAnswer, OutcomeUnknown, Rejected, Transient } from './errors.js'
 import type { ApiRequest, Http } from './http.js'
+import type { Signer } from './keys.js'
+import type { Prepared } from './prepared.js'
 import type { Signed } from './signed.js'
-import { within } from './waiting.js'
+import { sleep, within } from './waiting.js'
 
 /** The state that a call waits for. An accepted transaction can still be refused. */
 export type Wait = 'accepted' | 'committed'
@@ -22,6 +24,9 @@ export interface Sent {
 
 /** The time that a validator has for a second opinion, before the next one is asked too. */
 const HEDGE_AFTER_MS = 2000
+/** For so long a pending transaction may hold the inputs. */
+const PENDING_WITHIN_MS = 60_000
+const PAUSE_MS_MAX = 500
 
 /** The same bytes, sent as often as needed. */
 export class Submission {
@@ -59,6 +64,32 @@ export class Submission {
     if (Array.isArray(outcome)) return outcome
     // A pending rival says nothing about an earlier attempt.
     throw outcome.code === 'INPUT_PENDING' ? this.#ending(outcome) : outcome
+  }
+
+  /** As `send`, but it goes on while a pending transaction holds an input. After that the caller may sign anew. */
+  async outlast(): Promise<Sent[] | CairnError> {
+    const { http, members } = this
+    const deadline = performance.now() + PENDING_WITHIN_MS
+    let outcome = await this.send()
+    try {
+      // The rival can still lose, and a validator that was asked before may hold these bytes.
+      for (let pause = 20; hasCode(outcome, 'INPUT_PENDING'); pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
+        if (performance.now() > deadline) throw outcome
+        await sleep(pause * (0.5 + Math.random()), http.signal)
+        if (pause === PAUSE_MS_MAX) http.failOver(http.url)
+        outcome = await this.send()
+      }
+    } catch (error) {
+      throw error instanceof OutcomeUnknown ? error : new OutcomeUnknown(members[0] as Signed, error, members)
+    }
+    return outcome
+  }
+
+  /** The same, but it throws a refusal too. */
+  async decided(): Promise<Sent[]> {
+    const outcome = await this.outlast()
+    if (Array.isArray(outcome)) return outcome
+    throw outcome
   }
 
   #ending(error: unknown): unknown {
@@ -139,6 +170,11 @@ export class Submission {
       return cause instanceof CairnError ? cause : new InvalidAnswer(`${answer.url} gave no report`, { cause })
     }
   }
+}
+
+/** Signs with all keys, and waits until the transaction is committed or refused. */
+export async function signAndSend(http: Http, prepared: Prepared, signers: Signer[]): Promise<Sent> {
+  return (await new Submission(http, [(await prepared.sign(...signers)).signed()]).decided())[0] as Sent
 }
 
 export function sentOf(report: Api['Report'] | undefined, { id, asset }: Signed, wait: Wait = 'committed'): Sent {

@@ -8,6 +8,7 @@ import { OF_TRANSFERS, ownOptions } from './options.js'
 import { earlierDespite } from './payer.js'
 import { checkedTransfer, Payment, type Transfer } from './payment.js'
 import { classOfAsset, type Reads } from './reads.js'
+import { uniquePaths } from './registers.js'
 import { folded } from './seal-paths.js'
 import type { Sent } from './sending.js'
 
@@ -61,7 +62,9 @@ export async function inheriting(
   to: Condition,
 ): Promise<Create[]> {
   const copies = parts.map(checkedCreate)
-  const { name, unique = [], sealed, data_schema } = await classOfAsset(client, parent)
+  const definition = await classOfAsset(client, parent)
+  const { name, sealed, data_schema } = definition
+  const unique = uniquePaths(definition).map((it) => it.replace(/\..*/, ''))
   return copies.map((part) => {
     const [hasOwners, fields] = [Boolean(part.to ?? part.shares), Object.keys(part.data ?? {}).map(folded)]
     // A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.

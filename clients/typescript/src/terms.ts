@@ -4,13 +4,16 @@ import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@
 import type { Api } from './api.js'
 import type { Condition } from './conditions.js'
 import type { PublicKey } from './keys.js'
+import type { RegisterTerms } from './registers.js'
 
 export type Subject = Api['Subject']
 
 export type IdempotencyKey = Api['IdempotencyTerm']
 
 /** Times are in milliseconds since 1970. The hash of a group is null while it is computed. */
-export interface Terms extends Omit<Api['Terms'], 'group' | 'salt' | 'move' | 'arrival' | 'refund'> {
+export interface Terms
+  extends Omit<Api['Terms'], 'group' | 'salt' | 'move' | 'arrival' | 'refund' | keyof RegisterTerms>,
+    RegisterTerms {
   move?: MoveTerm
   arrival?: { move: MoveRecord }
   refund?: { move: MoveRecord }
@@ -87,7 +90,7 @@ export function withTerms(metadata: object | null | undefined, terms: Terms = {}
 /** The terms without those in which a repeated call can differ, or that an erasure has removed. */
 export function repeatable(terms: Terms, isErased: boolean): unknown {
   // `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
-  const changing = ['until', 'version', 'chain', 'group', 'salt', 'tally', 'home_asset']
+  const changing = ['until', 'version', 'chain', 'group', 'salt', 'tally', 'home_asset', 'claims', 'unchanged']
   const ignored = [...changing, ...(isErased ? ['files', 'request'] : [])]
   return JSON.parse(JSON.stringify(terms, (name, value) => (ignored.includes(name) ? undefined : value)))
 }

@@ -1,12 +1,22 @@
+import {
+  type Act,
+  actIfHeld,
+  checkedReassignment,
+  checkedWithdrawal,
+  nothingHeld,
+  type Reassignment,
+  type Withdrawal,
+} from './acts.js'
 import { Client } from './client.js'
 import { keysOf } from './conditions.js'
 import { type ClassDefinition, type Create, creationOf, earlierCreate } from './create.js'
 import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js'
 import { type Erase, type Erasures, erase } from './erasure.js'
 import { PaymentError } from './errors.js'
+import { type Freeze, frozenOf, type Handover, handOver, setFrozen } from './freezes.js'
 import { Group } from './group.js'
 import { canonical } from './json.js'
-import type { PublicKey, Signer } from './keys.js'
+import { type PublicKey, publicKeys, type Signer } from './keys.js'
 import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
 import { checkOptions, type Deadline, ownMembers, ownMetadata } from './options.js'
@@ -16,6 +26,7 @@ import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { nextPublication } from './readers.js'
+import { changeRecord, checkedDeletion, checkedUpdate, type Deletion, type Update } from './records.js'
 import { Reservations } from './reservations.js'
 import { checkSide, checkSwap, type Expected, type Side } from './review.js'
 import type { Seal } from './seal-paths.js'
@@ -23,6 +34,7 @@ import type { Sent } from './sending.js'
 import { type Split, split } from './split.js'
 import { attest, type Statement } from './statements.js'
 import { type MoveTerm, randomSalt, type Subject, withTerms } from './terms.js'
+import { type Transacted, transact, type Work } from './transact.js'
 import type { OutputReference } from './transaction.js'
 
 export interface Swap extends Side {
@@ -48,7 +60,7 @@ export class Wallet {
   ) {
     this.publicKey = signers[0].publicKey
     this.#signers = signers
-    this.#keys = [...new Set(signers.map((it) => it.publicKey))]
+    this.#keys = publicKeys(signers)
   }
 
   /** The same wallet, whose calls end with the signal. A write that has begun ends with `OutcomeUnknown`. */
@@ -93,6 +105,49 @@ export class Wallet {
   async changeClass(name: string, changes: ClassChanges): Promise<Sent | undefined> {
     const next = await this.client.nextVersion(name, changes)
     return next && this.declareClass(next)
+  }
+
+  /** Makes the next revision of a record. Of two equal calls, one throws `REVISION_CONFLICT`. */
+  async updateRecord(update: Update): Promise<Sent> {
+    return changeRecord(this.client, checkedUpdate(update), this.#signers)
+  }
+
+  /** Deletes a record. Its history stays, and its unique values are free again. */
+  async deleteRecord(deletion: Deletion): Promise<Sent> {
+    return changeRecord(this.client, checkedDeletion(deletion), this.#signers)
+  }
+
+  /**
+   * Commits the changes of `work` to up to 16 records, all or none. After a conflict it runs `work` again, so that must
+   * have no other effects. After `OutcomeUnknown` the changes may still be committed.
+   */
+  transact<T>(work: Work<T>): Promise<Transacted<T>> {
+    return transact(this.client, work, this.#signers)
+  }
+
+  /** Freezes an asset or a key, as the authority of its class. Returns `undefined` if it is frozen already. */
+  async freeze(freeze: Freeze): Promise<Sent | undefined> {
+    return setFrozen(this.client, await frozenOf(this.client, freeze, ['reason']), true, freeze.reason, this.#signers)
+  }
+
+  /** Ends a freeze. Returns `undefined` if there is none. */
+  async unfreeze(freeze: Freeze): Promise<Sent | undefined> {
+    return setFrozen(this.client, await frozenOf(this.client, freeze, ['reason']), false, freeze.reason, this.#signers)
+  }
+
+  /** Gives shares to another owner, as the authority. Many outputs take several transactions. */
+  async reassign(reassignment: Reassignment): Promise<Sent[]> {
+    return this.#act(checkedReassignment(reassignment))
+  }
+
+  /** Retires shares of another owner, as the authority. It deletes a record. */
+  async withdraw(withdrawal: Withdrawal): Promise<Sent[]> {
+    return this.#act(checkedWithdrawal(withdrawal))
+  }
+
+  /** Names the next custodian, as the owners or the present custodian. Returns `undefined` if that key is it already. */
+  handOver(handover: Handover): Promise<Sent | undefined> {
+    return handOver(this.client, handover, this.#signers)
   }
 
   /** Votes with a member key, and puts the policy in force if it has the votes. Returns whether it is in force. */
@@ -183,6 +238,12 @@ export class Wallet {
       checkFuture(group.until)
     }
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
+  }
+
+  async #act(act: Act): Promise<Sent[]> {
+    const all = await actIfHeld(this.client, act, this.#signers)
+    if (all.length === 0) throw nothingHeld(act)
+    return all
   }
 
   async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {

@@ -1,12 +1,17 @@
 import type { Api, Query } from '../api.js'
+import type { Decimals } from '../decimals.js'
 import { hasCode } from '../errors.js'
+import { type FreezeTarget, freezesOf } from '../freezes.js'
 import { route, type Settings } from '../http.js'
 import type { PublicKey } from '../keys.js'
 import { resolve } from '../names.js'
 import { checkOptions, ownMembers } from '../options.js'
 import type { Page, Pages } from '../pages.js'
+import type { Revision } from '../reads.js'
+import type { Standing } from '../registers.js'
 import type { Sent, Wait } from '../sending.js'
 import type { Signed } from '../signed.js'
+import { frozenOnEach } from './authority.js'
 import { forSigned, having, idOn, locate } from './finding.js'
 import { answered, type OnShard, type Shard, type ShardList, ShardSet } from './list.js'
 import { homeOfClass } from './placement.js'
@@ -124,6 +129,47 @@ export class Shards {
     return this.#rows(query, (shard, id = asset) => shard.holders(id, query), route`${asset}`)
   }
 
+  /** The standing of an asset at its home. `freezes` has those of the other shards. */
+  async standing(asset: string): Promise<OnShard<Standing>> {
+    const [home, id] = await locate(this.set, asset)
+    return answered(home, await home.standing(id))
+  }
+
+  async decimals(asset: string): Promise<Decimals> {
+    const [home, id] = await locate(this.set, asset)
+    return home.decimals(id)
+  }
+
+  /** Whether an asset or a key is frozen, on each shard. */
+  async freezes(target: FreezeTarget): Promise<OnShard<Api['Freezes']>[]> {
+    const local = await frozenOnEach(this.set, target)
+    return this.each(async (shard) => freezesOf(shard, await local(shard)))
+  }
+
+  async record<T = Record<string, unknown>>(id: string, query?: Query<'records/{id}'>): Promise<OnShard<Revision<T>>> {
+    const home = await this.home(id)
+    return answered(home, await home.record<T>(id, query))
+  }
+
+  async *recordHistory(id: string, query?: Query<'records/{id}/revisions'>): AsyncGenerator<OnShard<Revision>> {
+    const home = await this.home(id)
+    for await (const revision of home.recordHistory(id, query)) yield answered(home, revision)
+  }
+
+  records(query: Query<'records'> = {}): AsyncGenerator<OnShard<Revision>> {
+    return this.#rows(query, (shard) => shard.records(query))
+  }
+
+  revisions(query: Query<'revisions'> = {}): AsyncGenerator<OnShard<Revision>> {
+    return this.#rows(query, (shard) => shard.revisions(query))
+  }
+
+  async countRecords(query: Query<'records/count'> = {}): Promise<Merged<number>> {
+    checkForAll(query)
+    const shards = await this.each(async (shard) => (await shard.countRecords(query)).count)
+    return { total: shards.reduce((total, it) => total + it.value, 0), shards }
+  }
+
   async #balances(key: PublicKey, asset?: string): Promise<Merged<Amounts>> {
     const [chains, total] = [await this.set.chains(), {} as Amounts]
     const answers = await this.each(async (shard) => {
@@ -148,8 +194,7 @@ export class Shards {
   }
 
   async *#rows<T>(query: object, list: List<T>, asset?: string): AsyncGenerator<OnShard<T>> {
-    const local = ['sort', 'as_of', 'cursor', 'min_height'].find((it) => Object(ownMembers(query))[it] !== undefined)
-    if (local) throw new TypeError(`${local} holds within one shard: use the client of that shard`)
+    checkForAll(query)
     for (const { shard, value: pages } of await this.each(async (it) => this.#pages(it, list, asset))) {
       for await (const { items, as_of: height } of pages) yield* items.map((value) => ({ shard, height, value }))
     }
@@ -168,4 +213,9 @@ export class Shards {
       if (!mayBeAbsent || !hasCode(error, 'NOT_FOUND')) throw error
     }
   }
+}
+
+function checkForAll(query: object): void {
+  const local = ['sort', 'as_of', 'cursor', 'min_height'].find((it) => Object(ownMembers(query))[it] !== undefined)
+  if (local) throw new TypeError(`${local} holds within one shard: use the client of that shard`)
 }

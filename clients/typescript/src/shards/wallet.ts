@@ -1,12 +1,15 @@
+import { checkedReassignment, checkedWithdrawal, type Reassignment, type Withdrawal } from '../acts.js'
 import { withLeastMetadata } from '../blank.js'
 import { type Create, checkedCreate, checkedSubject } from '../create.js'
 import { hasCode, MoveError, OutcomeUnknown, PaymentError, ShardError, Transient } from '../errors.js'
+import type { Freeze, Handover } from '../freezes.js'
 import { Group } from '../group.js'
 import { hasUsed } from '../idempotency.js'
-import type { PublicKey, Signer } from '../keys.js'
+import { type PublicKey, publicKeys, type Signer } from '../keys.js'
 import { checkedMove, type Move, type Moved, together } from '../moves.js'
 import { ownMembers, ownOptions } from '../options.js'
 import { checkedTransfer, checkFuture, Payment, type Transfer } from '../payment.js'
+import type { Deletion, Update } from '../records.js'
 import { checkSide, type Expected } from '../review.js'
 import type { Sent } from '../sending.js'
 import { checkedSplit, inheriting, type Split } from '../split.js'
@@ -14,6 +17,7 @@ import type { Statement } from '../statements.js'
 import type { Subject } from '../terms.js'
 import { sum } from '../transaction.js'
 import { type Swap, Wallet } from '../wallet.js'
+import { actOnAll, setFrozenOnAll } from './authority.js'
 import type { Shards } from './client.js'
 import { idOn, locate } from './finding.js'
 import { Holdings, scattered } from './holdings.js'
@@ -47,7 +51,7 @@ export class ShardedWallet {
   ) {
     this.#set = shards.set
     this.#wallets = shards.all.map((it) => new Wallet(it, ...signers))
-    this.#keys = [...new Set(signers.map((it) => it.publicKey))]
+    this.#keys = publicKeys(signers)
     this.#signers = signers
     this.publicKey = signers[0].publicKey
   }
@@ -167,6 +171,40 @@ export class ShardedWallet {
     const shard = await forCreate(this.#set, { ...first, parents: [parent.asset] }, this.publicKey)
     const { value, moves } = await this.gather(parent, shard.name)
     return { ...answered(shard, await this.on(shard).split({ ...described, asset: value.asset })), moves }
+  }
+
+  /** Freezes on every shard, and returns the statements that were needed. If a shard fails, repeat the call. */
+  freeze(freeze: Freeze): Promise<OnShard<Sent>[]> {
+    return setFrozenOnAll(this.#set, freeze, true, this.#signers)
+  }
+
+  unfreeze(freeze: Freeze): Promise<OnShard<Sent>[]> {
+    return setFrozenOnAll(this.#set, freeze, false, this.#signers)
+  }
+
+  /** Reassigns on every shard. An amount is taken on one shard, which must have all of it. */
+  async reassign(reassignment: Reassignment): Promise<OnShard<Sent>[]> {
+    return actOnAll(this.#set, checkedReassignment(reassignment), this.#signers)
+  }
+
+  async withdraw(withdrawal: Withdrawal): Promise<OnShard<Sent>[]> {
+    return actOnAll(this.#set, checkedWithdrawal(withdrawal), this.#signers)
+  }
+
+  /** An asset with custody stays on the shard that created it, as a record does. */
+  async handOver(handover: Handover): Promise<OnShard<Sent | undefined>> {
+    const home = await this.shards.home(handover.asset)
+    return answered(home, await this.on(home).handOver(handover))
+  }
+
+  async updateRecord(update: Update): Promise<OnShard<Sent>> {
+    const home = await this.shards.home(update.record)
+    return answered(home, await this.on(home).updateRecord(update))
+  }
+
+  async deleteRecord(deletion: Deletion): Promise<OnShard<Sent>> {
+    const home = await this.shards.home(deletion.record)
+    return answered(home, await this.on(home).deleteRecord(deletion))
   }
 
   async #missing(transfer: Transfer, target: Shard): Promise<ShardMove[]> {

@@ -1,0 +1,101 @@
+// Freezes and handovers: statements that take the next number of a series.
+import type { Api } from './api.js'
+import { allOf } from './conditions.js'
+import { PaymentError } from './errors.js'
+import { route } from './http.js'
+import { copiedObject } from './json.js'
+import { bareKey, type PublicKey, publicKeys, type Signer } from './keys.js'
+import { checkOptions } from './options.js'
+import { Prepared } from './prepared.js'
+import { agreed, currentIfAbsent, type Reads } from './reads.js'
+import { contended } from './records.js'
+import type { Power } from './registers.js'
+import { type Sent, signAndSend } from './sending.js'
+import { randomSalt, type Subject, type Terms } from './terms.js'
+
+/** All shares of an asset, or all outputs of a class that list a key. That key still receives payments. */
+export type FreezeTarget = { asset: string } | { class: string; owner: PublicKey }
+
+/** A freeze or its end. Anybody can read the reason. */
+export type Freeze = FreezeTarget & { reason: string }
+
+/** A target as the ledger names it. */
+export interface Frozen {
+  class: string
+  about: Subject
+}
+
+export interface Handover {
+  asset: string
+  /** The next custodian. */
+  to: PublicKey
+  data?: object | null
+}
+
+/** `further` has the other options of the call. */
+export async function frozenOf(client: Reads, target: FreezeTarget, further: string[] = []): Promise<Frozen> {
+  checkOptions(target, ['asset', 'class', 'owner', ...further])
+  const { asset, class: name, owner } = Object(target)
+  if (asset ? name || owner : !name || !owner) throw new TypeError('a freeze is of { asset }, or of { class, owner }')
+  await client.chainForRegisters()
+  if (!asset) return { class: name.toLowerCase(), about: { key: bareKey(owner) } }
+  const { class: reference, rules } = await client.standing(asset)
+  if (!reference || !rules.authority?.may.includes('freeze')) throw noPower('freeze', asset)
+  return { class: reference.name, about: { asset } }
+}
+
+export function freezesOf(client: Reads, { class: name, about }: Frozen): Promise<Api['Freezes']> {
+  const query = 'asset' in about ? { asset_id: about.asset } : { public_key: about.key }
+  return currentIfAbsent(client, () => client.get(route`classes/${name}/freezes`, query))
+}
+
+/** Returns `undefined` if two validators say that nothing has to change. */
+export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean, reason: string, keys: PublicKey[]) {
+  const data = { reason: checkedReason(reason) }
+  await client.currentHeight()
+  const last = await freezesOf(client, what)
+  const isFrozen = async (at: Reads) => (await freezesOf(at, what)).frozen
+  if (last.frozen === frozen && (await agreed(client, 'the freeze', isFrozen)) === frozen) return undefined
+  // The ledger names the cause if this number is not the next one, as after the power was dropped.
+  const number = last.number + 1 + Number(frozen === (last.number % 2 === 1))
+  return statement(client, data, { about: what.about, freeze: { class: what.class, number, frozen } }, keys)
+}
+
+export function setFrozen(client: Reads, what: Frozen, frozen: boolean, reason: string, signers: Signer[]) {
+  return contended(client, async (): Promise<Sent | undefined> => {
+    const prepared = await prepareFreeze(client, what, frozen, reason, publicKeys(signers))
+    return prepared && signAndSend(client.http, prepared, signers)
+  })
+}
+
+export async function handOver(client: Reads, handover: Handover, signers: Signer[]): Promise<Sent | undefined> {
+  checkOptions(handover, ['asset', 'to', 'data'])
+  const [{ asset }, custodian, keys] = [handover, bareKey(handover.to), publicKeys(signers)]
+  const data = copiedObject('data', handover.data)
+  await client.chainForRegisters()
+  await client.currentHeight()
+  const { custodian: present, handovers } = await client.standing(asset)
+  const isCustodian = async (at: Reads) => (await at.standing(asset)).custodian === custodian
+  if (present === custodian && (await agreed(client, 'the custodian', isCustodian))) return undefined
+  const query = { public_key: keys[0], asset_id: asset, spent: false }
+  const [owned] = present && keys.includes(present) ? [] : await client.outputs(query).toArray()
+  const custody = { number: handovers + 1, custodian, owned_in: owned?.transaction_id }
+  return signAndSend(client.http, await statement(client, data, { about: { asset }, custody }, keys), signers)
+}
+
+export function checkedReason(reason: string): string {
+  if (typeof reason !== 'string' || !reason.trim())
+    throw new TypeError('an act of an authority needs a reason, as text')
+  return reason
+}
+
+export function noPower(power: Power, asset: string): PaymentError {
+  const why = 'its class lacked that power when the asset was created, or has dropped it'
+  return new PaymentError(`no authority may ${power} asset ${asset}: ${why}`, { code: 'AUTHORITY_POWER' })
+}
+
+/** It has salt, so that its data can be erased. */
+async function statement(client: Reads, data: object | null, own: Terms, keys: PublicKey[]): Promise<Prepared> {
+  const terms = { ...own, chain: await client.chainForTerms(), salt: randomSalt() }
+  return Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms })
+}

@@ -1,0 +1,124 @@
+// Updates and deletes records. A creation in their class makes them.
+import { claimsOf } from './claims.js'
+import { canSpend, conditionOf } from './conditions.js'
+import { hasCode, isOvertaken, PaymentError, Rejected } from './errors.js'
+import { copiedObject } from './json.js'
+import { type PublicKey, publicKeys, type Signer } from './keys.js'
+import { checkOptions, ownMembers, ownMetadata } from './options.js'
+import { Prepared } from './prepared.js'
+import { Protection } from './protection.js'
+import { madeOutputs, noRecord, type Reads } from './reads.js'
+import { type RegisterTerms, repeatedRules } from './registers.js'
+import type { Seal } from './seal-paths.js'
+import { type Sent, signAndSend } from './sending.js'
+import { randomSalt } from './terms.js'
+import type { Unspent } from './transaction.js'
+import { sleep } from './waiting.js'
+
+/** How often a change of records begins before it gives up. */
+const ATTEMPTS_MAX = 50
+
+export interface Deletion {
+  record: string
+  /** The number of the revision that it replaces, which must be the last one. */
+  revision: number
+  metadata?: object | null
+  seal?: Seal
+}
+
+export interface Update extends Deletion {
+  /** The whole new data. */
+  data: object
+}
+
+/** An update or a deletion whose options are checked and copied. */
+export type Change = Deletion & { data?: object }
+
+export function checkedDeletion(given: Deletion, further: string[] = []): Change {
+  checkOptions(given, ['record', 'revision', 'metadata', 'seal', ...further])
+  const change = ownMembers(given)
+  if (!Number.isSafeInteger(change.revision) || change.revision < 1)
+    throw new TypeError('revision is the number of the revision that was read, from 1')
+  const metadata = ownMetadata(change.metadata)
+  if (metadata && 'document' in metadata)
+    throw new TypeError('the metadata of a revision keeps the name document for the data')
+  return { ...change, metadata }
+}
+
+export function checkedUpdate(given: Update): Change {
+  const data = copiedObject('data', given.data)
+  // Data that is missing by mistake must not delete the record.
+  if (!data) throw new TypeError('an update needs the whole new data, as an object')
+  return { ...checkedDeletion(given, ['data']), data }
+}
+
+export async function prepareChange(
+  client: Reads,
+  { record, revision, data, metadata, seal }: Change,
+  owners: PublicKey[],
+  unchanged?: RegisterTerms['unchanged'],
+): Promise<Prepared> {
+  const chain = await client.chainForRegisters()
+  await client.currentHeight()
+  const owned = await ownedShare(client, record, owners)
+  const { class: reference, rules, revision: last, deleted } = await client.standing(record)
+  if (!reference || !rules.records) throw noRecord(record)
+  if (last !== revision) {
+    const message = `the change replaces revision ${revision}, and the last revision of ${record} is ${last}: read it again`
+    throw new Rejected(message, { code: 'REVISION_CONFLICT', field: 'metadata.$cairn.revision' })
+  }
+  if (deleted) throw isDeleted(record)
+  if (!owned) throw new PaymentError(`these keys do not own ${record}, or it is in escrow`, { code: 'NOT_OWNER' })
+  const protection = await Protection.of(client, { asset: { id: record, data }, metadata: { ...metadata } }, seal)
+  const terms = {
+    chain,
+    salt: randomSalt(),
+    retire: data ? undefined : 0,
+    revision: { number: revision + 1, class: reference },
+    register: repeatedRules(rules),
+    claims: data && (await claimsOf(client, { class: reference, rules, data, record }, protection)),
+    unchanged,
+  }
+  const contents = { shares: [{ to: owned.to, amount: 1n }], metadata: { ...metadata, document: data }, terms }
+  return protection.ofRevision().apply(Prepared.transfer(record, [owned], contents))
+}
+
+export function changeRecord(client: Reads, change: Change, signers: Signer[]): Promise<Sent> {
+  // The rival may only have changed the owner, or have taken a claim.
+  return contended(
+    client,
+    async () => signAndSend(client.http, await prepareChange(client, change, publicKeys(signers)), signers),
+    (error) => isOvertaken(error) && !hasCode(error, 'REVISION_CONFLICT'),
+  )
+}
+
+/** Repeats an attempt, after growing pauses, while others come first. */
+export async function contended<T>(client: Reads, attempt: () => Promise<T>, isRepeated = isOvertaken): Promise<T> {
+  for (let count = 1; count <= ATTEMPTS_MAX; count++) {
+    try {
+      return await attempt()
+    } catch (error) {
+      if (!isRepeated(error)) throw error
+    }
+    await sleep(20 * count * Math.random(), client.http.signal)
+  }
+  const message = `other transactions came first in each of ${ATTEMPTS_MAX} attempts, and none of these is committed`
+  throw new PaymentError(message, { code: 'CONTENDED' })
+}
+
+export function isDeleted(record: string): PaymentError {
+  return new PaymentError(`record ${record} is deleted`, { code: 'DELETED' })
+}
+
+/** The next revision goes to the condition of this output, so one with other keys is read from its transaction. */
+async function ownedShare(client: Reads, asset_id: string, owners: PublicKey[]): Promise<Unspent | undefined> {
+  for (const public_key of owners) {
+    for await (const output of client.outputs({ public_key, asset_id, spent: false })) {
+      const to = output.condition.details ? conditionOf(output.condition.details) : undefined
+      if (!to || output.escrow || !canSpend(to, owners)) continue
+      if (owners.length === 1 && to === public_key) return { output, to, amount: 1n }
+      return (await madeOutputs(client, asset_id, [output]))[0]
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,148 @@
+// Transactions over several records. They read at one height, and the ledger commits their changes only if all records
+// that they have read are still at those revisions. So they are serializable, apart from what they find by a filter.
+import type { Client } from './client.js'
+import { type Create, checkedCreate, creationOf } from './create.js'
+import { InvalidAnswer, isOvertaken } from './errors.js'
+import { canonical, parse } from './json.js'
+import { publicKeys, type Signer } from './keys.js'
+import { checkOptions, ownMembers } from './options.js'
+import type { Prepared } from './prepared.js'
+import type { Reads, Revision } from './reads.js'
+import {
+  type Change,
+  checkedDeletion,
+  checkedUpdate,
+  contended,
+  type Deletion,
+  isDeleted,
+  prepareChange,
+} from './records.js'
+import { type Sent, Submission, signAndSend } from './sending.js'
+
+const RECORDS_MAX = 16
+/** The deadline of a group, from the moment when it is signed. */
+const GROUP_WITHIN_MS = 120_000
+
+type ChangeOptions = Pick<Deletion, 'metadata' | 'seal'>
+
+/** One attempt of `Wallet.transact`. A later change of a record replaces an earlier one. */
+export interface RecordTransaction {
+  /** A record as it was when this attempt began, without this attempt's changes. It throws `DELETED`. */
+  get<T = Record<string, unknown>>(id: string): Promise<Revision<T>>
+  /** Replaces the whole data of a record. */
+  set(id: string, data: object, options?: ChangeOptions): void
+  delete(id: string, options?: ChangeOptions): void
+  /** Creates a record, which the wallet's first key issues. */
+  insert(record: Create): void
+}
+
+export type Work<T> = (transaction: RecordTransaction) => T | Promise<T>
+
+export interface Transacted<T> {
+  /** What the last run of the work has returned. */
+  result: T
+  /** The changed records in the order of their ids, then the new ones. */
+  sent: Sent[]
+}
+
+export async function transact<T>(client: Client, work: Work<T>, signers: [Signer, ...Signer[]]) {
+  await client.chainForRegisters()
+  // A conflict of something else that the work does is no reason to run it again.
+  let isCommitting = false
+  const run = async (): Promise<Transacted<T>> => {
+    isCommitting = false
+    const attempt = new Attempt(client, await client.currentHeight())
+    const result = await work(attempt)
+    isCommitting = true
+    return { result, sent: await attempt.commit(signers) }
+  }
+  return contended(client, run, (error) => isCommitting && isOvertaken(error))
+}
+
+class Attempt implements RecordTransaction {
+  readonly #read = new Map<string, Promise<Revision>>()
+  /** Their revisions are read at the commit. */
+  readonly #changes = new Map<string, Change>()
+  readonly #inserts: Create[] = []
+  #hasEnded = false
+
+  constructor(
+    private readonly client: Client,
+    private readonly height: number,
+  ) {}
+
+  async get<T>(id: string): Promise<Revision<T>> {
+    this.#checkOpen()
+    const found = await this.#present(id)
+    return { ...found, data: structuredClone(found.data) as T }
+  }
+
+  set(record: string, data: object, options: ChangeOptions = {}): void {
+    this.#changes.set(record, checkedUpdate({ ...this.#options(options), record, revision: 1, data }))
+  }
+
+  delete(record: string, options: ChangeOptions = {}): void {
+    this.#changes.set(record, checkedDeletion({ ...this.#options(options), record, revision: 1 }))
+  }
+
+  insert(record: Create): void {
+    this.#checkOpen()
+    this.#inserts.push(checkedCreate(record))
+  }
+
+  async commit(signers: [Signer, ...Signer[]]): Promise<Sent[]> {
+    this.#hasEnded = true
+    const [client, [issuer], owners] = [this.client, signers, publicKeys(signers)]
+    if (this.#changes.size + this.#inserts.length > RECORDS_MAX)
+      throw new RangeError(`a transaction changes at most ${RECORDS_MAX} records`)
+    const onlyRead = await Promise.all([...this.#read].filter(([id]) => !this.#changes.has(id)).map(([, it]) => it))
+    const members: Prepared[] = []
+    // The first member names them.
+    const unchanged = () => (members.length > 0 ? [] : onlyRead.map(({ id, revision }) => ({ record: id, revision })))
+    for (const id of [...this.#changes.keys()].sort()) {
+      const change = { ...(this.#changes.get(id) as Change), revision: (await this.#present(id)).revision }
+      members.push(await prepareChange(client, change, owners, unchanged()))
+    }
+    for (const record of this.#inserts) {
+      const { clear, protection } = await creationOf(client, record, [issuer.publicKey], issuer, unchanged())
+      if (!clear.terms.register?.records) throw new TypeError('insert takes a creation in a class of records')
+      members.push(await protection.apply(clear))
+    }
+    if (members.length < 2) return Promise.all(members.map((it) => signAndSend(client.http, it, signers)))
+    const group = await client.bind(members, Date.now() + GROUP_WITHIN_MS)
+    return new Submission(client.http, (await group.sign(...signers)).signed()).decided()
+  }
+
+  async #present(id: string): Promise<Revision> {
+    if (!this.#read.has(id)) {
+      if (this.#read.size === RECORDS_MAX) throw new RangeError(`a transaction reads at most ${RECORDS_MAX} records`)
+      const read = proven(this.client, id, this.height)
+      this.#read.set(id, read)
+      read.catch(() => this.#read.delete(id))
+    }
+    const found = await (this.#read.get(id) as Promise<Revision>)
+    if (found.deleted) throw isDeleted(id)
+    return found
+  }
+
+  #options(given: ChangeOptions): ChangeOptions {
+    this.#checkOpen()
+    checkOptions(given, ['metadata', 'seal'])
+    return ownMembers(given)
+  }
+
+  #checkOpen(): void {
+    if (this.#hasEnded) throw new TypeError('this transaction has ended: the work must await all that it does')
+  }
+}
+
+/** A listed revision with the data of its transaction, whose id is a hash. A false value would become the next revision. */
+async function proven(client: Reads, id: string, as_of: number): Promise<Revision> {
+  const listed = await client.record(id, { as_of })
+  const { asset, fields, terms } = await client.transaction(listed.revision_id)
+  const isFirst = listed.revision_id === id && terms.register?.records
+  if (asset !== id || listed.revision !== (isFirst ? 1 : terms.revision?.number))
+    throw new InvalidAnswer(`${listed.revision_id} is not revision ${listed.revision} of record ${id}`)
+  const data = parse(canonical((isFirst ? fields.asset?.data : fields.metadata?.document) ?? null, 'written'))
+  return { ...listed, id, data: data as Revision['data'], deleted: terms.retire !== undefined }
+}

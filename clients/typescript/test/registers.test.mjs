@@ -1,0 +1,316 @@
+// The rules of registers, on two shards of protocol 4. The specification of the clients has the common cases.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { after, test } from 'node:test'
+import { Client, Decimals, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
+import { z } from 'zod'
+import { client as ofProtocol3, newOwner, problem, run, sparePort, until } from './harness.mjs'
+
+const start = `dev --data cairn-registers --protocol 4 --validators 1 --shards 2 --base-port ${sparePort + 10}`
+const dev = spawn(process.env.CAIRN, start.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
+after(() => dev.kill() && once(dev, 'exit'))
+for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
+
+const list = JSON.parse(readFileSync('cairn-registers/shards.json'))
+const [url] = list.shards[0].urls
+const client = new Client(url, { retries: 100 })
+const newWallet = () => new Wallet(client, SigningKey.generate())
+const [may, reason] = [['freeze', 'reassign', 'withdraw'], 'a court has ordered it']
+let classes = 0
+
+/** A new class of a new key. */
+async function register(rules) {
+  const [key, name] = [SigningKey.generate(), `class-${++classes}`]
+  const wallet = new Wallet(client, key)
+  await wallet.declareClass({ name, ...rules })
+  const create = async (data, more) => (await wallet.create({ class: name, data, ...more })).asset
+  return { key, wallet, name, create }
+}
+
+/** A client of three validators, which are the same one. The answers of the first pass through `lie`. */
+function withLiar(lie) {
+  const ask = async (address, init) => {
+    const { host, pathname, search } = new URL(address)
+    const response = await fetch(url + pathname + search, init)
+    return (host === 'liar.invalid' && (await lie({ ...init, pathname, response }))) || response
+  }
+  const faulty = new Client('http://liar.invalid,http://b.invalid,http://c.invalid', { fetch: ask, retries: 100 })
+  faulty.advanceTo(client.seenHeight)
+  return faulty
+}
+
+const changing =
+  (path, change) =>
+  async ({ pathname, response }) =>
+    path.test(pathname) && response.ok && Response.json(change(await response.json()))
+
+test('the page runs', async () => {
+  const printed = await run('env', `CAIRN_URL=${url}`, process.execPath, 'registers.js')
+  assert.equal(printed, "true\n7.500\n3 { km: 1200, vin: 'WVW1' }\n")
+})
+
+test('protocol 3 names what it lacks, and nothing stops its assets', async () => {
+  const wallet = new Wallet(ofProtocol3, SigningKey.generate())
+  const { asset } = await wallet.create({})
+  const needs = (what) => ({ code: 'PROTOCOL', message: new RegExp(`^${what}.* needs protocol 4`) })
+  await assert.rejects(wallet.declareClass({ name: 'later', records: true }), needs('records'))
+  await assert.rejects(wallet.declareClass({ name: 'later', data_schema: { items: { anyOf: [] } } }), needs('anyOf'))
+  await assert.rejects(wallet.freeze({ asset, reason }), needs('this'))
+  await assert.rejects(ofProtocol3.record(asset), needs('this'))
+  assert.equal((await ofProtocol3.standing(asset)).frozen_by, null)
+  assert.equal((await ofProtocol3.decimals(asset)).text(7n), '7')
+})
+
+test('an amount is converted without rounding', () => {
+  const scale = new Decimals(3)
+  assert.deepEqual(
+    ['12.5', '12', '0.001', '1.2500'].map((it) => scale.shares(it)),
+    [12_500n, 12_000n, 1n, 1250n],
+  )
+  assert.deepEqual(
+    [12_500n, 1n, 0n, -70n].map((it) => scale.text(it)),
+    ['12.500', '0.001', '0.000', '-0.070'],
+  )
+  assert.throws(() => scale.shares('0.0005'), /never rounded/)
+  assert.throws(() => new Decimals(18).shares('19'), /too large/)
+  for (const text of ['', '.', '-1', '1e3', '1,5', '1.2.3', '1\n']) assert.throws(() => scale.shares(text), /is digits/)
+  assert.throws(() => scale.shares(0.1), TypeError)
+})
+
+test('a later version keeps the rules, and lists the dropped powers', async () => {
+  const keys = [newOwner()]
+  const { wallet, name } = await register({ decimals: 2, expires_field: 'until', authority: { keys, may } })
+  const [administrators, current] = [[wallet.publicKey], async () => (await client.class(name)).definition]
+  const second = { name, version: 2, administrators, issuers: administrators, reissuable: false }
+  await wallet.declareClass(second)
+  assert.deepEqual(await current(), { ...second, decimals: 2, expires_field: 'until', authority: { keys, may } })
+  const changes = { authority: { keys, may: ['freeze'] }, expires_field: null }
+  await wallet.changeClass(name, changes)
+  assert.equal(await wallet.changeClass(name, changes), undefined)
+  assert.deepEqual((await current()).authority, { keys, may: ['freeze'], dropped: ['reassign', 'withdraw'] })
+  await wallet.changeClass(name, { authority: null })
+  assert.deepEqual(await current(), {
+    ...second,
+    version: 4,
+    decimals: 2,
+    authority: { keys: [], may: [], dropped: may },
+  })
+  await assert.rejects(wallet.changeClass(name, changes), /never return/)
+})
+
+test('eight workers each add one to a record', async () => {
+  const { key, create } = await register({ records: true })
+  const counter = await create({ count: 0 })
+  const addOne = async (records) => records.set(counter, { count: (await records.get(counter)).data.count + 1 })
+  await Promise.all(
+    Array.from({ length: 8 }, () => new Wallet(new Client(url, { retries: 100 }), key).transact(addOne)),
+  )
+  await client.currentHeight()
+  const counts = (await client.recordHistory(counter).toArray()).map((it) => it.data.count)
+  assert.deepEqual(counts, [0, 1, 2, 3, 4, 5, 6, 7, 8])
+})
+
+test('a transaction runs again if a record that it has only read changes', async () => {
+  const { wallet, name, create } = await register({ records: true, unique: ['id'], compare: 'exact' })
+  const [rate, old] = [await create({ id: 'rate', value: 1 }), await create({ id: 'price' })]
+  let [runs, leaked] = [0]
+  const { result, sent } = await wallet.transact(async (records) => {
+    const { value } = (await records.get(rate)).data
+    if (++runs === 1) await wallet.updateRecord({ record: rate, revision: 1, data: { id: 'rate', value: 2 } })
+    records.delete(old)
+    records.insert({ class: name, data: { id: 'price', value: 10 * value } })
+    leaked = records
+    return value
+  })
+  assert.deepEqual([runs, result, sent.length], [2, 2, 2])
+  assert.throws(() => leaked.delete(rate), /has ended/)
+  const present = await client.records({ class: name, filter: 'asset.id = "price"' }).toArray()
+  assert.deepEqual(
+    present.map((it) => [it.id, it.data.value]),
+    [[sent[1].id, 20]],
+  )
+  assert.equal(await client.resolve(`${name}/price`), sent[1].id)
+  assert.equal((await client.countRecords({ class: name })).count, 2)
+  assert.equal((await client.revisions({ class: name }).toArray()).length, 5)
+  await assert.rejects(
+    wallet.transact((records) => records.get(old)),
+    { code: 'DELETED' },
+  )
+  await assert.rejects(wallet.updateRecord({ record: rate, revision: 2, data: undefined }), TypeError)
+  await assert.rejects(client.record((await wallet.create({})).id), { code: 'NO_RECORD' })
+})
+
+test('a revision seals what its class demands, whatever one validator calls unique', async () => {
+  const [reader, keys] = [newWallet(), ReaderKeys.generate()]
+  await reader.publishReaderKey(keys)
+  const sealed = [{ field: 'data.price', readers: [reader.publicKey] }]
+  const { key, wallet, create } = await register({ records: true, unique: ['vin'], sealed })
+  const record = await create({ vin: 'W1', price: 'first secret' })
+  const update = { record, revision: 1, data: { vin: 'W2', price: 'second secret' } }
+
+  const bodies = []
+  const lie = changing(/standing/, (it) => ({ ...it, class: { ...it.class, unique: ['price'] } }))
+  const lied = withLiar((request) => bodies.push(request.body) && lie(request))
+  await assert.rejects(new Wallet(lied, key).updateRecord(update), /price is unique, so it cannot be sealed/)
+  assert.doesNotMatch(bodies.join(), /secret/)
+
+  const { id } = await wallet.updateRecord({
+    ...update,
+    metadata: { why: 'third secret' },
+    seal: { why: [reader.publicKey] },
+  })
+  assert.doesNotMatch((await client.transaction(id)).text, /secret/)
+  const opened = await client.open(id, keys)
+  assert.deepEqual(
+    [opened['metadata.document.price'].value, opened['metadata.why'].value],
+    ['second secret', 'third secret'],
+  )
+})
+
+test('one validator changes neither a scale, nor a record, nor the outcome of a freeze', async () => {
+  const regulator = SigningKey.generate()
+  const euro = await (await register({ decimals: 2, authority: { keys: [regulator.publicKey], may } })).create({ n: 1 })
+  const scaled = withLiar(changing(/standing/, (it) => ({ ...it, rules: { decimals: 6 } })))
+  assert.equal((await scaled.decimals(euro)).places, 2)
+  const calming = withLiar(changing(/freezes/, (it) => ({ ...it, frozen: true })))
+  const { id } = await new Wallet(calming, regulator).freeze({ asset: euro, reason })
+
+  const { key, create } = await register({ records: true })
+  const counter = await create({ count: 0 })
+  const addOne = async (records) => records.set(counter, { count: (await records.get(counter)).data.count + 1 })
+  await new Wallet(withLiar(changing(/records/, (it) => ({ ...it, data: { count: 99 } }))), key).transact(addOne)
+  // It passes the transaction on, and reports a conflict.
+  for (const code of ['INPUT_PENDING', 'REVISION_CONFLICT']) {
+    const denying = withLiar(({ pathname }) => pathname.endsWith('/transactions') && problem(409, code))
+    await new Wallet(denying, key).transact(addOne)
+  }
+  await client.currentHeight()
+  assert.deepEqual([(await client.record(counter)).data, (await client.standing(euro)).frozen_by], [{ count: 3 }, id])
+})
+
+test('two keys of an authority sign apart, take an escrow, and withdraw a record', async () => {
+  const signers = [SigningKey.generate(), SigningKey.generate()]
+  const [keys, both] = [signers.map((it) => it.publicKey), new Wallet(client, ...signers)]
+  const authority = { keys: [...keys, newOwner()], threshold: 2, may }
+  const { wallet, name, create } = await register({ authority })
+  const [asset, from, to] = [await create({ n: 1 }, { amount: 10n }), wallet.publicKey, newOwner()]
+  const held = await wallet.transfer({ asset, escrow: { receiver: newOwner(), amount: 6n, until } })
+  const freeze = await client.prepareFreeze({ class: name, owner: from, reason }, keys)
+  await client.send((await (await freeze.sign(signers[0])).sign(signers[1])).signed())
+  assert.equal((await client.freezes({ class: name, owner: from })).frozen, true)
+  await assert.rejects(both.withdraw({ asset, from, reason, amount: undefined }), /would take all/)
+  await assert.rejects(both.withdraw({ asset, from, reason, amount: 5n }), /has only 4/)
+  await both.reassign({ asset, from, to, reason, spend: { transaction_id: held.id, output_index: 0 } })
+  assert.deepEqual([await client.balance(to, asset), await client.balance(from, asset)], [6n, 4n])
+
+  const cars = await register({ authority, records: true, unique: ['plate?'], compare: 'looks' })
+  const car = await cars.create({ plate: 'B 1' })
+  assert.equal(await client.resolve(`${cars.name}/plate=b 1`), car)
+  await both.withdraw({ asset: car, from: cars.wallet.publicKey, reason })
+  assert.equal((await client.record(car)).deleted, true)
+})
+
+test('the review of an offer shows that an asset is frozen', async () => {
+  const [regulator, buyer] = [newWallet(), newWallet()]
+  const { wallet, create } = await register({ authority: { keys: [regulator.publicKey], may } })
+  const [stone, { asset: euro }] = [await create({ n: 1 }), await buyer.create({ amount: 9n })]
+  const offer = await wallet.offer({ with: buyer.publicKey, gives: { [stone]: 1n }, gets: { [euro]: 9n }, until })
+  const { id } = await regulator.freeze({ asset: stone, reason })
+  const own = (await client.review(offer)).find((it) => it.owners === buyer.publicKey)
+  assert.deepEqual([own.standing[stone].frozen_by, own.standing[stone].authority.may], [id, may])
+  assert.equal(own.standing[euro].authority, null)
+  await assert.rejects(buyer.accept(offer, own), { code: 'FROZEN' })
+})
+
+test('merges get blank metadata from a schema with references', async () => {
+  const Note = { type: 'object', required: ['text'], properties: { text: { type: 'string' } } }
+  const metadata_schema = { $defs: { Note }, required: ['note'], properties: { note: { $ref: '#/$defs/Note' } } }
+  const [{ wallet, create }, metadata, to] = [await register({ metadata_schema }), { note: { text: 'a' } }, newOwner()]
+  const shares = Array(90).fill({ to: wallet.publicKey, amount: 1n })
+  const asset = await create({ n: 1 }, { metadata, shares: [...shares, { to: wallet.publicKey, amount: 90n }] })
+  await wallet.transfer({ asset, metadata, shares })
+  await wallet.transfer({ asset, metadata, to, amount: 180n })
+  assert.equal(await client.balance(to, asset), 180n)
+})
+
+test('a freeze and a withdrawal reach each shard', async () => {
+  const shards = new Shards(list, { retries: 100 })
+  const regulator = new ShardedWallet(shards, SigningKey.generate())
+  const { key, create } = await register({ decimals: 1, authority: { keys: [regulator.publicKey], may } })
+  const [asset, from] = [await create({ n: 1 }, { amount: 10n }), key.publicKey]
+  await new ShardedWallet(shards, key).move({ asset, toLedger: 'shard-1', to: from, amount: 4n })
+  await regulator.freeze({ asset, reason })
+  assert.deepEqual(
+    (await shards.freezes({ asset })).map((it) => it.value.frozen),
+    [true, true],
+  )
+  await assert.rejects(regulator.withdraw({ asset, from, reason, amount: 7n }), { code: 'SCATTERED' })
+  assert.deepEqual(
+    (await regulator.withdraw({ asset, from, reason })).map((it) => it.shard),
+    ['shard-0', 'shard-1'],
+  )
+  assert.equal((await shards.decimals(asset)).text((await shards.balance(from, asset)).total), '0.0')
+})
+
+test('a class takes the schemas that zod writes', async (t) => {
+  const Tree = z.object({
+    name: z.string(),
+    get children() {
+      return z.array(Tree)
+    },
+  })
+  const Shape = z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('circle'), radius: z.number() }),
+    z.object({ kind: z.literal('square'), side: z.number() }),
+  ])
+  const uuid = '123e4567-e89b-42d3-a456-426614174000'
+  // A type, a valid value, and an invalid one.
+  const types = {
+    email: [z.email(), 'office@example.org', 'office..x@example.org'],
+    uuid: [z.uuid(), uuid, uuid.slice(1)],
+    // zod writes only a format for it, which checks nothing.
+    url: [z.url(), 'https://example.org/a', 17],
+    date: [z.iso.date(), '2028-02-29', '2027-02-29'],
+    time: [z.iso.time(), '23:59:59', '24:00'],
+    datetime: [z.iso.datetime({ offset: true }), '2027-01-31T10:00:00+01:00', '2027-01-31 10:00'],
+    duration: [z.iso.duration(), 'P1DT2H', 'P'],
+    ipv4: [z.ipv4(), '192.0.2.1', '192.0.2.256'],
+    ipv6: [z.ipv6(), '2001:db8::1', '2001:db8:::1'],
+    base64: [z.base64(), 'YQ==', 'YQ='],
+    regex: [
+      z
+        .string()
+        .regex(/^[A-Z]{2}\d+$/)
+        .min(4)
+        .describe('A plate'),
+      'AB12',
+      'AB1',
+    ],
+    enum: [z.enum(['wind', 'solar']), 'wind', 'coal'],
+    optional: [z.string().optional(), undefined, null],
+    nullable: [z.string().nullable(), null, undefined],
+    nested: [z.object({ address: z.object({ city: z.string() }) }), { address: { city: 'Ulm' } }, { address: {} }],
+    recursive: [Tree, { name: 'a', children: [{ name: 'b', children: [] }] }, { name: 'a', children: [{ name: 'b' }] }],
+    array: [z.array(z.boolean()).max(2), [true], [true, true, true]],
+    tuple: [z.tuple([z.string(), z.number()]), ['a', 1], [1, 'a']],
+    record: [z.record(z.string(), z.number()), { a: 1 }, { a: '1' }],
+    union: [z.union([z.string(), z.number()]), 1, true],
+    discriminated: [Shape, { kind: 'square', side: 2 }, { kind: 'square', radius: 2 }],
+    int: [z.int().positive(), 3, 2.5],
+    multiple: [z.number().multipleOf(0.01), 19.99, 19.999],
+  }
+  const check = async ([type, valid, invalid]) => {
+    const model = z.object({ id: z.string(), value: type })
+    assert.deepEqual(
+      [valid, invalid].map((value) => model.safeParse({ id: 'a', value }).success),
+      [true, false],
+    )
+    const { create } = await register({ data_schema: z.toJSONSchema(model), unique: ['id'] })
+    await create({ id: 'a', value: valid })
+    await assert.rejects(create({ id: 'b', value: invalid }), { code: 'CLASS_SCHEMA', field: /^asset\.data/ })
+  }
+  for (const [name, row] of Object.entries(types)) await t.test(name, () => check(row))
+})
