@@ -21,7 +21,11 @@ KINDS = {
     "pruning": "--validators=1 --protocol=4",
     "shards": "--validators=1 --shards=3",
     "history": "--validators=1 --protocol=4",
+    "federation-4": "--validators=4 --protocol=4",
+    "shards-4": "--validators=1 --shards=3 --protocol=4",
 }
+# A scenario runs on these, unless it names its own. So the default protocol has them all.
+USUAL_KINDS = ("federation", "pruning", "shards", "history")
 BACKUP_PAUSE_S = 3
 KEPT_BLOCKS = 16
 
@@ -35,10 +39,17 @@ def get(port: int, path: str) -> Any:
         return json.load(error)
 
 
+def first_port(kind: str, start: int) -> int:
+    """Each chain has a hundred ports."""
+    before = list(KINDS)[: list(KINDS).index(kind)]
+    return start + sum(300 if it.startswith("shards") else 100 for it in before)
+
+
 class Ledger:
     def __init__(self, kind: str, cairn: str, folder: Path, port: int) -> None:
         self.kind, self.cairn, self.folder = kind, cairn, folder
-        self.ports = [port + 10 * at for at in range(4 if kind == "federation" else 1)]
+        self.has_shards = kind.startswith("shards")
+        self.ports = [port + 10 * at for at in range(4 if kind.startswith("federation") else 1)]
         self.s3_port = port + 9
         self.backup = "s3://backups/history" if kind == "history" else f"{folder}/backup"
         self.environment = s3_server.environment(self.s3_port)
@@ -49,7 +60,7 @@ class Ledger:
             "dev", f"--data={self.folder}", f"--base-port={self.ports[0]}", *KINDS[self.kind].split()
         ) as log:
             until("the ledger is ready", lambda: "ready" in log.read_text().splitlines())
-            if self.kind == "shards":
+            if self.has_shards:
                 listed = json.loads((self.folder / "shards.json").read_text())["shards"]
                 self.ports = [int(it["urls"][0].rsplit(":", 1)[1]) for it in listed]
             if self.kind not in ("pruning", "history"):
@@ -68,14 +79,14 @@ class Ledger:
 
     def read(self, path: str) -> list[Any]:
         """The answer of each chain, with all blocks that it has decided."""
-        ports = self.ports if self.kind == "shards" else self.ports[:1]
+        ports = self.ports if self.has_shards else self.ports[:1]
         return [
             get(it, f"{path}{'&' if '?' in path else '?'}min_height={get(it, 'status?current=true')['height']}")
             for it in ports
         ]
 
     def balance(self, owner: str, asset: str) -> int:
-        ids = [asset, *(voucher_id(get(it, "status")["chain_id"], asset) for it in self.ports if self.kind == "shards")]
+        ids = [asset, *(voucher_id(get(it, "status")["chain_id"], asset) for it in self.ports if self.has_shards)]
         rows = (
             row for page in self.read(f"outputs?public_key={owner}&spent=false&limit=1000") for row in page["items"]
         )

@@ -119,6 +119,9 @@ class Player:
             case "transaction":
                 found = self.transaction(step.pop("of"))
                 assert found | step == found, found
+            case "standing":
+                [found] = [it for it in self.ledger.read(f"assets/{step.pop('of')}/standing") if "rules" in it]
+                assert found | step == found, found
             case "sent":
                 bodies = {it for it in self.network.sent if step["text"].encode() in it}
                 assert len(bodies) == step["times"], f"{len(bodies)} transactions have it"

@@ -11,7 +11,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from ledgers import KINDS, Ledger
+from ledgers import KINDS, USUAL_KINDS, Ledger, first_port
 from model import Model
 from player import Player, Step
 from proxies import Network
@@ -48,7 +48,7 @@ class Runner:
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         urls = [f"http://127.0.0.1:{it}" for it in self.network.ports]
         self.connection = {"do": "connect", "urls": ",".join(urls)}
-        if ledger.kind == "shards":
+        if ledger.has_shards:
             listed = ledger.folder.with_name(f"{client}.json")
             listed.write_text(
                 json.dumps({"shards": [{"name": f"shard-{at}", "urls": [it]} for at, it in enumerate(urls)]})
@@ -64,7 +64,8 @@ class Runner:
         outcomes = Counter[str]()
         for name, scenario in chosen.items():
             is_excused = self.client in exceptions().get(name, "").lower()
-            if is_excused or self.ledger.kind not in scenario.get("on", KINDS) or scenario.get("alone", False) != alone:
+            is_elsewhere = self.ledger.kind not in scenario.get("on", USUAL_KINDS)
+            if is_excused or is_elsewhere or scenario.get("alone", False) != alone:
                 continue
             try:
                 Player(self.ledger, self.network, self.perform).play([self.connection, *scenario["steps"]])
@@ -76,7 +77,7 @@ class Runner:
 
 
 def run_on(kind: str, options: argparse.Namespace) -> Counter[str]:
-    port, chosen = options.port + 300 * list(KINDS).index(kind), scenarios(options)
+    port, chosen = first_port(kind, options.port), scenarios(options)
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(len(CLIENTS)) as pool:
         ledger = Ledger(kind, options.cairn, Path(folder, kind), port + 20)
         with ledger.running():

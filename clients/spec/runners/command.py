@@ -25,6 +25,14 @@ COMMANDS = {
     "declare": "class create {name}",
     "attest": "attest {subject} {about}",
     "revoke": "attest revoke {id}",
+    "freeze": "authority freeze",
+    "unfreeze": "authority unfreeze",
+    "reassign": "authority reassign",
+    "withdraw": "authority withdraw",
+    "hand_over": "custody hand-over",
+    "update_record": "record update {id}",
+    "delete_record": "record delete {id}",
+    "record": "record get {id}",
     "publish": "reader publish",
     "open": "open {id}",
     "erase": "erase {id} --yes",
@@ -73,6 +81,8 @@ def in_terms_of_flags(step: Step) -> Step:
         step["by"] = signer_file(Path(step["by"]), step.pop("kms"))
     if step["do"] == "balance" and "until" in step:
         step["at"] = step.pop("until")
+    if authority := step.get("authority"):
+        step |= {"authority": authority["keys"], "authority_may": authority["may"]}
     step["erasable_by"] = step.pop("erasure", {}).get("by", [])
     return step | {"seal": [f"{field}={reader}" for field, reader in step.get("seal", {}).items()]}
 
@@ -92,7 +102,9 @@ def perform(step: Step, connection: str) -> Step:
     line = [sys.argv[1], *(it.format(**step) for it in COMMANDS[do].split()), connection, "--output=json"]
     for name, values in step.items():
         for it in values if isinstance(values, list) else [values]:
-            if f"{{{name}}}" not in COMMANDS[do]:
+            if name == "records":
+                line.append("--records")
+            elif f"{{{name}}}" not in COMMANDS[do]:
                 line.append(
                     f"--{FLAGS.get(name, name).replace('_', '-')}={it if isinstance(it, str) else json.dumps(it)}"
                 )
@@ -122,6 +134,12 @@ def result(do: str, rows: list[Step]) -> Step:
             return {"value": rows[0]["fields"][0]["value"]}
         case "vote":
             return {"value": rows[0]["in_force"]}
+        case "freeze" | "unfreeze" | "reassign" | "withdraw":
+            return {"value": len(rows[0]["transactions"])}
+        case "hand_over":
+            return {"value": int("transaction_id" in rows[0])}
+        case "record":
+            return {"value": [rows[0]["revision"], "deleted" if rows[0]["deleted"] else rows[0]["data"]]}
         case "move" | "publish" | "erase":
             return {}
     return {"ids": [it["transaction_id"] for it in rows[0].get("members", rows)]}

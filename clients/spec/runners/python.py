@@ -38,6 +38,19 @@ def ids(result: Any) -> Step:
     return {"ids": [it.id for it in (sent if isinstance(sent, list) else [sent])]}
 
 
+def counted(result: Any) -> Step:
+    sent = value(result)
+    return {"value": len(sent) if isinstance(sent, list) else int(sent is not None)}
+
+
+def in_shares(ledger: Any, step: Step) -> Step:
+    """The step with shares in place of each amount that has a decimal point."""
+    for share in step.get("to", []):
+        if "." in str(share[1]):
+            share[1] = ledger.to_shares(step.get("class") or step["asset"], share[1])
+    return step
+
+
 def draft(step: Step) -> Step:
     return {
         "to": step.get("to", ()),
@@ -65,6 +78,37 @@ def transfer(ledger: Any, step: Step) -> cairn.Transfer:
 def swap(step: Step, paid: str) -> cairn.Swap:
     metadata = {step[paid][0]: step["metadata"]} if "metadata" in step else {}
     return cairn.Swap(give=dict([step["give"]]), get=dict([step["get"]]), metadata=metadata)
+
+
+def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
+    def exchange_data(records: cairn.RecordTransaction) -> None:
+        records.set(step["id"], records.get(step["with"])["data"] or {})
+        records.set(step["with"], records.get(step["id"])["data"] or {})
+
+    match step["do"]:
+        case "freeze" | "unfreeze" as name:
+            target = step.get("class") or step["asset"]
+            return counted(getattr(ledger, name)(target, key, reason=step["reason"], owner=step.get("owner")))
+        case "reassign" | "withdraw" as name:
+            names = {
+                "from": "from_",
+                "receiver": "to",
+                "key": "idempotency_key",
+                "reason": "reason",
+                "amount": "amount",
+            }
+            return counted(
+                getattr(ledger, name)(step["asset"], key, **{names[it]: step[it] for it in names if it in step})
+            )
+        case "hand_over":
+            return counted(ledger.hand_over(step["asset"], key, to=step["receiver"]))
+        case "update_record":
+            return ids(ledger.update_record(step["id"], step["revision"], step["data"], key))
+        case "delete_record":
+            return ids(ledger.delete_record(step["id"], step["revision"], key))
+        case "exchange_data":
+            return ids(having(ledger, step["id"]).transact(exchange_data, key)[1])
+    raise NotImplementedError(step["do"])
 
 
 def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
@@ -113,8 +157,8 @@ def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
             client.publish_reader_key(cairn.ReaderKeys.add_to(reader_file), key)
         case "erase":
             client.erase(cairn.Erase(transactions=[step["id"]]), key)
-        case other:
-            raise NotImplementedError(other)
+        case _:
+            return keep_register(ledger, step, key)
     return {}
 
 
@@ -126,6 +170,9 @@ def read(ledger: Any, step: Step) -> object:
                 step["owner"], step["asset"], **{it: step[it] for it in ("as_of", "until") if it in step}
             )
             return getattr(found, "total", found)
+        case "record":
+            found = value(ledger.record(step["id"]))
+            return [found["revision"], "deleted" if found["deleted"] else found["data"]]
         case "statements":
             return [it["id"] for it in client.statements(about=step["asset"])]
         case "assets":
@@ -159,7 +206,7 @@ def main() -> None:
                 ledger, result = cairn.Shards(step["shards"]) if "shards" in step else cairn.Client(step["urls"]), {}
             elif "by" in step:
                 key = cairn.SigningKey.read(step["by"])
-                result = write(ledger, step, Kms(key, step["kms"]) if "kms" in step else key)
+                result = write(ledger, in_shares(ledger, step), Kms(key, step["kms"]) if "kms" in step else key)
             else:
                 result = {"value": read(ledger, step)}
         except (cairn.CairnError, ValueError, TypeError, AttributeError) as error:

@@ -4,10 +4,10 @@ use std::{io, path::Path};
 
 use anyhow::{Context, Result, bail};
 use cairn_client::{
-    AttachedBy, ClassDefinition, Client, Condition, Create, Error, Group, Height, Move, PublicKey,
-    Query, ReaderKeys, Seals, Searched, Sent, ShardList, Shards, SigningKey, Split, Subject, Swap,
-    TransactionId, Transfer, Trust, Wait, api::erasures::PlanRequest, attachment, digest::Digest,
-    keys,
+    AttachedBy, AuthorityAct, ClassDefinition, Client, Condition, Create, Error, FreezeTarget,
+    Group, Height, Move, PublicKey, Query, ReaderKeys, RegisterRules, Seals, Searched, Sent,
+    ShardList, Shards, SigningKey, Split, Subject, Swap, TransactionId, Transfer, Trust, Update,
+    Wait, api::erasures::PlanRequest, attachment, digest::Digest, keys,
 };
 use serde_json::{Value, json};
 
@@ -55,10 +55,86 @@ impl Ledger {
             None => key,
         };
         match text(&step["do"]) {
-            "create" | "transfer" | "move" | "split" => self.change_shares(step, &key),
+            "create" | "transfer" | "move" | "split" => {
+                self.change_shares(&self.in_shares(step)?, &key)
+            }
+            "freeze" | "unfreeze" | "reassign" | "withdraw" | "hand_over" => {
+                Ok(json!({ "value": self.act(step, &key)? }))
+            }
+            "update_record" | "delete_record" | "exchange_data" => self.change_records(step, &key),
             "offer" | "accept" => self.swap(step, &key),
             _ => self.write(step, &key),
         }
+    }
+
+    /// The step with shares in place of each amount that has a decimal point.
+    fn in_shares(&self, step: &Value) -> Result<Value> {
+        let mut converted = step.clone();
+        for (at, share) in
+            list(&step["to"]).enumerate().filter(|(_, it)| text(&it[1]).contains('.'))
+        {
+            let decimals = match step["class"].as_str() {
+                Some(name) => self.client.register_rules(name, 1)?.decimals,
+                None => self.having(&step["asset"])?.decimals(&id(&step["asset"])?)?,
+            };
+            converted["to"][at][1] = decimals.shares(text(&share[1]))?.into();
+        }
+        Ok(converted)
+    }
+
+    /// The number of transactions that an act of an authority, or a handover, has taken.
+    fn act(&self, step: &Value, key: &SigningKey) -> Result<usize> {
+        let (name, reason, keys) = (text(&step["do"]), text(&step["reason"]), &[key]);
+        if name.ends_with("freeze") {
+            let target = match step["class"].as_str() {
+                Some(class) => FreezeTarget::Key(class.to_owned(), public(&step["owner"])?),
+                None => FreezeTarget::Asset(id(&step["asset"])?),
+            };
+            return Ok(match (&self.shards, name == "freeze") {
+                (Some(all), frozen) => all.set_frozen(&target, frozen, reason, keys)?.len(),
+                (None, true) => self.client.freeze(&target, reason, keys)?.iter().len(),
+                (None, false) => self.client.unfreeze(&target, reason, keys)?.iter().len(),
+            });
+        }
+        let (asset, receiver) = (id(&step["asset"])?, public(&step["receiver"]));
+        let act = match name {
+            "hand_over" => {
+                let home = self.having(&step["asset"])?;
+                return Ok(home.hand_over(&asset, receiver?, "null", keys)?.iter().len());
+            }
+            "reassign" => AuthorityAct::reassign(
+                asset,
+                public(&step["from"])?,
+                Condition::Ed25519(receiver?),
+                reason,
+            ),
+            _ => AuthorityAct::withdraw(asset, public(&step["from"])?, reason),
+        };
+        let act = step["amount"].as_u64().into_iter().fold(act, AuthorityAct::amount);
+        let act = step["key"].as_str().into_iter().fold(act, AuthorityAct::idempotency_key);
+        Ok(match &self.shards {
+            Some(all) => all.act(&act, keys)?.len(),
+            None => self.client.act(&act, keys)?.len(),
+        })
+    }
+
+    fn change_records(&self, step: &Value, key: &SigningKey) -> Result<Value> {
+        let (client, record) = (self.having(&step["id"])?, id(&step["id"])?);
+        let revision = number(&step["revision"]).try_into()?;
+        let update = match text(&step["do"]) {
+            "update_record" => Update::new(record, revision, &step["data"]),
+            "delete_record" => Update::deletion(record, revision),
+            _ => {
+                let other = id(&step["with"])?;
+                let ((), sent) = client.transact(&[key], |records| {
+                    let (first, second) = (records.get(&record)?.data, records.get(&other)?.data);
+                    records.set(&record, json!(second))?;
+                    records.set(&other, json!(first))
+                })?;
+                return Ok(ids(&sent));
+            }
+        };
+        Ok(ids(&[client.update_record(&update, &[key])?]))
     }
 
     fn change_shares(&self, step: &Value, key: &SigningKey) -> Result<Value> {
@@ -156,7 +232,16 @@ impl Ledger {
         let (client, subject) = (self.having(&step["id"])?, || id(&step["id"]));
         let reader_file = Path::new(text(&step["by"])).with_extension("reader");
         Ok(match text(&step["do"]) {
-            "declare" => ids(&[client.declare_class(&definition(step, key)?, &[key])?]),
+            "declare" => {
+                let (class, rules) = (
+                    definition(step, key)?,
+                    serde_json::from_value::<RegisterRules>(step.clone())?,
+                );
+                ids(&[match rules.is_empty() {
+                    true => client.declare_class(&class, &[key])?,
+                    false => client.declare_register(&class, &rules, &[key])?,
+                }])
+            }
             "attest" => {
                 let about = id(&step["about"])
                     .map(Subject::Asset)
@@ -212,6 +297,13 @@ impl Ledger {
                     .balances(&public(&step["owner"])?, query.asset(&id(&step["asset"])?))
                     .items();
                 rows.next().context("no balance")??.amounts.own.to_string().parse()?
+            }
+            ("record", _) => {
+                let found = self.having(&step["id"])?.record(&id(&step["id"])?)?;
+                json!([
+                    found.revision,
+                    if found.deleted { json!("deleted") } else { json!(found.data) }
+                ])
             }
             ("statements", _) => {
                 let rows = client

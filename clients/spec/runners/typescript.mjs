@@ -1,7 +1,18 @@
 // Performs the operations of the clients' specification with the TypeScript library: one JSON line in, one out.
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { attachment, Client, canonical, Digest, parseExact, ShardedWallet, Shards, Trust, Wallet } from 'cairn-client'
+import {
+  attachment,
+  Client,
+  canonical,
+  Decimals,
+  Digest,
+  parseExact,
+  ShardedWallet,
+  Shards,
+  Trust,
+  Wallet,
+} from 'cairn-client'
 import { addReaderKey, readKeyFile, readReaderFile } from 'cairn-client/node'
 
 let ledger
@@ -11,6 +22,7 @@ const having = (id) => (ledger instanceof Shards ? (id ? ledger.having(id) : led
 const value = (result) => (ledger instanceof Shards && 'value' in result ? result.value : result)
 const ids = async (result) => ({ ids: [value(await result)].flat().map((it) => it.id) })
 const nothing = (result) => result.then(() => ({}))
+const counted = async (result) => ({ value: [value((await result) ?? []) ?? []].flat().length })
 const listed = async (rows) => (await rows.toArray()).map((it) => it.id)
 const fileOf = (path) => attachment('file', readFileSync(path))
 const readerFile = ({ by }) => by.replace(/key$/, 'reader')
@@ -30,6 +42,25 @@ async function transfer({ asset: name, retire, escrow_until: until, merge_metada
   if (until) return { ...rest, escrow: { receiver: to, amount: BigInt(amount), until } }
   return amount === 'everything' ? { ...rest, to, amount } : { ...rest, ...draft(step) }
 }
+
+/** The step with shares in place of each amount that has a decimal point. */
+async function inShares(step) {
+  for (const share of (step.to ?? []).filter(([, amount]) => String(amount).includes('.'))) {
+    const decimals = step.class
+      ? new Decimals((await having().class(step.class)).definition.decimals)
+      : await ledger.decimals(step.asset)
+    share[1] = decimals.shares(share[1])
+  }
+  return step
+}
+
+const taking = ({ asset, from, reason, amount, key }) => ({
+  asset,
+  from,
+  reason,
+  idempotencyKey: key,
+  ...(amount && { amount: BigInt(amount) }),
+})
 
 function side({ give, get, metadata }, [paid]) {
   return {
@@ -71,6 +102,20 @@ const writes = (wallet, local) => ({
         { ...create(step), once: true },
       ),
     ),
+  freeze: ({ by: _by, ...freeze }) => counted(wallet.freeze(freeze)),
+  unfreeze: ({ by: _by, ...freeze }) => counted(wallet.unfreeze(freeze)),
+  reassign: (step) => counted(wallet.reassign({ ...taking(step), to: step.receiver })),
+  withdraw: (step) => counted(wallet.withdraw(taking(step))),
+  hand_over: ({ asset, receiver }) => counted(wallet.handOver({ asset, to: receiver })),
+  update_record: ({ id, revision, data }) => ids(wallet.updateRecord({ record: id, revision, data })),
+  delete_record: ({ id, revision }) => ids(wallet.deleteRecord({ record: id, revision })),
+  async exchange_data({ id, with: other }) {
+    const { sent } = await local.transact(async (records) => {
+      records.set(id, (await records.get(other)).data)
+      records.set(other, (await records.get(id)).data)
+    })
+    return ids(sent)
+  },
   revoke: ({ id }) => ids(local.revoke(id)),
   claim: ({ id }) => ids(local.claim(id)),
   refund: ({ id }) => ids(local.refund(id)),
@@ -84,6 +129,10 @@ const writes = (wallet, local) => ({
 
 const reads = (client) => ({
   balance: ({ owner, asset, ...query }) => ledger.balance(owner, asset, query).then((it) => it.total ?? it),
+  async record({ id }) {
+    const { revision, deleted, data } = value(await ledger.record(id))
+    return [revision, deleted ? 'deleted' : data]
+  },
   statements: ({ asset }) => listed(client.attestations({ about: asset })),
   assets: ({ signer }) => listed(client.assets({ issuer: signer })),
   search: async ({ words }) => (await client.search(words)).items.map((it) => it.id),
@@ -113,7 +162,7 @@ async function perform({ do: name, kms, ...step }) {
   }
   const signer = kms === undefined ? key : external
   const local = new Wallet(await having(step.id), signer)
-  return writes(ledger instanceof Shards ? new ShardedWallet(ledger, signer) : local, local)[name](step)
+  return writes(ledger instanceof Shards ? new ShardedWallet(ledger, signer) : local, local)[name](await inShares(step))
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
