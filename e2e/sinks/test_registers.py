@@ -27,7 +27,7 @@ from sql_support import assert_accounts_equal_the_api, check, contents, load
 
 ISSUER, AUTHORITY, ALICE, BOB, DEPOT = (SigningKey.generate() for _ in range(5))
 POWERS = {"keys": [AUTHORITY.public], "may": ["freeze", "reassign", "withdraw"]}
-ERASABLE = {"erasure": {"by": ["issuer"]}}
+ERASABLE = {"erasure": {"by": ["issuer", "owner"]}}
 
 
 def one(sent: Any) -> str:
@@ -212,6 +212,13 @@ def test_sealed_revisions_open_and_an_erasure_leaves_acts_and_expiry(
     eventually(lambda: "erased" in story.get(f"records/{story.car}"))
     load(story.url, later := postgres.database(), *reader)
     assert contents(later) == contents(database)
+
+
+def test_a_plan_lets_no_owner_erase_what_is_frozen(story: Story) -> None:
+    request = {"transactions": [story.acts[2], story.car], "signers": [BOB.public], "ground": "owner"}
+    plan = HTTP.post(f"{story.url}/api/v2/erasure-plans", json=request).json()["items"]
+    reasons = {it["asset_id"]: it.get("reason") for it in plan}
+    assert reasons[story.car] is None and "has frozen" in reasons[story.art]
 
 
 def test_a_class_without_the_power_ends_its_freezes(story: Story) -> None:

@@ -11,11 +11,13 @@ use cairn_api_types::erasures::{
 use cairn_base::clock::unix_ms;
 use cairn_ledger::{
     block::{Header, Place},
+    class::Power,
     erasure::{Erasure, Ground, Request, Target, mark_of, refused_names},
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     registry::Registry,
     rules::{OutputState, Reads, View},
+    terms::Subject,
     transaction::parse_stored,
 };
 use cairn_query::{LIST_MAX, unreadable};
@@ -238,6 +240,11 @@ impl Planner<'_> {
                 });
                 continue;
             }
+            if ground == Ground::Owner && self.is_frozen(&class.name, target.asset)? {
+                reasons
+                    .push("the authority of its class has frozen the asset or a signer".to_owned());
+                continue;
+            }
             self.add(ground, target, period.zip(before_ms));
             return Ok(Ok(ground));
         }
@@ -247,6 +254,21 @@ impl Planner<'_> {
                 .then(|| format!("the class `{}` has no rule for erasure", class.name)),
         );
         Ok(Err(reasons.join("; ")))
+    }
+
+    /// Whether a freeze stops the signers from erasing as the owners of an asset.
+    fn is_frozen(&self, class: &str, asset: TransactionId) -> Result<bool, StoreError> {
+        let query = &self.eraser.query;
+        if !query.rules_of_asset(asset)?.grants(Power::Freeze) {
+            return Ok(false);
+        }
+        for subject in self.signers.iter().copied().map(Subject::Key).chain([Subject::Asset(asset)])
+        {
+            if query.freezes(class, subject, self.as_of)?.frozen {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn add(&mut self, ground: Ground, target: Target, retention: Option<(u64, u64)>) {
@@ -312,7 +334,10 @@ fn described(id: TransactionId, bytes: Arc<[u8]>, outcome: &Outcome) -> PlanItem
     let fields = Contents::of(&bytes).fields().into_iter().take(FIELDS_MAX).collect();
     let (parsed, refused) = (parse_stored(bytes).ok(), *outcome != Outcome::Committed);
     let committed = parsed.as_ref().filter(|_| !refused);
-    let class = committed.and_then(|it| it.terms()?.class.as_ref());
+    // The unique values of a revision stay as hashes, like those of a CREATE. A deletion has none.
+    let class = committed.filter(|it| it.retired().is_none()).and_then(|it| {
+        it.terms()?.class.as_ref().or_else(|| Some(&it.register_terms()?.revision.as_ref()?.class))
+    });
     PlanItem {
         asset_id: committed.map(|it| it.asset()),
         reason: None,
