@@ -30,6 +30,20 @@ function readInteger (typed) {
   return readNumber(typed)
 }
 
+/** The shares that a typed amount means, for a class with so many decimal places. */
+export function readAmount (typed, decimals = 0) {
+  const [, whole, fraction = ''] = typed.trim().match(/^(\d+)(?:\.(?=\d)(\d*?)0*)?$/) ?? []
+  if (whole === undefined) throw new Error(`Write an amount such as ${decimals ? '1250.5' : '1250'}, without commas and spaces.`)
+  if (fraction.length > decimals) throw new Error(`The smallest amount of this asset is ${amountText(1n, decimals)}, and an amount is never rounded.`)
+  return BigInt(whole + fraction.padEnd(decimals, '0'))
+}
+
+/** A number of shares with all decimal places. */
+export function amountText (shares, decimals = 0) {
+  const digits = String(shares).padStart(decimals + 1, '0')
+  return decimals ? `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}` : digits
+}
+
 const READERS = { string: String, number: readNumber, integer: readInteger }
 
 /** The object that the inputs for a schema describe. Empty ones are left out. */

@@ -1,5 +1,6 @@
 // Chooses the outputs for a payment, and sends transactions so that each payment is made once.
 
+import { amountText } from './fields.js'
 import { output, signed, unsigned } from './signing.js'
 
 /** An input has 340 bytes, and a transaction at most 64 KiB. */
@@ -23,11 +24,12 @@ export async function request (path, options) {
   return { status, json, isTransient, height: answer?.headers.get('cairn-height') }
 }
 
-async function read (path) {
+/** Reads JSON, and repeats the request while that may help. `what` begins the message of a failure. */
+export async function read (path, what) {
   for (let attempt = 1; ; attempt++) {
     const { status, json, isTransient } = await request(path)
     if (status === 200 && json) return json
-    if (!isTransient || attempt === READ_ATTEMPTS) throw new Error(`The outputs of your key cannot be read: ${json?.detail ?? 'reload the page'}.`)
+    if (!isTransient || attempt === READ_ATTEMPTS) throw new Error(`${what} cannot be read: ${json?.detail ?? 'reload the page'}.`)
     await backoff(attempt)
   }
 }
@@ -37,7 +39,7 @@ export async function ownOutputs (key, parameters) {
   const query = new URLSearchParams({ public_key: key.public, spent: false, limit: 1000, ...parameters })
   const outputs = []
   for (;;) {
-    const page = await read(`explorer/outputs?${query}`)
+    const page = await read(`explorer/outputs?${query}`, 'The outputs of your key')
     outputs.push(...page.items.filter(({ condition }) => condition.details?.public_key === key.public))
     if (!page.next_cursor) return outputs
     query.set('cursor', page.next_cursor)
@@ -45,8 +47,8 @@ export async function ownOutputs (key, parameters) {
 }
 
 /** The oldest outputs that cover an amount, or the largest if those do not fit into a transaction. */
-function choose (outputs, amount) {
-  if (sum(outputs) < amount) throw new Error(`Your key has ${sum(outputs)} shares of its own.`)
+function choose (outputs, amount, decimals) {
+  if (sum(outputs) < amount) throw new Error(`Your key has ${amountText(sum(outputs), decimals)}${decimals ? '' : ' shares'} of its own.`)
   const largest = outputs.toSorted((a, b) => Number(BigInt(b.amount) - BigInt(a.amount)))
   for (const candidates of [outputs, largest]) {
     let covered = 0n
@@ -57,7 +59,7 @@ function choose (outputs, amount) {
     if (last >= 0) return candidates.slice(0, last + 1)
   }
   const most = sum(largest.slice(0, INPUTS_MAX))
-  throw new Error(`Your shares are in so many outputs that one transaction can move only ${most}. Transfer those to your own key first: that merges them.`)
+  throw new Error(`Your shares are in so many outputs that one transaction can move only ${amountText(most, decimals)}. Transfer those to your own key first: that merges them.`)
 }
 
 /**
@@ -84,11 +86,11 @@ export async function commit (key, content, progress) {
 }
 
 /** Pays once. It chooses other outputs only after a block has spent the chosen ones for another transaction. */
-export async function pay (key, { asset, to, amount, metadata, protect }, progress) {
-  if (amount < 1n) throw new Error('A transfer has at least 1 share.')
+export async function pay (key, { asset, to, amount, decimals, metadata, protect }, progress) {
+  if (amount < 1n) throw new Error(`A transfer has at least ${decimals ? amountText(1n, decimals) : '1 share'}.`)
   const paid = await output(to, amount)
   for (let height = 0; ;) {
-    const chosen = choose(await ownOutputs(key, { asset_id: asset, min_height: height }), amount)
+    const chosen = choose(await ownOutputs(key, { asset_id: asset, min_height: height }), amount, decimals)
     const change = sum(chosen) - amount
     const outputs = change > 0n ? [paid, await output(key.public, change)] : [paid]
     const spends = chosen.map(({ transaction_id, output_index }) => ({ transaction_id, output_index }))

@@ -1,16 +1,19 @@
 // The page on which people make a key, create assets and transfer them.
 
-import { readFields, readObject } from './fields.js'
-import { commit, ownOutputs, pay, request, sum, url } from './payments.js'
+import { amountText, readAmount, readFields, readObject } from './fields.js'
+import { commit, ownOutputs, pay, read, request, sum, url } from './payments.js'
 import { grant, offerReaderFile, protection, publish } from './seal.js'
 import { base58, fromBase64url, output } from './signing.js'
 
 const STORED = 'cairn-key'
 /** Older assets are listed by their ids alone. */
 const NAMED_MAX = 50
+/** The rules of a class that the term `register` repeats. */
+const REPEATED = ['records', 'compare', 'expires_field', 'conserved_field']
 const at = (id) => document.getElementById(id)
 const link = (path, textContent) => Object.assign(document.createElement('a'), { href: url(path), textContent })
 const hasTerms = 'hasTerms' in at('trial').dataset
+const hasRegisters = 'hasRegisters' in at('trial').dataset
 const terms = hasTerms ? { $cairn: { chain: at('trial').dataset.chain } } : {}
 const protectionOf = (inputs) => hasTerms ? protection(inputs) : (transaction) => transaction
 
@@ -33,22 +36,39 @@ async function loadKey () {
 const creationOf = async (asset) => (await request(`api/v2/transactions/${asset}`)).json?.transaction
 const classOf = (creation) => creation?.metadata?.$cairn?.class?.name
 
+const decimalsOf = async (asset) => hasRegisters ? (await read(`api/v2/assets/${asset}/standing`, 'The rules of the asset')).rules.decimals : 0
+
 async function nameOf (asset) {
   const creation = await creationOf(asset)
-  const data = creation?.asset.data
+  const data = creation?.metadata?.$cairn?.register?.records ? (await request(`api/v2/records/${asset}`)).json?.data : creation?.asset.data
   if (!data) return 'Asset'
   const name = data.name ?? data[creation.metadata?.$cairn?.class?.unique?.[0]] ?? data
   return `${classOf(creation) ?? 'no class'}: ${(typeof name === 'string' ? name : JSON.stringify(name, (_, it) => it?.ciphertext ? 'sealed' : it)).slice(0, 40)}`
 }
 
+/** The numbers with which a new record takes its unique values. Only those are sent: other fields may be sealed. */
+async function claimsOf ({ name, unique }, whole) {
+  const data = Object.create(null)
+  for (const names of unique.flatMap((it) => it.replace(/\?$/, '').split('+')).map((it) => it.split('.'))) {
+    const parent = names.slice(0, -1).reduce((it, name) => (it[name] ??= Object.create(null)), data)
+    parent[names.at(-1)] = names.reduce((it, name) => it?.[name], whole)
+  }
+  const { json } = await request('api/v2/claims', { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ class: name, data }) })
+  // Without an answer it takes the first claims, and the validators refuse a value that was ever used.
+  return json?.claims ? { claims: json.claims } : {}
+}
+
 /** The metadata of a new asset, for the definition of its class if it has one. */
-async function creationMetadata (definition, key) {
+async function creationMetadata (definition, key, data) {
   if (!definition) return { created_in_browser: new Date().toISOString(), ...terms }
   // A later version may have made this key an issuer.
-  const { name, version, unique, issuers } = (await request(`api/v2/classes/${definition.name}`)).json?.definition ?? definition
+  const current = (await request(`api/v2/classes/${definition.name}`)).json?.definition ?? definition
+  const { name, version, unique, issuers, records } = current
   at('not-issuer').hidden = issuers.includes(key.public)
   const reference = { name, version, ...unique?.length ? { unique } : {} }
-  return { ...readFields(at('class-metadata')), $cairn: { ...terms.$cairn, class: reference } }
+  const repeated = REPEATED.filter((it) => current[it]).map((it) => [it, current[it]])
+  const register = { ...repeated.length ? { register: Object.fromEntries(repeated) } : {}, ...records && unique?.length ? await claimsOf(current, data) : {} }
+  return { ...readFields(at('class-metadata')), $cairn: { ...terms.$cairn, class: reference, ...register } }
 }
 
 /** Fills the list of the assets that the key may transfer, newest first, and selects `chosen` if it is among them. */
@@ -61,7 +81,9 @@ async function listAssets (key, height, chosen) {
   }
   const options = await Promise.all(Array.from(assets, async ([id, amount], index) => {
     const name = index < NAMED_MAX ? (vouchers.has(id) ? 'Voucher' : await nameOf(id)) : 'Asset'
-    return new Option(`${name} (${id.slice(0, 8)}…), ${amount} of them`, id, false, id === chosen)
+    // An amount means nothing without its decimals.
+    const held = index < NAMED_MAX || !hasRegisters ? await decimalsOf(id).then((it) => `, ${amountText(amount, it)} of them`, () => '') : ''
+    return new Option(`${name} (${id.slice(0, 8)}…)${held}`, id, false, id === chosen)
   }))
   at('transfer').elements.output.replaceChildren(...options)
 }
@@ -125,18 +147,22 @@ async function start () {
   const shown = definition?.name ?? ''
   choice?.addEventListener('change', () => { at('create').hidden = choice.value !== shown })
   handle(at('create'), key, async ({ data, amount, sealed, readers }, progress) => {
+    const content = data ? readObject(data.value) : readFields(at('class-data'))
     const report = await commit(key, {
       operation: 'CREATE',
-      asset: { data: data ? readObject(data.value) : readFields(at('class-data')) },
+      asset: { data: content },
       spends: [null],
-      outputs: [await output(key.public, BigInt(amount.value))],
-      metadata: await creationMetadata(definition, key),
+      outputs: [await output(key.public, readAmount(amount.value, definition?.decimals))],
+      metadata: await creationMetadata(definition, key, content),
       protect: protectionOf({ sealed, readers })
     }, progress)
     return [report, report.id]
   })
   handle(at('transfer'), key, async ({ output: chosen, to, amount, metadata, sealed, readers }, progress) => {
-    const payment = { asset: chosen.value, to: to.value.trim(), amount: BigInt(amount.value), protect: protectionOf({ sealed, readers }) }
+    const payment = { asset: chosen.value, to: to.value.trim(), protect: protectionOf({ sealed, readers }) }
+    const typed = amount.value
+    payment.decimals = await decimalsOf(payment.asset)
+    payment.amount = readAmount(typed, payment.decimals)
     payment.metadata = readObject(metadata.value.trim() || '{}')
     if (hasTerms) payment.metadata.$cairn = { ...payment.metadata.$cairn, ...terms.$cairn }
     return [await pay(key, payment, progress), payment.asset]

@@ -8,11 +8,13 @@ use cairn_api::{
     pages::{ApiError, QueryParameters},
     reads::{asset_ids::missing, assets, owners::Owners},
 };
-use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply};
+use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply, registers::Standing};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
+    class::{Power, RegisterRules},
     ids::{Height, TransactionId},
+    register::Series,
     terms::Subject,
 };
 use cairn_query::Stretch;
@@ -20,9 +22,9 @@ use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, attestations, classes, holdings, layout, links, moves, provenance,
+    Page, acts, attestations, classes, holdings, layout, links, moves, passport, provenance,
     reader::{self, Reader},
-    respond, sealed, skipped, transaction,
+    records, respond, sealed, skipped, transaction,
 };
 
 /// Transactions of a page.
@@ -41,7 +43,8 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let (after, from) = (after.transpose()?, skipped(&parameters)?);
     let first_holder = parameters.height("holders")?.map_or(0, |it| it.0);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let height = assets::as_of(api, parameters.height("as_of")?).await?;
+    let wanted = parameters.height("as_of")?;
+    let height = assets::as_of(api, wanted).await?;
     let indexed = api.read_accounts(height, move |accounts| {
         Ok((accounts.supply(&id)?, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
     });
@@ -50,47 +53,68 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let (supply, holders) = if has_accounts { reader::available(indexed)? } else { None }.unzip();
     reader::page(api, height, move |reader| {
         let made = assets::made(reader.query(), &id, height)?.ok_or_else(|| missing(reader.query(), id, height))?;
-        let asset = reader.created(&id)?;
+        let asset = reader.present(&id)?;
         if asset.kind != AssetKind::Asset {
             return transaction::committed(reader, made);
         }
+        if wanted.is_some_and(|it| it < reader.query().height()) {
+            reader.now_ms = reader.query().time_of(height)?;
+        }
+        let standing = reader.standing(&id)?;
         let prominent = attestations::prominent(reader, Subject::Asset(id))?;
         let title = reader::title(&asset);
         let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| if it.home.is_some() { it.moved_in } else { it.issued });
+        let end = passport::end(reader, &id, total)?;
         let content = html! {
             h1 { bdi { (title) } }
+            @if let Some(end) = &end { (end) } @else { (passport::alerts(reader, &asset, &standing)?) }
             (layout::copied(&id.to_string()))
-            @match supply.flatten().filter(|it| it.circulating == 0) {
+            @match supply.flatten().filter(|it| it.circulating == 0 && end.is_none()) {
                 Some(it) if it.home.is_none() && it.retired == it.issued => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
                 Some(_) => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
                 None => {}
             }
             (attestations::summary(reader, &prominent))
-            (origin(reader, &asset)?)
+            (origin(reader, &asset, &standing)?)
             // Later pages continue the provenance.
             @if after.is_none() {
                 div.columns {
                     section {
-                        h2 { "Data" }
-                        @if let Some(home) = asset.home {
-                            p { "A voucher stands for shares that are locked on their home ledger. Data and issuers stay there." }
-                            p { (links::remote(reader, home.chain_id, &format!("/assets/{}", home.asset_id), "The asset on its home ledger")?) }
-                        } @else { (reader.data(&id, &asset.data, asset.erased.as_ref())) (sealed::grants(reader, &id)?) (attestations::files(&asset.files)) }
+                        (data(reader, &asset, &standing)?)
                     }
                     section {
                         h2 { "Owners" }
                         @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
-                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply)) }
-                        (holdings::largest(reader, &asset, from)?.unwrap_or_else(|| holdings::oldest(reader, id, holders)))
+                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply, &standing.rules)) }
+                        @if let Some(owners) = holdings::largest(reader, &asset, from)? { (owners) } @else { (holdings::oldest(reader, id, holders)?) }
                     }
                 }
-                (attestations::section(reader, Subject::Asset(id), &prominent)?)
+                @let freezes = standing.class.as_ref().map(|it| Series::Freezes(&it.name, Subject::Asset(id)));
+                @let acts = acts::newest(reader, freezes.into_iter().chain(standing.rules.custody.then_some(Series::Handovers(id))))?;
+                (acts::section(reader, &acts)?)
+                (attestations::section(reader, Subject::Asset(id), &prominent, &acts)?)
             }
             (history(reader, &id, after, total)?)
         };
         Ok(Page::new(title, height, content))
     })
     .await
+}
+
+fn data(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
+    let Asset { id, data, erased, files, .. } = asset;
+    Ok(html! {
+        h2 { @if standing.deleted { "Its last data" } @else { "Data" } }
+        @if let Some(home) = asset.home {
+            p { "A voucher stands for shares that are locked on their home ledger. Data and issuers stay there." }
+            p { (links::remote(reader, home.chain_id, &format!("/assets/{}", home.asset_id), "The asset on its home ledger")?) }
+        } @else if standing.revision > 1 {
+            @let revision = records::revision(reader, *id, standing.revision - u32::from(standing.deleted))?;
+            @if revision.revision > 1 { p.muted { "This is revision " (revision.revision) ", written by " (reader.keys(&revision.signers)) "." } }
+            (records::shown(reader, &revision)) (sealed::grants(reader, &revision.revision_id)?)
+        } @else { (reader.data(id, data, erased.as_ref())) (sealed::grants(reader, id)?) }
+        (attestations::files(files))
+    })
 }
 
 /// Parses `HEIGHT.INDEX`.
@@ -114,7 +138,7 @@ pub(super) fn warning(asset: &Asset) -> Markup {
     }
 }
 
-fn origin(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
+fn origin(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
     let labels = vec![Label::Parent(asset.id)];
     let children =
         Selection { labels, most: CHILDREN, ..Selection::all(Rows::Assets, reader.height) };
@@ -125,6 +149,7 @@ fn origin(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
             @else if asset.home.is_none() { dt { "Issuer" } dd { (reader.keys(&asset.issuers)) } }
             @if let Some(home) = asset.home { dt { "Voucher of" } dd { (links::ledger(reader, home.chain_id)?) ", asset " code { (home.asset_id) } } }
             dt { @if asset.home.is_some() { "First arrival" } @else { "Created on" } } dd { (layout::time(asset.created.time_ms)) }
+            (passport::facts(reader, &asset.id, standing)?)
             @if !asset.parents.is_empty() {
                 dt { "Made from" } dd { @for parent in &asset.parents { div { (reader.asset(parent)?) } } }
             }
@@ -173,7 +198,7 @@ fn class_and_issuer(
     })
 }
 
-fn amounts(supply: &Supply) -> Markup {
+fn amounts(supply: &Supply, rules: &RegisterRules) -> Markup {
     let Supply { home, issued, retired, moved_out, moved_in, circulating, holders, .. } = *supply;
     let mut figures = match home {
         Some(_) => vec![("Arrived", moved_in), ("Sent home", moved_out)],
@@ -183,15 +208,15 @@ fn amounts(supply: &Supply) -> Markup {
         None => vec![("Issued", issued)],
     };
     figures.extend([
-        ("Retired", retired),
+        (if rules.grants(Power::Withdraw) { "Retired or withdrawn" } else { "Retired" }, retired),
         ("Circulating", circulating),
-        ("Holders", holders.into()),
     ]);
     html! {
         dl.summary.supply {
             @for (name, amount) in figures {
-                div { dt { (name) } dd { (layout::breakable(&amount.to_string())) } }
+                div { dt { (name) } dd { (layout::breakable(rules.decimals, amount)) } }
             }
+            div { dt { "Holders" } dd { (layout::grouped(&holders.to_string())) } }
         }
     }
 }

@@ -13,12 +13,14 @@ use cairn_api::{
 };
 use cairn_api_types::{AttachedFile, Attestation};
 use cairn_base::text::bare;
-use cairn_ledger::terms::Subject;
-use cairn_search::{Filter, Label, PageToken, Selection};
+use cairn_ledger::{ids::TransactionId, terms::Subject};
+use cairn_search::{Filter, Label, PageToken, Row, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, filters, layout,
+    Page,
+    acts::Act,
+    data, filters, layout,
     reader::{self, Reader},
     respond,
 };
@@ -41,7 +43,7 @@ async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiErro
     let subject =
         about.parse().map(Subject::Asset).or_else(|_| key_in_path(about).map(Subject::Key))?;
     reader::page(api, api.query.height(), move |reader| {
-        let list = listed(reader, subject, &Prominent::default(), class, after)?;
+        let list = listed(reader, subject, (&Prominent::default(), &[]), class, after)?;
         let content = html! {
             h1 { "Statements" }
             p { "About " (reader.subject(&subject)?) @if list.0.is_empty() { ": none" } "." }
@@ -61,20 +63,28 @@ pub(super) fn prominent(
         return Ok(Prominent::default());
     }
     let class_of = |it: &Attestation| it.class.clone().map(|it| it.name).unwrap_or_default();
-    Prominent::find(class_of, |Search { filter, newest_first: descending, most }| {
-        let filter = Filter::parse(filter)
-            .map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
-        let all = catalog::statements(vec![Label::About(subject)], reader.height);
-        let selection =
-            Selection { filter: Some(filter), spent: Some(false), descending, most, ..all };
-        let rows = match reader.select(selection) {
-            // Anybody can make and revoke more statements than a search reads.
-            Err(ApiError::TooMuch(_)) => return Ok(None),
-            page => page?.map(|it| it.rows).unwrap_or_default(),
-        };
-        let statements = rows.iter().map(|row| catalog::statement_at(reader.query(), row));
-        Ok(Some(statements.collect::<Result<Vec<_>, _>>()?))
+    Prominent::find(class_of, |search| {
+        in_force(reader, subject, &search, |row| Ok(catalog::statement_at(reader.query(), row)?))
     })
+}
+
+/// Reads the statements that a search finds. `None` if it has to give up.
+pub(super) fn in_force<T>(
+    reader: &Reader,
+    subject: Subject,
+    &Search { filter, newest_first: descending, most }: &Search<'_>,
+    read: impl Fn(&Row) -> Result<T, ApiError>,
+) -> Result<Option<Vec<T>>, ApiError> {
+    let filter =
+        Filter::parse(filter).map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
+    let all = catalog::statements(vec![Label::About(subject)], reader.height);
+    let selection = Selection { filter: Some(filter), spent: Some(false), descending, most, ..all };
+    let rows = match reader.select(selection) {
+        // Anybody can make and revoke more statements than a search reads.
+        Err(ApiError::TooMuch(_)) => return Ok(None),
+        page => page?.map(|it| it.rows).unwrap_or_default(),
+    };
+    rows.iter().map(read).collect::<Result<_, _>>().map(Some)
 }
 
 /// A line for each class of the [`prominent`] statements, for the top of a page.
@@ -105,19 +115,21 @@ fn path(subject: Subject) -> String {
     }
 }
 
-/// The [`prominent`] statements and a page of the oldest, which later ones cannot push away. Empty without any.
+/// The [`prominent`] statements and a page of the oldest, which later ones cannot push away, without the `acts` that
+/// the page has already. Empty without any.
 pub(super) fn section(
     reader: &Reader,
     subject: Subject,
     prominent: &Prominent<Attestation>,
+    acts: &[TransactionId],
 ) -> Result<Markup, ApiError> {
-    listed(reader, subject, prominent, None, None)
+    listed(reader, subject, (prominent, acts), None, None)
 }
 
 fn listed(
     reader: &Reader,
     subject: Subject,
-    prominent: &Prominent<Attestation>,
+    (prominent, acts): (&Prominent<Attestation>, &[TransactionId]),
     class: Option<String>,
     after: Option<PageToken>,
 ) -> Result<Markup, ApiError> {
@@ -131,13 +143,15 @@ fn listed(
     };
     let rows = page.rows.iter().map(|row| catalog::statement_at(reader.query(), row));
     let mut others = rows.collect::<Result<Vec<_>, _>>()?;
-    others.retain(|it| prominent.statements().all(|shown| shown.id != it.id));
+    others.retain(|it| {
+        !acts.contains(&it.id) && prominent.statements().all(|shown| shown.id != it.id)
+    });
     others.sort_by_key(|it| !has_class_in_force(it));
     Ok(html! {
-        @if !page.rows.is_empty() {
+        @if !others.is_empty() || !prominent.classes.is_empty() {
             h2 { "Statements about it" }
             p.muted { "Anybody can make a statement. The ledger proves who made it, not that it is true. Those in force with a class are first, then the oldest." }
-            ul.statements { @for statement in prominent.statements().chain(&others) { (item(reader, statement)) } }
+            ul.statements { @for statement in prominent.statements().chain(&others) { (item(reader, statement)?) } }
         }
         @if let Some(PageToken(mark)) = page.next {
             p { a href={ (path(subject)) "?after=" (hex::encode(mark)) @if let Some(class) = &class { "&class=" (class) } } { "Later statements" } }
@@ -149,9 +163,15 @@ fn has_class_in_force(statement: &Attestation) -> bool {
     statement.class.is_some() && statement.revoked.is_none()
 }
 
-fn item(reader: &Reader, statement: &Attestation) -> Markup {
+fn item(reader: &Reader, statement: &Attestation) -> Result<Markup, ApiError> {
     let Attestation { id, issuers, data, class, created, revoked, .. } = statement;
-    html! {
+    if reader.has_registers() && class.is_none() {
+        let whole = reader.created(id)?;
+        if let Some(act) = Act::of(reader, &whole)? {
+            return act.item(reader, &whole);
+        }
+    }
+    Ok(html! {
         li.revoked[revoked.is_some()].classed[has_class_in_force(statement)] {
             p { (reader.keys(issuers)) " stated" @if let Some(class) = class { " as an issuer of " (layout::class(&class.name)) } ":" }
             (reader.data(id, data, statement.erased.as_ref()))
@@ -161,7 +181,7 @@ fn item(reader: &Reader, statement: &Attestation) -> Markup {
                 p { b { "Revoked" } " on " (layout::time(revoked.decided.time_ms)) " " (layout::transaction(&revoked.id)) }
             }
         }
-    }
+    })
 }
 
 /// The ledger has only their hashes, so they are no links.

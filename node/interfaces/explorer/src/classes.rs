@@ -10,14 +10,17 @@ use cairn_api::{
 };
 use cairn_api_types::{ClassVersion, PolicyInForce};
 use cairn_base::text::bare;
-use cairn_ledger::{class::Class, ids::PublicKey};
+use cairn_ledger::{
+    class::{Class, RegisterRules},
+    ids::PublicKey,
+};
 use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
     Page, data, erased, filters, layout, lines, links, lists, moves,
     reader::{self, Reader},
-    respond, schema,
+    register, respond, schema,
 };
 
 /// Classes of a page.
@@ -127,6 +130,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
     let number = filters::parsed(&parameters, "version", "a whole number")?;
     reader::page(api, api.query.height(), move |reader| {
         let (shown, class) = version(reader, &name, number)?;
+        let register = reader.query().rules_of_class(&name, shown.version)?;
         let labels = vec![Label::Class(name.clone())];
         let assets = Selection { labels, most: NEAR as usize, ..Selection::all(Rows::Assets, reader.height) };
         let content = html! {
@@ -135,13 +139,14 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
             @if shown.version < shown.current_version {
                 p.notice {
                     "This is an earlier version. Its assets keep its fields, and "
-                    a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now."
+                    a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now"
+                    @if register.authority.is_some() { ", who is the authority, and which of its powers are left" } "."
                 }
             }
             (links::shards_of(reader, &class, &format!("/classes/{name}"))?)
-            (rules(reader, &class, &moves::declarer(reader, &shown.id)?))
-            (schema::table(&shown, "data_schema", "Data of an asset"))
-            (schema::table(&shown, "metadata_schema", "Metadata of each transaction"))
+            (rules(reader, &class, &register, &moves::declarer(reader, &shown.id)?))
+            (schema::table(&shown, &register, "data_schema", "Data of an asset"))
+            (schema::table(&shown, &register, "metadata_schema", "Metadata of each transaction"))
             h2 { "Versions" }
             (versions(reader, &shown)?)
             h2 { "Latest of this class" }
@@ -149,6 +154,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
             p.pages {
                 a href={ "/explorer/assets?class=" (name) } { "Assets by date" }
                 a href={ "/explorer/transactions?class=" (name) } { "Transactions by date" }
+                @if register.records { a href={ "/explorer/revisions?class=" (name) } { "Revisions by date" } }
                 @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (name) } { "Create one" } }
             }
         };
@@ -158,7 +164,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError
 }
 
 /// A class can list keys without their consent, so its `declarer` is first.
-fn rules(reader: &Reader, class: &Class, declarer: &Markup) -> Markup {
+fn rules(reader: &Reader, class: &Class, register: &RegisterRules, declarer: &Markup) -> Markup {
     let Class { version, administrators, threshold, issuers, unique, reissuable, .. } = class;
     html! {
         dl.facts {
@@ -170,10 +176,15 @@ fn rules(reader: &Reader, class: &Class, declarer: &Markup) -> Markup {
                 @if administrators.len() > 1 { "A change needs " (threshold) " of:" }
                 (keys(reader, administrators))
             }
+            (register::rules(reader, register))
             dt { "Unique fields" }
-            dd { @if unique.is_empty() { "None: two assets can have the same data." } bdi { (data::visible(&unique.join(", "))) } }
+            dd {
+                @if unique.is_empty() { "None: two assets can have the same data." }
+                @match register.compare { Some(compare) => (register::unique(unique, compare)), None => bdi { (data::visible(&unique.join(", "))) } }
+                @if register.records && !unique.is_empty() { small { "A value is free again when its record drops it or is deleted." } }
+            }
             dt { "Supply" }
-            dd { @if *reissuable { "Issuers can issue more of an asset." } @else { "It is fixed when an asset is created." } }
+            dd { @if *reissuable { "Issuers can issue more of an asset." } @else if register.has_one_share() { "An asset is one piece, which cannot be divided." } @else { "It is fixed when an asset is created." } }
             @if !class.sealed.is_empty() {
                 dt { "Sealed fields" }
                 dd {

@@ -2,7 +2,10 @@
 
 use cairn_api_types::Raw;
 use cairn_base::text::is_disruptive;
-use cairn_ledger::json::{self, Spelling, Strictness, Value};
+use cairn_ledger::{
+    class::{Comparison, UniqueField},
+    json::{self, Spelling, Strictness, Value},
+};
 use maud::{Markup, html};
 
 use crate::sealed::is_envelope;
@@ -30,23 +33,37 @@ type ShowSealed<'a> = &'a dyn Fn(&str, &Value<'_>) -> Markup;
 
 /// The data, or a remark that there is none.
 pub(super) fn shown(data: &Raw, sealed: ShowSealed<'_>) -> Markup {
+    shown_at("data", data, sealed)
+}
+
+/// The same for data with this path in its transaction.
+pub(super) fn shown_at(path: &str, data: &Raw, sealed: ShowSealed<'_>) -> Markup {
     match data {
         None => html! { p.muted { "none" } },
         Some(raw) => match json::parse(raw.get().as_bytes(), Strictness::Lenient) {
-            Ok(data) => html! { div.data { (value(&data, 0, Some(("data", sealed)))) } },
+            Ok(data) => html! { div.data { (value(&data, 0, Some((path, sealed)))) } },
             Err(_) => html! { pre { (visible(raw.get())) } },
         },
     }
 }
 
-/// The metadata without the terms, which pages put into words. `None` if it has nothing else.
-pub(super) fn metadata(metadata: &Raw, sealed: ShowSealed<'_>) -> Option<Markup> {
+/// The value of the field with this path.
+pub(super) fn part(path: &str, field: &Value<'_>, sealed: ShowSealed<'_>) -> Markup {
+    html! { div.data { (value(field, 1, Some((path, sealed)))) } }
+}
+
+/// The chosen members of the metadata, without the terms, which pages put into words. `None` if there are none.
+pub(super) fn metadata(
+    metadata: &Raw,
+    is_shown: &dyn Fn(&str) -> bool,
+    sealed: ShowSealed<'_>,
+) -> Option<Markup> {
     let Ok(Value::Object(mut members)) =
         json::parse(metadata.as_ref()?.get().as_bytes(), Strictness::Lenient)
     else {
         return Some(shown(metadata, sealed));
     };
-    members.retain(|(name, _)| name != "$cairn");
+    members.retain(|(name, _)| name != "$cairn" && is_shown(name));
     (!members.is_empty()).then(
         || html! { div.data { (value(&Value::Object(members), 0, Some(("metadata", sealed)))) } },
     )
@@ -160,12 +177,19 @@ pub(super) fn title(data: &Raw) -> Option<String> {
 pub(super) fn title_of_asset(data: &Raw, metadata: &Raw) -> Option<String> {
     let metadata =
         metadata.as_ref().and_then(|it| json::parse(it.get().as_bytes(), Strictness::Lenient).ok());
-    let unique =
-        metadata.as_ref().and_then(|it| it.get("$cairn")?.get("class")?.get("unique")?.as_array());
-    title_with(
-        data,
-        &unique.unwrap_or_default().iter().filter_map(Value::as_str).collect::<Vec<_>>(),
-    )
+    let terms = metadata.as_ref().and_then(|it| it.get("$cairn"));
+    let unique = terms.and_then(|it| it.get("class")?.get("unique")?.as_array());
+    // All comparisons have the same paths.
+    let compare =
+        terms.and_then(|it| it.get("register")?.get("compare")).map(|_| Comparison::Exact);
+    let fields = unique.unwrap_or_default().iter().filter_map(Value::as_str);
+    let mut paths = Vec::new();
+    for path in fields.flat_map(|it| UniqueField::new(it, compare).paths()) {
+        if !paths.contains(&path) {
+            paths.push(path);
+        }
+    }
+    title_with(data, &paths)
 }
 
 fn title_with(data: &Raw, unique: &[&str]) -> Option<String> {
@@ -174,11 +198,13 @@ fn title_with(data: &Raw, unique: &[&str]) -> Option<String> {
     let data = json::parse(raw.get().as_bytes(), Strictness::Lenient).ok()?;
     let mut found = Vec::new();
     collect(&data, "", &mut found);
-    // Only the field at the top is unique, and it counts behind any number of others.
-    found.retain(|(name, _)| !unique.iter().any(|it| name.eq_ignore_ascii_case(it)));
-    found.extend(
-        unique.iter().filter_map(|name| Some(((*name).to_owned(), plain(data.get(name)?)))),
-    );
+    // Only the field at that path is unique, and it counts behind any number of others.
+    let last_names = Vec::from_iter(unique.iter().filter_map(|it| it.rsplit('.').next()));
+    found.retain(|(name, _)| !last_names.iter().any(|it| name.eq_ignore_ascii_case(it)));
+    found.extend(unique.iter().filter_map(|path| {
+        let value = path.split('.').try_fold(&data, |it, name| it.get(name))?;
+        (!value.is_null()).then(|| ((*path).to_owned(), plain(value)))
+    }));
     // Sorting is stable: values with equal ranks stay in their order.
     found.sort_by_key(|(name, _)| {
         names.iter().position(|known| name.eq_ignore_ascii_case(known)).unwrap_or(names.len())
@@ -266,6 +292,11 @@ mod tests {
             raw(r#"{"colour": "red", "like": {"vin": "W1"}, "model": "Roadster", "vin": "W17"}"#);
         let metadata = raw(r#"{"$cairn": {"class": {"unique": ["vin"]}}}"#);
         assert_eq!(title_of_asset(&data, &metadata).as_deref(), Some("W17 · Roadster"));
+        let data = raw(r#"{"bike": {"serial": "A-17"}, "maker": "Velo", "plate": null}"#);
+        let metadata = raw(
+            r#"{"$cairn": {"class": {"unique": ["maker+bike.serial", "plate?"]}, "register": {"compare": "looks"}}}"#,
+        );
+        assert_eq!(title_of_asset(&data, &metadata).as_deref(), Some("Velo · A-17"));
     }
 
     #[test]

@@ -11,14 +11,21 @@ use cairn_api::{
     },
 };
 use cairn_api_types::{Asset, AssetKind, OutputEscrow, StepInput};
-use cairn_ledger::{block::Place, transaction::Operation};
+use cairn_ledger::{
+    block::Place,
+    class::{Decimals, Power},
+    register::REASON,
+    transaction::Operation,
+};
 use maud::{Markup, html};
 
 use crate::{
+    acts::{self, Act},
     data, erased,
     layout::{self, PARTIES_MAX},
     links, moves,
     reader::Reader,
+    records::{self, Update},
 };
 
 /// Where shares are before or after a transaction.
@@ -34,8 +41,13 @@ enum Party {
 /// What a committed transaction has done.
 pub(super) struct Effect {
     pub(super) step: AssetTransaction,
+    /// A record has the data that it had after this transaction.
     pub(super) asset: Rc<Asset>,
-    /// The keys that signed a CREATE or an election.
+    pub(super) decimals: Decimals,
+    /// The freeze or the handover that it is.
+    pub(super) act: Option<Act>,
+    update: Option<Update>,
+    /// The keys that signed a CREATE, an election or an act of an authority.
     signers: Vec<String>,
     /// The parties that have fewer shares than before, and how many fewer.
     givers: Vec<(Party, u128)>,
@@ -71,13 +83,39 @@ impl Effect {
             let side = net.iter().filter(|(_, sum)| sum.signum() == sign);
             side.map(|(party, sum)| (party.clone(), sum.unsigned_abs())).collect()
         });
-        let asset = reader.created(&step.asset)?;
+        let place = Place { height: step.decided.height, index: step.decided.index };
+        let asset = reader.revised(&step.asset, records::count_at(reader, step.asset, place)?)?;
+        let (decimals, act) = (reader.decimals(&asset.id)?, Act::of(reader, &asset)?);
+        let update = step.register.revision.as_ref().filter(|_| step.terms.retire.is_none());
+        let update = update.map(|it| Update::of(reader, asset.id, it.number)).transpose()?;
         // The input of a plain CREATE can list keys that have not signed.
         let signers = match step.inputs.first() {
             Some((input, _)) if step.id != asset.id => input.owners_before.clone(),
             _ => asset.issuers.clone(),
         };
-        Ok(Self { step, asset, signers, givers, takers })
+        Ok(Self { step, asset, decimals, act, update, signers, givers, takers })
+    }
+
+    pub(super) fn signers(&self) -> &[String] {
+        &self.signers
+    }
+
+    /// The word for an output that it retires.
+    pub(super) fn retirement(&self) -> &'static str {
+        match &self.step.register {
+            it if it.authority.is_some() => "Withdrawn by the authority",
+            it if it.revision.is_some() => "Deleted",
+            _ => "Retired",
+        }
+    }
+
+    /// What a history has below its sentences: the changes of an update, and the metadata.
+    pub(super) fn details(&self, reader: &Reader) -> Markup {
+        let AssetTransaction { id, metadata, register, erased, .. } = &self.step;
+        html! {
+            @if let Some(update) = &self.update { (update.table(reader)) }
+            (reader.metadata(id, (metadata, register), erased.as_ref()).unwrap_or_default())
+        }
     }
 
     /// Whether it concerns something to own: no statement, declaration or election.
@@ -110,18 +148,23 @@ impl Effect {
             true => moves::notices(reader, id)?.map(|it| ("Notices", it)),
             false => (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref()))),
         };
-        Ok(data
-            .into_iter()
-            .chain(
-                reader
-                    .metadata(&self.step.id, &self.step.metadata, None)
-                    .map(|it| ("Metadata", it)),
-            )
-            .collect())
+        let AssetTransaction { id, metadata, register, .. } = &self.step;
+        let mut all = Vec::from_iter(data);
+        if let Some(update) = &self.update {
+            all.extend(Some(("Changes", update.table(reader))).filter(|(_, it)| !it.0.is_empty()));
+            all.push(("Data of this revision", records::shown(reader, &update.after)));
+        }
+        let reason = register.authority.as_ref().and_then(|_| data::member(metadata, REASON));
+        all.extend(reason.map(|it| ("Reason", html! { p { (data::words(&it)) } })));
+        all.extend(reader.metadata(id, (metadata, register), None).map(|it| ("Metadata", it)));
+        Ok(all)
     }
 
     /// Its heading.
     pub(super) fn title(&self) -> &'static str {
+        if let Some(act) = &self.act {
+            return act.title();
+        }
         match (self.step.operation, self.asset.kind) {
             (Operation::Vote, _) => "Vote in an election",
             (Operation::ValidatorElection | Operation::ChainMigrationElection, _) => {
@@ -140,13 +183,16 @@ impl Effect {
             (_, AssetKind::LinkProof) => "Link changed by a proof",
             (_, AssetKind::Notices) => "Notices",
             (_, AssetKind::Delivery) => "Delivery",
+            _ if self.power() == Some(Power::Reassign) => "Reassigned by the authority",
+            _ if self.update.is_some() && self.takers.is_empty() => "Updated",
+            _ if self.update.is_some() => "Updated and transferred",
             _ if self.step.terms.lock.is_some() => "Locked for a move",
             _ if self.step.terms.arrival.is_some() => "Arrived",
             _ if self.step.terms.refund.is_some() => "Move refunded",
             (Operation::Create, _) if self.step.terms.issue.is_some() => "Issued more",
             (Operation::Create, _) => "Created",
             (Operation::Transfer, _) => match (&self.givers[..], &self.takers[..]) {
-                (_, [(Party::Retired, _)]) => "Retired",
+                (_, [(Party::Retired, _)]) => self.retirement(),
                 (_, [(Party::Escrow(_), _)]) => "Put in escrow",
                 ([(Party::Escrow(_), _)], _) => "Taken out of escrow",
                 _ => "Transferred",
@@ -154,19 +200,29 @@ impl Effect {
         }
     }
 
+    /// The power that the authority of its class has used.
+    fn power(&self) -> Option<Power> {
+        self.step.register.authority.as_ref().map(|it| it.act)
+    }
+
     /// A sentence for each taker, for at most `most` of them.
     pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
-        if !self.has_shares() {
+        if let Some(act) = &self.act {
+            return Ok(html! { p.effect { (act.sentence(reader, &self.asset)?) } });
+        } else if !self.has_shares() {
             return Ok(
                 html! { p.effect { (reader.keys(&self.signers)) (self.declared(reader)?) "." } },
             );
         }
-        let asset = reader.asset(&self.asset.id)?;
+        let asset = reader.mention(&self.asset)?;
         let other = self.other_ledger(reader)?;
         Ok(html! {
+            @if let Some(update) = &self.update {
+                p.effect { (reader.keys(&update.after.signers)) " updated " (asset) " to revision " (update.after.revision) (update.fields()) "." }
+            }
             @for (taker, amount) in self.takers.iter().take(most) {
                 @let shares = html! {
-                    @if *amount > 1 || self.asset.amount != "1" { (layout::amount(amount)) "\u{a0}× " }
+                    @if *amount > 1 || self.asset.amount != "1" || !self.decimals.is_zero() { (layout::amount(self.decimals, amount)) "\u{a0}× " }
                     (asset)
                 };
                 p.effect { (self.sentence(reader, taker, &shares, &other)) "." }
@@ -175,7 +231,10 @@ impl Effect {
                 p.effect { a href={ "/explorer/transactions/" (self.step.id) } { "and " (self.takers.len() - most) " more" } }
             }
             @if let Some(record) = &self.step.moved { (moves::outcome(reader, record)?) }
-            @if self.takers.is_empty() {
+            @if self.power().is_some() {
+                @if self.takers.is_empty() { p.effect { (self.authority(reader)) " reassigned " (asset) " to its own owner: no share changed its owner." } }
+                p.effect { (acts::reason(&self.step.metadata, self.step.erased.is_some())) }
+            } @else if self.takers.is_empty() && self.update.is_none() {
                 p.effect { (reader.keys(&self.signers)) " kept " (asset) ": no share changed its owner." }
             }
         })
@@ -194,6 +253,11 @@ impl Effect {
         let is_for = |keys: &[String]| *taker == Party::Owners(Owners::all_of(keys).sorted());
         html! {
             @match (&self.givers[..], taker) {
+                (_, Party::Retired) if self.power().is_some() => { (self.authority(reader)) " withdrew " (shares) " from " (self.all_givers(reader)) }
+                _ if self.power().is_some() => {
+                    (self.authority(reader)) " reassigned " (shares) " from " (self.all_givers(reader)) " to " (party(reader, taker))
+                }
+                (_, Party::Retired) if self.step.register.revision.is_some() => { (self.all_givers(reader)) " deleted " (shares) }
                 _ if self.step.terms.arrival.is_some() => { (party(reader, taker)) " received " (shares) " from " (other) }
                 _ if self.step.terms.refund.is_some() => { (party(reader, taker)) " got " (shares) " back from a move to " (other) }
                 (_, Party::Locked(_)) => { (self.all_givers(reader)) " locked " (shares) " for " (party(reader, taker)) " on " (other) }
@@ -217,12 +281,16 @@ impl Effect {
         }
     }
 
+    fn authority(&self, reader: &Reader) -> Markup {
+        acts::authority(reader, self.asset.class.as_ref().map_or("", |it| &it.name), &self.signers)
+    }
+
     fn all_givers(&self, reader: &Reader) -> Markup {
         html! {
             @for (at, (giver, amount)) in self.givers.iter().take(PARTIES_MAX).enumerate() {
                 @if at > 0 { " and " }
                 (party(reader, giver))
-                @if self.givers.len() > 1 { " (with " (layout::amount(amount)) ")" }
+                @if self.givers.len() > 1 { " (with " (layout::amount(self.decimals, amount)) ")" }
             }
             @if self.givers.len() > PARTIES_MAX { " and " (self.givers.len() - PARTIES_MAX) " more" }
         }

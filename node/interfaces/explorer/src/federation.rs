@@ -37,7 +37,7 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
                     tr {
                         td { bdi { (validator.name) } }
                         td { (state(&status, &validator.name)) }
-                        td { (layout::breakable(&validator.power.to_string())) }
+                        td { (layout::breakable(Default::default(), validator.power)) }
                         td { (round_trip(&status, &validator.name)) }
                         td.extra { code title=(validator.consensus_key) { (layout::shortened(&validator.consensus_key.to_string())) } }
                     }

@@ -113,6 +113,11 @@ pub(super) fn repeated(parameters: &QueryParameters, names: &[&str]) -> String {
     query
 }
 
+/// Any text as the value of a parameter.
+pub(super) fn escaped(text: &str) -> String {
+    Vec::from_iter(text.bytes().map(|byte| format!("%{byte:02X}"))).concat()
+}
+
 fn given<'p>(parameters: &'p QueryParameters, name: &str) -> Option<&'p str> {
     parameters.text(name).map(bare).filter(|text| !text.is_empty())
 }

@@ -16,11 +16,8 @@ use cairn_api_types::address::{AddressError, parse_key};
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
-    class::unique_form,
     ids::{Hash, Height, TransactionId},
-    json::Value,
     link::{MoveState, voucher_id},
-    registry::unique_key,
     transaction::Operation,
 };
 use cairn_query::{At, Decision, Query, StoreError};
@@ -30,10 +27,11 @@ use maud::{Markup, html};
 use crate::{
     PATH, Page, data,
     event::Events,
+    filters,
     layout::count,
     lines, links,
     reader::{self, Reader},
-    respond,
+    records, respond,
 };
 
 /// Most results.
@@ -119,7 +117,8 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
                 "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
                 code { "asset.price < 300" } " for numbers. " code { "metadata" } " is that of the transaction "
-                "that created the asset."
+                "that created the asset. Decimal strings are compared as numbers only in "
+                a href="/explorer/assets" { "the list of assets" } ", with their class."
             }
         }
     };
@@ -127,8 +126,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
 }
 
 fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
-    let escaped = Vec::from_iter(asked.bytes().map(|byte| format!("%{byte:02X}")));
-    let path = format!("/search?q={}", escaped.concat());
+    let path = format!("/search?q={}", filters::escaped(asked));
     let name = asked.split('/').next().unwrap_or_default().to_lowercase();
     match reader.query().class(&name, None, reader.height)?.and_then(|it| it.parse().ok()) {
         Some(class) => links::shards_of(reader, &class, &path),
@@ -145,8 +143,16 @@ fn lines_of(reader: &Reader, places: &[Place]) -> Result<Vec<Markup>, ApiError> 
     let (mut events, mut found) = (Events::default(), Vec::new());
     for place in places {
         let (stored, _) = StoredTransaction::at(reader.query(), *place, None)?;
-        found.push(match creates_asset(&stored) {
-            true => lines::asset(reader, &stored.id)?,
+        // An earlier revision of a record matches with data that the record no longer has.
+        let is_present = match stored.register.revision_number() {
+            Some(number) => {
+                stored.terms.retire.is_none()
+                    && number == records::count(reader, stored.asset(), reader.height)?
+            }
+            None => creates_asset(&stored),
+        };
+        found.push(match is_present {
+            true => lines::asset(reader, *place)?,
             false => lines::committed(reader, &mut events, *place)?,
         });
     }
@@ -196,13 +202,15 @@ fn path_across(query: &Query, id: TransactionId) -> Result<Option<String>, Store
 /// The assets that `CLASS/VALUE` names.
 fn by_unique_value(query: &Query, asked: &str) -> Result<Vec<TransactionId>, StoreError> {
     let Some((name, value)) = asked.split_once('/') else { return Ok(Vec::new()) };
-    let class =
-        query.class(&name.to_lowercase(), None, query.height())?.and_then(|it| it.parse().ok());
-    let Some((class, form)) = class.zip(unique_form(&Value::String(value.into()))) else {
-        return Ok(Vec::new());
-    };
-    let keys = class.unique.iter().map(|field| unique_key(&class.name, field, &form)).collect();
-    Ok(query.spenders(keys, query.height())?.into_iter().flatten().collect())
+    let (height, mut found) = (query.height(), Vec::new());
+    let class = query.class(&name.to_lowercase(), None, height)?.and_then(|it| it.parse().ok());
+    let Some(class) = class else { return Ok(found) };
+    for field in &class.unique {
+        let assets = query.unique_assets(&class.name, field, &[value.to_owned()], height)?;
+        found.extend(assets.into_iter().flatten());
+    }
+    found.dedup();
+    Ok(found)
 }
 
 /// The transactions with a short id such as `0123abcd…89ef`, or with a file of this hash, and whether these are all.

@@ -18,11 +18,14 @@ use cairn_api_types::{
     Asset, OutputEscrow,
     accounts::{self, Amounts, Balance},
 };
-use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_ledger::{
+    class::Decimals,
+    ids::{PublicKey, TransactionId},
+};
 use maud::{Markup, html};
 
 use crate::{
-    effect, layout,
+    effect, layout, passport,
     reader::{self, Reader},
 };
 
@@ -54,18 +57,28 @@ pub(super) fn largest(
     }
     let mut all = sums(&outputs);
     all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
+    let rules = reader.rules(&asset.id)?;
     let items = all.iter().skip(from).take(OWNERS_MAX).map(|holding| {
-        holding.item(&match &holding.escrow {
-            Some(escrow) => html! { "In " (effect::escrow(reader, escrow)) },
-            None => reader.owners(&holding.owners),
-        })
+        let content = html! {
+            @match &holding.escrow { Some(escrow) => { "In " (effect::escrow(reader, escrow)) } None => (reader.owners(&holding.owners)) }
+            (passport::tag_of_owners(reader, &asset.id, &keys_of(&holding.owners))?)
+        };
+        Ok(holding.item(&content, rules.decimals))
     });
+    let items = items.collect::<Result<Vec<_>, ApiError>>()?;
     let next = Some(from.saturating_add(OWNERS_MAX)).filter(|next| *next < all.len());
     Ok(Some(html! {
-        @if all.is_empty() { p { @if reader.query().is_linked()? { "Nobody on this ledger." } @else { "Nobody: all of it is retired." } } }
+        @if all.is_empty() { p { @if reader.query().is_linked()? { "Nobody on this ledger." } @else if rules.records || rules.authority.is_some() { "Nobody: none of it is in circulation." } @else { "Nobody: all of it is retired." } } }
         @if from > 0 { p.muted { "Without the " (layout::count(from, "largest owner", "largest owners")) ":" } }
-        (folded(&items.collect::<Vec<_>>(), &more(reader, "from", next.map(|it| it as u64))))
+        (folded(&items, &more(reader, "from", next.map(|it| it as u64))))
     }))
+}
+
+fn keys_of(owners: &Owners) -> Vec<String> {
+    match owners {
+        Owners::Key { public_key } => vec![public_key.clone()],
+        Owners::Joint { subconditions, .. } => subconditions.iter().flat_map(keys_of).collect(),
+    }
 }
 
 /// A page of the owners of an asset from the index.
@@ -73,28 +86,36 @@ pub(super) fn oldest(
     reader: &Reader,
     asset: TransactionId,
     page: Option<Listed<accounts::Holding>>,
-) -> Markup {
-    let Some(Listed { items, next }) = page else { return reader::not_indexed("The owners") };
+) -> Result<Markup, ApiError> {
+    let Some(Listed { items, next }) = page else { return Ok(reader::not_indexed("The owners")) };
+    let decimals = reader.decimals(&asset)?;
     let items = items.iter().map(|held| {
         let keys: Vec<_> = held.public_keys.iter().map(ToString::to_string).collect();
         let holding =
             Holding { asset, owners: Owners::all_of(&keys), escrow: None, amount: held.amount };
         let owners = reader.owners(&holding.owners);
-        match held.escrow_receiver {
-            Some(receiver) => {
-                item(&html! { "In escrow for " (reader.key(&receiver)) }, held.amount)
-            }
-            None if usize::from(held.signatures) == keys.len() => holding.item(&owners),
-            None => item(
-                &html! { (owners) ", of whom at least " (held.signatures) " must sign" },
+        let tag = passport::tag_of_owners(reader, &asset, &keys)?;
+        Ok(match held.escrow_receiver {
+            Some(receiver) => item(
+                &html! { "In escrow for " (reader.key(&receiver)) (tag) },
+                decimals,
                 held.amount,
             ),
-        }
+            None if usize::from(held.signatures) == keys.len() => {
+                holding.item(&html! { (owners) (tag) }, decimals)
+            }
+            None => item(
+                &html! { (owners) ", of whom at least " (held.signatures) " must sign" (tag) },
+                decimals,
+                held.amount,
+            ),
+        })
     });
-    html! {
+    let items = items.collect::<Result<Vec<_>, ApiError>>()?;
+    Ok(html! {
         p.muted { "The oldest holding is first." }
-        (folded(&items.collect::<Vec<_>>(), &more(reader, "holders", next)))
-    }
+        (folded(&items, &more(reader, "holders", next)))
+    })
 }
 
 /// A page of the balances of a key.
@@ -115,14 +136,14 @@ pub(super) fn of_key(
         ul.holdings {
             @for &Balance { asset_id: asset, amounts, .. } in &balances.items {
                 @let Amounts { own, joint, escrow_in, escrow_out } = amounts;
-                @let title = reader.asset(&asset)?;
-                @if own > 0 { (Holding { asset, owners: alone.clone(), escrow: None, amount: own.unsigned_abs() }.item(&title)) }
+                @let (title, decimals) = (html! { (reader.asset(&asset)?) (passport::tags(reader, &asset)?) }, reader.decimals(&asset)?);
+                @if own > 0 { (Holding { asset, owners: alone.clone(), escrow: None, amount: own.unsigned_abs() }.item(&title, decimals)) }
                 @for holding in shared.iter().filter(|it| it.asset == asset) {
-                    (holding.item(&html! { (title) (jointly(reader, &holding.owners)) }))
+                    (holding.item(&html! { (title) (jointly(reader, &holding.owners)) }, decimals))
                 }
                 @let joint = if shared.is_empty() { joint } else { 0 };
                 @for (how, amount) in APART.into_iter().zip([joint, escrow_in, escrow_out]) {
-                    @if amount > 0 { (item(&html! { (title) span.muted { " " (how) } }, amount.unsigned_abs())) }
+                    @if amount > 0 { (item(&html! { (title) span.muted { " " (how) } }, decimals, amount.unsigned_abs())) }
                 }
             }
         }
@@ -159,17 +180,17 @@ fn sums(outputs: &[Unspent]) -> Vec<Holding> {
 
 impl Holding {
     /// An item of a list. Its attributes have the exact values, for programs.
-    fn item(&self, content: &Markup) -> Markup {
+    fn item(&self, content: &Markup, decimals: Decimals) -> Markup {
         html! {
             li data-asset=(self.asset) data-owners=(layout::owners_text(&self.owners.sorted())) data-amount=(self.amount) {
-                span { (content) } " " (layout::amount(self.amount))
+                span { (content) } " " (layout::amount(decimals, self.amount))
             }
         }
     }
 }
 
-pub(super) fn item(content: &Markup, amount: u128) -> Markup {
-    html! { li { span { (content) } " " (layout::amount(amount)) } }
+pub(super) fn item(content: &Markup, decimals: Decimals, amount: u128) -> Markup {
+    html! { li { span { (content) } " " (layout::amount(decimals, amount)) } }
 }
 
 fn folded(items: &[Markup], more: &Markup) -> Markup {

@@ -12,13 +12,14 @@ use cairn_api::{
 use cairn_api_types::{AssetKind, accounts::OpenEscrow, address::address_of, time::Zone};
 use cairn_ledger::{
     ids::{Height, PublicKey},
+    register::Series,
     terms::Subject,
 };
 use cairn_search::{Label, PageToken, Row, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, attestations, effect, filters, holdings, layout, links, movements,
+    Page, acts, attestations, effect, filters, holdings, layout, links, movements, passport,
     reader::{self, Reader},
     respond,
 };
@@ -42,22 +43,10 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
         QueryParameters::ask(api, uri, &["all", "after", "from", "escrows", "as_of"]).await?;
     let owner = key_in_path(key)?;
     let height = assets::as_of(api, parameters.height("as_of")?).await?;
-    let page = move |reader: &Reader, content: Markup| {
-        let key = owner.to_string();
-        let content = html! {
-            h1 { (reader.key(&key)) }
-            dl.facts {
-                dt { "Public key" } dd { (layout::copied(&key)) }
-                dt { "Address" } dd { (layout::copied(&address_of(&owner))) }
-            }
-            (content)
-        };
-        Ok(Page::new(format!("Account {}", layout::shortened(&key)), height, content))
-    };
     if let Some(all) = parameters.boolean("all")? {
         let after = filters::mark(&parameters)?;
         return reader::page(api, height, move |reader| {
-            page(reader, outputs(reader, owner, all, after)?)
+            Ok(framed(reader, owner, &html! {}, &outputs(reader, owner, all, after)?))
         })
         .await;
     }
@@ -81,7 +70,12 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
     let indexed = reader::available(indexed.await)?;
     reader::page(api, height, move |reader| {
         let prominent = attestations::prominent(reader, Subject::Key(owner))?;
+        let held = indexed.iter().flat_map(|(it, ..)| &it.items).map(|it| it.asset_id);
+        let (classes, has_all_classes) = acts::freezing_classes(reader, owner, held)?;
+        let acts = acts::newest(reader, classes.iter().map(|it| Series::Freezes(it, Subject::Key(owner))))?;
+        let alerts = passport::of_key(reader, owner, &classes)?;
         let content = html! {
+            @if !has_all_classes { p.notice { "There are too many statements about this key to find all its freezes. Those in the classes of the balances below are shown." } }
             (attestations::summary(reader, &prominent))
             (links::other_shards(reader, &format!("/keys/{owner}"))?)
             h2 { "Balances" }
@@ -97,15 +91,30 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
                     }
                 }
             } @else { (reader::not_indexed("Balances and movements")) }
-            (attestations::section(reader, Subject::Key(owner), &prominent)?)
+            (acts::section(reader, &acts)?)
+            (attestations::section(reader, Subject::Key(owner), &prominent, &acts)?)
             p.pages {
                 a href={ "/explorer/assets?issuer=" (owner) } { "Assets that it created" }
                 a href="?all=false" { "Unspent outputs" }
             }
         };
-        page(reader, content)
+        Ok(framed(reader, owner, &alerts, &content))
     })
     .await
+}
+
+fn framed(reader: &Reader, owner: PublicKey, alerts: &Markup, content: &Markup) -> Page {
+    let key = owner.to_string();
+    let content = html! {
+        h1 { (reader.key(&key)) }
+        (alerts)
+        dl.facts {
+            dt { "Public key" } dd { (layout::copied(&key)) }
+            dt { "Address" } dd { (layout::copied(&address_of(&owner))) }
+        }
+        (content)
+    };
+    Page::new(format!("Account {}", layout::shortened(&key)), reader.height, content)
 }
 
 fn escrows(
@@ -126,7 +135,7 @@ fn escrows(
                         @if *until_ms <= reader.query().time_of(reader.height)? { span.bad { "The deadline has passed: " } } @else { "Deadline: " }
                         (layout::time(*until_ms)) " " (layout::transaction(&output.transaction_id))
                     };
-                    (holdings::item(&content, u128::from(*amount)))
+                    (holdings::item(&content, reader.decimals(asset_id)?, u128::from(*amount)))
                 }
             }
         }
@@ -180,9 +189,9 @@ fn output(reader: &Reader, row: &Row) -> Result<Markup, ApiError> {
                 (reader.asset(&stored.asset())?)
                 @if let Some(escrow) = &output.escrow { " in " (effect::escrow(reader, escrow)) }
                 @else if output.owners().is_joint() { (holdings::jointly(reader, &output.owners())) }
-                @if output.retired { " retired" } @else if output.moved_to.is_some() { " locked for a move" } @else if row.spent_by.is_some() { " spent" }
+                @if output.retired && stored.register.authority.is_some() { " withdrawn" } @else if output.retired { " retired" } @else if output.moved_to.is_some() { " locked for a move" } @else if row.spent_by.is_some() { " spent" }
             }
-            td { (layout::breakable(&output.amount)) }
+            td { (layout::breakable(reader.decimals(&stored.asset())?, &output.amount)) }
             td { (layout::time(reader.query().time_of(row.place.height)?)) }
             td.extra { (layout::transaction(&row.transaction)) }
         }

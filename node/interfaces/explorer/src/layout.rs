@@ -2,7 +2,10 @@
 
 use cairn_api::{Api, pages::ApiError, reads::owners::Owners};
 use cairn_api_types::time::Zone;
-use cairn_ledger::ids::{Height, TransactionId};
+use cairn_ledger::{
+    class::Decimals,
+    ids::{Height, TransactionId},
+};
 use maud::{DOCTYPE, Markup, html};
 
 use crate::Page;
@@ -118,9 +121,9 @@ pub(super) fn class(name: &str) -> Markup {
     html! { a.tag href={ "/explorer/classes/" (name) } title="Class" { (name) } }
 }
 
-/// A number of shares.
-pub(super) fn amount(shares: impl std::fmt::Display) -> Markup {
-    html! { b.amount { (grouped(&shares.to_string())) } }
+/// A number of shares, in the decimals of their class.
+pub(super) fn amount(decimals: Decimals, shares: impl ToString) -> Markup {
+    html! { b.amount { (grouped(&decimals.text(shares))) } }
 }
 
 /// A public key, shortened, with a mark of its own colour.
@@ -171,8 +174,9 @@ pub(super) fn count(number: impl std::fmt::Display, one: &str, many: &str) -> St
     if number == "1" { format!("1 {one}") } else { format!("{} {many}", grouped(&number)) }
 }
 
-/// Digits in groups of three.
-pub(super) fn grouped(digits: &str) -> String {
+/// A number whose digits before the point are in groups of three.
+pub(super) fn grouped(number: &str) -> String {
+    let (digits, fraction) = number.split_at(number.find('.').unwrap_or(number.len()));
     let first = digits.len() % 3;
     let (head, rest) = digits.split_at_checked(first).unwrap_or((digits, ""));
     let mut text = head.to_owned();
@@ -182,14 +186,16 @@ pub(super) fn grouped(digits: &str) -> String {
         }
         text.push(digit);
     }
-    text
+    text + fraction
 }
 
-/// A number in a table, whose line may break between its groups if it is long.
-pub(super) fn breakable(digits: &str) -> Markup {
+/// An amount in a table, whose line may break between its groups if it is long.
+pub(super) fn breakable(decimals: Decimals, shares: impl ToString) -> Markup {
+    let number = decimals.text(shares);
+    let is_long = number.find('.').unwrap_or(number.len()) > 7 || number.len() > 12;
     html! {
-        @for (at, group) in grouped(digits).split_inclusive('\u{202f}').enumerate() {
-            @if at > 0 && digits.len() > 7 { wbr; }
+        @for (at, group) in grouped(&number).split_inclusive('\u{202f}').enumerate() {
+            @if at > 0 && is_long { wbr; }
             (group)
         }
     }
@@ -222,7 +228,13 @@ mod tests {
 
     #[test]
     fn numbers_are_grouped_from_the_right() {
-        let table = [("1", "1"), ("999", "999"), ("1000", "1 000"), ("1234567", "1 234 567")];
+        let table = [
+            ("1", "1"),
+            ("999", "999"),
+            ("1000", "1 000"),
+            ("1000.5000", "1 000.5000"),
+            ("1234567", "1 234 567"),
+        ];
         for (digits, wanted) in table {
             assert_eq!(grouped(digits).replace('\u{202f}', " "), wanted);
         }

@@ -4,11 +4,12 @@
 //!
 //! | modules | job |
 //! |---|---|
-//! | `home`, `lists`, `classes`, `asset`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
+//! | `home`, `lists`, `classes`, `asset`, `records`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
 //! | `effect`, `event` | the senders, shares and recipients of a transaction and of a group |
 //! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
+//! | `passport`, `acts`, `register` | what stops an asset or a key; freezes and handovers; the rules of a register in words |
 //! | `layout`, `filters`, `prefix` | the frame, the parameters of forms, relative links |
 //!
 //! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
@@ -32,6 +33,7 @@ use cairn_api::{
 use cairn_ledger::ids::Height;
 use maud::Markup;
 
+mod acts;
 mod asset;
 mod attestations;
 mod blocks;
@@ -54,10 +56,13 @@ mod lists;
 mod movements;
 mod moves;
 mod names;
+mod passport;
 mod prefix;
 mod provenance;
 mod reader;
 mod receipt;
+mod records;
+mod register;
 mod schema;
 mod sealed;
 mod session;
@@ -148,6 +153,7 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
         ("/explorer", get(home::page)),
         ("/explorer/assets", get(lists::assets)),
         ("/explorer/assets/{id}", get(asset::page)),
+        ("/explorer/assets/{id}/revisions", get(records::page)),
         ("/explorer/blocks", get(blocks::list)),
         ("/explorer/blocks/{height}", get(blocks::one)),
         ("/explorer/classes", get(classes::list)),
@@ -160,6 +166,7 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
         ("/explorer/links/{name}", get(links::one)),
         ("/explorer/moves/{id}", get(moves::page)),
         ("/explorer/receipts/{id}", get(receipt::page)),
+        ("/explorer/revisions", get(lists::revisions)),
         ("/explorer/search", get(find::page)),
         ("/explorer/sign-in", get(session::page).post(session::sign_in)),
         ("/explorer/statements/{about}", get(attestations::page)),

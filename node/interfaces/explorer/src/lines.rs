@@ -10,6 +10,7 @@ use cairn_ledger::{
     erasure::refused_id,
     execution::Outcome,
     ids::{Height, TransactionId},
+    register::Series,
 };
 use cairn_query::{Query, StoreError};
 use maud::{Markup, html};
@@ -17,7 +18,7 @@ use maud::{Markup, html};
 use crate::{
     data,
     event::{Events, Listed},
-    layout,
+    layout, passport,
     reader::Reader,
 };
 
@@ -64,13 +65,36 @@ fn described(
     })
 }
 
-/// The line of an asset.
-pub(super) fn asset(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
-    let asset = reader.created(id)?;
+/// The line of the asset that the transaction at a place has created or revised. A record has its present data, and the
+/// time of its last revision.
+pub(super) fn asset(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
+    let id = &StoredTransaction::at(reader.query(), place, None)?.0.asset();
+    let asset = match reader.present(id) {
+        Err(ApiError::Pruned(_)) => return committed(reader, &mut Events::default(), place),
+        found => found?,
+    };
     let is_gone = asset.kind == AssetKind::Asset
         && is_circulating(reader.query(), id, reader.height)? == Some(false);
-    let who = html! { "Issued by " (reader.keys(&asset.issuers)) @if is_gone { ". " b { "No longer in circulation here." } } };
-    Ok(line(&reader.asset(id)?, &who, asset.created.time_ms, id))
+    let last = reader
+        .rules(id)?
+        .records
+        .then(|| reader.query().last_numbered(Series::Revisions(*id), reader.height));
+    let last = last.transpose()?.flatten().filter(|it| it.number > 1);
+    let who = html! {
+        "Issued by " (reader.keys(&asset.issuers))
+        @if let Some(last) = last { ", now in revision " (last.number) }
+        @if is_gone { ". " b { "No longer in circulation here." } }
+    };
+    let (time_ms, made) = match last {
+        Some(it) => (reader.query().time_of(it.place.height)?, it.id),
+        None => (asset.created.time_ms, *id),
+    };
+    Ok(line(
+        &html! { (reader.mention(&asset)?) (passport::tags(reader, id)?) },
+        &who,
+        time_ms,
+        &made,
+    ))
 }
 
 pub(super) fn line(what: &Markup, who: &Markup, time_ms: u64, id: &TransactionId) -> Markup {

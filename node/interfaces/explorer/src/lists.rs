@@ -1,4 +1,4 @@
-//! The lists of assets and of transactions, by date, class and issuer.
+//! The lists of assets, of transactions and of revisions, by date, class, issuer and content.
 
 use std::sync::Arc;
 
@@ -6,11 +6,11 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
     pages::{ApiError, QueryParameters},
-    reads::{asset_ids::check_filter, assets::as_of},
+    reads::{asset_ids::check_filter, assets::as_of, catalog::compare_decimals},
 };
 use cairn_api_types::AssetKind;
 use cairn_ledger::ids::TransactionId;
-use cairn_search::{Label, PageToken, Rows, Selection};
+use cairn_search::{Filter, Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -34,13 +34,22 @@ pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
     respond(&api, list(&api, &uri, Rows::Transactions).await)
 }
 
+pub(super) async fn revisions(State(api): ApiState, uri: Uri) -> Response {
+    respond(&api, list(&api, &uri, Rows::Revisions).await)
+}
+
 async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &[&FILTERS[..], &["after", "as_of"]].concat()).await?;
+        QueryParameters::ask(api, uri, &[&FILTERS[..], &["filter", "after", "as_of"]].concat())
+            .await?;
     let (period, class) = (Period::of(&parameters)?, filters::class(&parameters)?);
     let issuer = filters::key(&parameters, "issuer")?;
     let parent: Option<TransactionId> =
         filters::parsed(&parameters, "parent", "the id of an asset")?;
+    let condition =
+        parameters.text("filter").map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned);
+    let filter = condition.as_deref().map(Filter::parse).transpose();
+    let filter = filter.map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
     let height = as_of(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
         parent.map_or(Ok(()), |id| check_filter(reader.query(), "parent", id, height))?;
@@ -51,7 +60,8 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
             issuer.map(Label::Issuer),
             parent.map(Label::Parent),
         ];
-        let selection = Selection {
+        let mut selection = Selection {
+            filter,
             labels: labels.into_iter().flatten().collect(),
             heights: reader.query().heights_between(
                 period.since_ms(),
@@ -62,7 +72,14 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
             most: ROWS,
             ..Selection::all(rows, height)
         };
-        let title = if rows == Rows::Assets { "Assets" } else { "Transactions" };
+        compare_decimals(reader.query(), &mut selection, height)?;
+        let title = match rows {
+            Rows::Assets => "Assets",
+            Rows::Revisions => "Revisions",
+            _ => "Transactions",
+        };
+        let repeated = condition.as_ref().map(|it| format!("filter={}&", filters::escaped(it)));
+        let address = filters::repeated(&parameters, &FILTERS) + &repeated.unwrap_or_default();
         let content = html! {
             h1 { (title) }
             @if let Some(parent) = &parent { p { "Made from " (reader.asset(parent)?) "." } }
@@ -70,10 +87,11 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
                 (period.fields())
                 label { "Class" input name="class" value=[&class] spellcheck="false"; }
                 label { "Key of the issuer" input name="issuer" value=[issuer] spellcheck="false"; }
+                label.wide { "Condition" input name="filter" value=[&condition] placeholder="asset.price < 300" spellcheck="false"; }
                 @if let Some(parent) = parent { input type="hidden" name="parent" value=(parent); }
                 button { "Show" }
             }
-            (newest(reader, selection, &filters::repeated(&parameters, &FILTERS))?)
+            (newest(reader, selection, &address)?)
         };
         Ok(Page::new(title, height, content))
     })
@@ -92,7 +110,7 @@ pub(super) fn newest(
     };
     Ok(html! {
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
-        @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, &row.transaction)?) } } }
+        @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, row.place)?) } } }
         @else { (lines::list(reader, &page.rows.iter().map(|row| row.place).collect::<Vec<_>>())?) }
         @if let Some(PageToken(mark)) = page.next {
             p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "Older" } }

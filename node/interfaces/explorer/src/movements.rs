@@ -9,7 +9,7 @@ use cairn_accounts::{AccountsAt, Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters, key_in_path},
-    reads::{asset_ids::missing, assets, entries},
+    reads::{asset_ids::missing, assets, entries, stored::StoredTransaction},
 };
 use cairn_api_types::{
     accounts::{Amounts, Balance, Movement, MovementKind, StatementEntry},
@@ -17,7 +17,9 @@ use cairn_api_types::{
 };
 use cairn_ledger::{
     block::Place,
+    class::{Decimals, Power},
     ids::{Height, PublicKey, TransactionId},
+    register::RegisterTerms,
 };
 use cairn_query::{At, StoreError};
 use maud::{Markup, html};
@@ -25,7 +27,7 @@ use maud::{Markup, html};
 pub(super) use download::download;
 
 use crate::{
-    Page,
+    Page, acts,
     event::{self, Events},
     filters::{self, Period},
     holdings::APART,
@@ -189,7 +191,7 @@ fn form(reader: &Reader, scope: Scope, statement: &AccountStatement) -> Result<M
                 select name="asset" {
                     option value="" { "All assets" }
                     @for id in statement.assets() {
-                        option value=(id) selected[scope.asset == Some(id)] { (reader::label(&*reader.created(&id)?)) ", " (layout::short_id(&id)) }
+                        option value=(id) selected[scope.asset == Some(id)] { (reader::label(&*reader.present(&id)?)) ", " (layout::short_id(&id)) }
                     }
                 }
             }
@@ -213,7 +215,7 @@ fn balances(reader: &Reader, statement: &AccountStatement) -> Result<Markup, Api
                             td { (reader.asset(id)?) }
                             @for side in [&statement.opening, &statement.closing] {
                                 @let held = side.items.iter().find(|it| it.asset_id == *id);
-                                td.figure { (amounts(held.map(|it| it.amounts).unwrap_or_default(), "")) }
+                                td.figure { (amounts(held.map(|it| it.amounts).unwrap_or_default(), reader.decimals(id)?, "")) }
                             }
                         }
                     }
@@ -246,12 +248,12 @@ pub(super) fn table(
                     // The movements of a group are one event.
                     @for event in movements.chunk_by(|a, b| a.movement.group.is_some() && a.movement.group == b.movement.group) {
                         @for (at, entry) in event.iter().enumerate() {
-                            @let movement = &entry.movement;
+                            @let (movement, decimals) = (&entry.movement, entry.decimals);
                             tr.continued[at + 1 < event.len()] {
                                 td { @if at == 0 { (heading(reader, &mut events, movement, zone)?) } }
-                                td { (reader.asset(&movement.asset_id)?) br; (described(reader, movement)) (details(reader, entry)?) }
-                                td.figure { b { (amounts(movement.net, "+")) } }
-                                td.figure { (amounts(movement.balance, "")) }
+                                td { (reader.asset(&movement.asset_id)?) br; (in_words(reader, entry)?) }
+                                td.figure { b { (amounts(movement.net, decimals, "+")) } }
+                                td.figure { (amounts(movement.balance, decimals, "")) }
                             }
                         }
                     }
@@ -276,7 +278,39 @@ fn heading(
     })
 }
 
-fn described(reader: &Reader, movement: &Movement) -> Markup {
+/// What has happened, with its details. Only the transaction says that it is a revision, or an act of an authority.
+fn in_words(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> {
+    let (movement, decimals) = (&entry.movement, entry.decimals);
+    let rules = reader.rules(&movement.asset_id)?;
+    let place = Place { height: movement.decided.height, index: movement.decided.index };
+    let (terms, signers) = match rules.records || rules.authority.is_some() {
+        true => {
+            let (stored, _) = StoredTransaction::at(reader.query(), place, None)?;
+            (stored.register.clone(), stored.signers())
+        }
+        false => Default::default(),
+    };
+    let keys =
+        |keys: &[PublicKey]| reader.keys(&Vec::from_iter(keys.iter().map(ToString::to_string)));
+    Ok(html! {
+        @match (&terms.authority, &terms.revision) {
+            (Some(it), _) => {
+                @if it.act == Power::Withdraw { "Withdrawn" } @else { "Reassigned" } " by the authority, " (reader.keys(&signers)) ", from " (keys(&it.from))
+                @if it.act == Power::Reassign && movement.kind == MovementKind::Sent && !movement.counterparties.is_empty() { " to " (keys(&movement.counterparties)) }
+                ". " (acts::reason(&entry.metadata, false))
+            }
+            (None, Some(_)) if movement.retired > 0 => "Deleted",
+            (None, Some(it)) => {
+                "Updated to revision " (it.number)
+                @if movement.kind != MovementKind::Moved { ". " (described(reader, movement, decimals)) }
+            }
+            (None, None) => (described(reader, movement, decimals)),
+        }
+        (details(reader, entry, &terms)?)
+    })
+}
+
+fn described(reader: &Reader, movement: &Movement, decimals: Decimals) -> Markup {
     let (verb, preposition) = match movement.kind {
         MovementKind::Issued => ("Issued", " by "),
         MovementKind::Received => ("Received", " from "),
@@ -300,14 +334,21 @@ fn described(reader: &Reader, movement: &Movement) -> Markup {
             (reader.key(key))
         }
         @if movement.counterparties.len() > PARTIES { " and others" }
-        @if movement.retired > 0 && movement.kind != MovementKind::Retired { "; " (layout::amount(movement.retired)) " retired" }
+        @if movement.retired > 0 && movement.kind != MovementKind::Retired { "; " (layout::amount(decimals, movement.retired)) " retired" }
     }
 }
 
 /// The move and the metadata.
-fn details(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> {
-    let metadata =
-        reader.metadata(&entry.movement.transaction_id, &entry.metadata, entry.erased.as_ref());
+fn details(
+    reader: &Reader,
+    entry: &StatementEntry,
+    terms: &RegisterTerms,
+) -> Result<Markup, ApiError> {
+    let metadata = reader.metadata(
+        &entry.movement.transaction_id,
+        (&entry.metadata, terms),
+        entry.erased.as_ref(),
+    );
     Ok(html! {
         @if let Some(moved) = &entry.moved {
             br; a href={ "/explorer/moves/" (moved.id) } { "Move" }
@@ -321,12 +362,12 @@ fn details(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> 
 }
 
 /// The own amount, and below it the others that are not 0.
-fn amounts(amounts: Amounts, plus: &str) -> Markup {
+fn amounts(amounts: Amounts, decimals: Decimals, plus: &str) -> Markup {
     let [own, others @ ..] = <[i128; 4]>::from(amounts);
     let number = |amount: i128| {
         html! {
             @if amount < 0 { "−" } @else if amount > 0 { (plus) }
-            (layout::breakable(&amount.unsigned_abs().to_string()))
+            (layout::breakable(decimals, amount.unsigned_abs()))
         }
     };
     html! {

@@ -115,7 +115,12 @@ fn notice(reader: &Reader, notice: &Notice) -> Result<Markup, ApiError> {
             );
         }
     };
-    let (id, shares) = (record.id(), layout::count(record.amount, "share", "shares"));
+    let decimals = reader.decimals(&record.asset_on(reader.query().genesis().chain()))?;
+    let shares = match decimals.is_zero() {
+        true => layout::count(record.amount, "share", "shares"),
+        false => layout::grouped(&decimals.text(record.amount)),
+    };
+    let id = record.id();
     Ok(html! {
         @if state(reader, id)? == MoveState::default() { "A move" } @else { a href={ "/explorer/moves/" (id) } { "A move" } }
         " of " (shares) " from " (end(reader, record.from)?) " to " (end(reader, record.to)?) " " (fact) "."
@@ -128,7 +133,7 @@ fn facts(reader: &Reader, record: &Move) -> Result<Markup, ApiError> {
     Ok(html! {
         dl.facts {
             dt { "Status" } dd { "It " (status(state)) "." }
-            dt { "Shares" } dd { (layout::amount(record.amount)) "\u{a0}× " (reader.asset(&record.asset_on(chain))?) }
+            dt { "Shares" } dd { (layout::amount(reader.decimals(&record.asset_on(chain))?, record.amount)) "\u{a0}× " (reader.asset(&record.asset_on(chain))?) }
             dt { "From" } dd { (end(reader, record.from)?) @if state.arrival.is_some() { ", " (links::remote(reader, record.from, &path, "locked there")?) } }
             dt { "To" } dd { (end(reader, record.to)?) @if state.settlement.is_some() { ", " (links::remote(reader, record.to, &path, "arrived there")?) } }
             dt { "Receiver" } dd { (reader.owners(&owners(&record.receiver))) }

@@ -152,7 +152,7 @@ pub(super) fn picture(
 
 /// The row of a member of a group has the whole event.
 fn text(reader: &Reader, events: &mut Events, effect: &Effect) -> Result<Markup, ApiError> {
-    let AssetTransaction { id, decided, terms, metadata, erased, .. } = &effect.step;
+    let AssetTransaction { id, decided, terms, .. } = &effect.step;
     let place = Place { height: decided.height, index: decided.index };
     let (title, sentences) = match terms.group.map(|_| events.next(reader, place)).transpose()? {
         None => (effect.title(), effect.sentences(reader, PARTIES_MAX)?),
@@ -163,7 +163,7 @@ fn text(reader: &Reader, events: &mut Events, effect: &Effect) -> Result<Markup,
     Ok(html! {
         p.head { b { (title) } " " (layout::time(decided.time_ms)) ", " (layout::block(decided.height)) " " (layout::transaction(id)) }
         (sentences)
-        (reader.metadata(id, metadata, erased.as_ref()).unwrap_or_default())
+        (effect.details(reader))
         (attestations::files(&terms.files))
     })
 }

@@ -12,10 +12,17 @@ use cairn_api::{
     pages::{ApiError, newest},
     reads::{assets, owners::Owners},
 };
-use cairn_api_types::{Asset, Raw, erasures::Erased};
+use cairn_api_types::{
+    Asset, Raw,
+    erasures::Erased,
+    registers::{Record, Standing},
+};
+use cairn_base::clock;
 use cairn_ledger::{
+    class::{Decimals, RegisterRules},
     ids::{ChainId, Height, TransactionId},
     link::Link,
+    register::{DOCUMENT, REASON, RegisterTerms},
     terms::Subject,
 };
 use cairn_query::Query;
@@ -27,13 +34,15 @@ use crate::{
     layout::{self, PARTIES_MAX},
     links,
     names::Names,
-    sealed,
+    records, sealed,
 };
 
 /// Reads the ledger at one height. Its calls block.
 pub(super) struct Reader {
     pub(super) api: Arc<Api>,
     pub(super) height: Height,
+    /// The time at which an expiry is judged, in Unix milliseconds.
+    pub(super) now_ms: u64,
     /// Whether all joint owners are shown, because paper has no links.
     pub(super) is_paper: bool,
     /// The height of the search index, at most `height`; `None` while the index is not available.
@@ -42,7 +51,9 @@ pub(super) struct Reader {
     /// Whether the page has shown a sealed field so far.
     pub(super) has_sealed: Cell<bool>,
     pub(super) names: Names,
-    assets: RefCell<HashMap<TransactionId, Rc<Asset>>>,
+    /// By their ids and the numbers of their revisions. A CREATE is the first.
+    assets: RefCell<HashMap<(TransactionId, u32), Rc<Asset>>>,
+    rules: RefCell<HashMap<TransactionId, Rc<RegisterRules>>>,
     links: RefCell<HashMap<ChainId, Option<Rc<Link>>>>,
 }
 
@@ -55,16 +66,18 @@ pub(super) async fn page(
     let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
-        let (is_paper, has_searched, has_sealed, names, assets, links) = Default::default();
+        let (is_paper, has_searched, has_sealed, names, assets, rules, links) = Default::default();
         let mut reader = Reader {
             api,
             height,
+            now_ms: clock::unix_ms(),
             is_paper,
             indexed,
             has_searched,
             has_sealed,
             names,
             assets,
+            rules,
             links,
         };
         let page = make(&mut reader)?;
@@ -97,6 +110,35 @@ impl Reader {
     /// Whether the protocol has classes and statements.
     pub(super) fn has_terms(&self) -> bool {
         self.query().history().tip().rules().has_terms()
+    }
+
+    /// Whether the protocol has the rules of registers.
+    pub(super) fn has_registers(&self) -> bool {
+        self.query().history().tip().rules().has_registers()
+    }
+
+    /// The rules of a register with which an asset was created.
+    pub(super) fn rules(&self, asset: &TransactionId) -> Result<Rc<RegisterRules>, ApiError> {
+        if let Some(rules) = self.rules.borrow().get(asset) {
+            return Ok(Rc::clone(rules));
+        }
+        let read = self.has_registers().then(|| self.query().rules_of_asset(*asset)).transpose()?;
+        Ok(Rc::clone(
+            self.rules.borrow_mut().entry(*asset).or_insert(read.unwrap_or_default().into()),
+        ))
+    }
+
+    /// The scale of an asset's amounts.
+    pub(super) fn decimals(&self, asset: &TransactionId) -> Result<Decimals, ApiError> {
+        Ok(self.rules(asset)?.decimals)
+    }
+
+    /// What those rules say about an asset. It is empty if there are none.
+    pub(super) fn standing(&self, asset: &TransactionId) -> Result<Standing, ApiError> {
+        match self.rules(asset)?.is_empty() {
+            true => Ok(Standing::default()),
+            false => Ok(self.query().standing(*asset, self.height)?),
+        }
     }
 
     /// Rows of the search index, as far as it has come; `None` while it is not available.
@@ -166,7 +208,7 @@ impl Reader {
 
     /// What a committed CREATE has made, or a voucher.
     pub(super) fn created(&self, id: &TransactionId) -> Result<Rc<Asset>, ApiError> {
-        if let Some(asset) = self.assets.borrow().get(id) {
+        if let Some(asset) = self.assets.borrow().get(&(*id, 1)) {
             return Ok(Rc::clone(asset));
         }
         let place = match self.query().committed_at(id, self.height)? {
@@ -174,15 +216,41 @@ impl Reader {
             None => assets::made(self.query(), id, self.height)?.ok_or(ApiError::NotFound)?,
         };
         let asset = Rc::new(assets::created_at(self.query(), place, None)?.0);
-        self.assets.borrow_mut().insert(*id, Rc::clone(&asset));
+        self.assets.borrow_mut().insert((*id, 1), Rc::clone(&asset));
         Ok(asset)
     }
 
-    /// The title of an asset as a link. Anybody can copy a title, so its class is always beside it.
+    /// The same with the data of a revision, if it is a record. A deletion has none, so it keeps those before it.
+    pub(super) fn revised(&self, id: &TransactionId, number: u32) -> Result<Rc<Asset>, ApiError> {
+        if number <= 1 {
+            return self.created(id);
+        } else if let Some(asset) = self.assets.borrow().get(&(*id, number)) {
+            return Ok(Rc::clone(asset));
+        }
+        let asset = match records::revision(self, *id, number)? {
+            Record { deleted: true, .. } => self.revised(id, number - 1)?,
+            Record { data, erased, .. } => {
+                Rc::new(Asset { data, erased, ..Asset::clone(&*self.created(id)?) })
+            }
+        };
+        self.assets.borrow_mut().insert((*id, number), Rc::clone(&asset));
+        Ok(asset)
+    }
+
+    /// The same with its present data.
+    pub(super) fn present(&self, id: &TransactionId) -> Result<Rc<Asset>, ApiError> {
+        self.revised(id, records::count(self, *id, self.height)?)
+    }
+
+    /// The present title of an asset as a link.
     pub(super) fn asset(&self, id: &TransactionId) -> Result<Markup, ApiError> {
-        let asset = self.created(id)?;
+        self.mention(&*self.present(id)?)
+    }
+
+    /// The title of an asset as a link. Anybody can copy a title, so its class is always beside it.
+    pub(super) fn mention(&self, asset: &Asset) -> Result<Markup, ApiError> {
         Ok(html! {
-            a.asset href={ "/explorer/assets/" (id) } { bdi { (title(&asset)) } } " "
+            a.asset href={ "/explorer/assets/" (asset.id) } { bdi { (title(asset)) } } " "
             @match &asset.class {
                 Some(class) => (layout::class(&class.name)),
                 None if asset.home.is_some() => {}
@@ -200,16 +268,24 @@ impl Reader {
         }
     }
 
-    /// The metadata of a transaction without its terms, or its erasure. `None` if it has neither.
+    /// The metadata of a transaction without its terms, or its erasure. `None` if it has neither. It also lacks the
+    /// data of a revision and the reason of an authority, which pages show as what they are.
     pub(super) fn metadata(
         &self,
         id: &TransactionId,
-        metadata: &Raw,
+        (metadata, terms): (&Raw, &RegisterTerms),
         erased: Option<&Erased>,
     ) -> Option<Markup> {
+        let is_shown = |name: &str| match name {
+            DOCUMENT => terms.revision.is_none(),
+            REASON => terms.authority.is_none(),
+            _ => true,
+        };
         match erased {
             Some(it) => Some(erased::notice(self, it)),
-            None => data::metadata(metadata, &|path, it| sealed::field(self, id, path, it)),
+            None => {
+                data::metadata(metadata, &is_shown, &|path, it| sealed::field(self, id, path, it))
+            }
         }
     }
 

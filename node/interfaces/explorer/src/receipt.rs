@@ -109,11 +109,11 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
     let step = &effect.step;
     Ok(html! {
         dt { (event.title()) }
-        dd { (event.sentences(reader, layout::PARTIES_MAX)?) (transaction::warnings(reader, &event)) }
+        dd { (event.sentences(reader, layout::PARTIES_MAX)?) (transaction::warnings(reader, &event)?) }
         @for asset in event.assets() {
             dt { "Asset" }
             dd {
-                (reader.asset(&asset.id)?) br; code { (asset.id) } br;
+                (reader.mention(asset)?) br; code { (asset.id) } br;
                 @match asset.home {
                     Some(home) => { "for asset " code { (home.asset_id) } br; "of chain " code { (home.chain_id) } }
                     None => { "issued by " (reader.keys(&asset.issuers)) }

@@ -1,24 +1,31 @@
 //! The schemas of a class, as a table to read and as a form to fill in.
 
-use cairn_api_types::ClassVersion;
-use cairn_ledger::json::{self, Strictness, Value};
+use cairn_api_types::{ClassVersion, outline::outline};
+use cairn_ledger::{
+    class::{RegisterRules, UniqueField},
+    json::{self, Strictness, Value},
+};
 use maud::{Markup, html};
 
 use crate::data::{self, visible};
 
 /// Keywords with the words before and after their values.
-const BOUNDS: [(&str, &str, &str); 8] = [
+const BOUNDS: [(&str, &str, &str); 9] = [
     ("minimum", "at least", ""),
     ("exclusiveMinimum", "more than", ""),
     ("maximum", "at most", ""),
     ("exclusiveMaximum", "less than", ""),
+    ("multipleOf", "a multiple of", ""),
     ("minLength", "length at least", ""),
     ("maxLength", "length at most", ""),
     ("minItems", "at least", " in the list"),
     ("maxItems", "at most", " in the list"),
 ];
 
-/// A member at the top of the data or the metadata.
+/// Most rows of a table for fields within others. References can make a small schema describe very many.
+const NESTED_MAX: usize = 300;
+
+/// A member of an object.
 struct Field<'v> {
     name: &'v str,
     schema: &'v Value<'v>,
@@ -26,48 +33,92 @@ struct Field<'v> {
 }
 
 /// The fields of `part`, which is `data_schema` or `metadata_schema`. Empty if the class lacks that schema.
-pub(super) fn table(class: &ClassVersion, part: &str, heading: &str) -> Markup {
-    let definition = definition(class);
-    let fields = fields(&definition, part);
+pub(super) fn table(
+    class: &ClassVersion,
+    rules: &RegisterRules,
+    part: &str,
+    heading: &str,
+) -> Markup {
+    let definition = parsed(class.definition.get());
+    let Some(schema) = definition.get(part) else { return html! {} };
+    let outline = outlined(schema);
+    let outline = parsed(&outline);
+    let fields = fields(&outline, &demanded(&definition, rules, part));
     html! {
-        @if let Some(schema) = definition.get(part) {
-            h2 { (heading) }
-            @if !fields.is_empty() {
-                table.fields {
-                    thead { tr { th { "Field" } th { "Value" } } }
-                    tbody { @for field in &fields { tr { td { bdi { (visible(field.name)) } } td { bdi { (field.hint(true)) } } } } }
-                }
+        h2 { (heading) }
+        @if !fields.is_empty() {
+            table.fields { thead { tr { th { "Field" } th { "Value" } } } tbody { (rows(&fields, "", &mut 0)) } }
+        }
+        details { summary { "The whole schema" } pre { (visible(&data::text(schema))) } }
+    }
+}
+
+/// A row for each field, and below it those within it. `nested` counts these.
+fn rows(fields: &[Field<'_>], prefix: &str, nested: &mut usize) -> Markup {
+    html! {
+        @for field in fields {
+            @let path = format!("{prefix}{}", field.name);
+            tr { td { bdi { (visible(&path)) } } td { bdi { (field.hint(true)) } } }
+            @let (joint, inner) = field.inner();
+            @if *nested + inner.len() <= NESTED_MAX {
+                @let () = *nested += inner.len();
+                (rows(&inner, &format!("{path}{joint}"), nested))
             }
-            details { summary { "The whole schema" } pre { (visible(&data::text(schema))) } }
         }
     }
 }
 
 /// An input for each field of `part`; `None` if the class names no field. `fields.js` reads them.
-pub(super) fn inputs(class: &ClassVersion, part: &str) -> Option<Markup> {
-    let definition = definition(class);
-    let fields = fields(&definition, part);
+pub(super) fn inputs(class: &ClassVersion, rules: &RegisterRules, part: &str) -> Option<Markup> {
+    let definition = parsed(class.definition.get());
+    let outline = outlined(definition.get(part).unwrap_or(&Value::Null));
+    let outline = parsed(&outline);
+    let fields = fields(&outline, &demanded(&definition, rules, part));
     (!fields.is_empty()).then(|| html! { @for field in &fields { (field.input()) } })
 }
 
-fn definition(class: &ClassVersion) -> Value<'_> {
-    json::parse(class.definition.get().as_bytes(), Strictness::Lenient).unwrap_or(Value::Null)
+fn parsed(text: &str) -> Value<'_> {
+    json::parse(text.as_bytes(), Strictness::Lenient).unwrap_or(Value::Null)
 }
 
-/// The required fields in their order, then the others. Unique fields are required.
-fn fields<'v>(definition: &'v Value<'v>, part: &str) -> Vec<Field<'v>> {
-    let keyword = |name: &str| definition.get(part)?.get(name);
-    let unique = definition.get("unique").filter(|_| part == "data_schema");
-    let required =
-        [keyword("required"), unique].into_iter().flatten().filter_map(Value::as_array).flatten();
-    let required = required.filter_map(Value::as_str).map(|name| (name, true));
-    let properties = keyword("properties").and_then(Value::as_object).unwrap_or_default();
+/// The outline of a schema as JSON text. One that is its own outline keeps the spelling of its numbers.
+fn outlined(schema: &Value<'_>) -> String {
+    let text = data::text(schema);
+    let outline = |schema| Some(outline(&schema)).filter(|it| *it != schema);
+    serde_json::from_str(&text).ok().and_then(outline).map_or(text, |it| it.to_string())
+}
+
+/// The members of `part` that the rules of a class name, and whether each is required.
+fn demanded<'v>(
+    definition: &'v Value<'v>,
+    rules: &'v RegisterRules,
+    part: &str,
+) -> Vec<(&'v str, bool)> {
+    if part != "data_schema" {
+        return Vec::new();
+    }
+    let unique = definition.get("unique").and_then(Value::as_array).unwrap_or_default();
+    let unique =
+        unique.iter().filter_map(Value::as_str).map(|it| UniqueField::new(it, rules.compare));
+    let figures =
+        rules.expires_field.iter().chain(&rules.conserved_field).map(|it| (it.as_str(), true));
+    let paths =
+        unique.flat_map(|it| it.paths().map(move |path| (path, !it.is_optional()))).chain(figures);
+    paths.map(|(path, is_required)| (path.split('.').next().unwrap_or(path), is_required)).collect()
+}
+
+/// The required fields of an object in their order, then the others.
+fn fields<'v>(object: &'v Value<'v>, demanded: &[(&'v str, bool)]) -> Vec<Field<'v>> {
+    let required = object.get("required").and_then(Value::as_array).unwrap_or_default();
+    let properties = object.get("properties").and_then(Value::as_object).unwrap_or_default();
+    let mut names = Vec::from_iter(required.iter().filter_map(Value::as_str).map(|it| (it, true)));
+    names.extend(demanded);
+    names.extend(properties.iter().map(|(name, _)| (name.as_ref(), false)));
+    names.sort_by_key(|(_, is_required)| !is_required);
     let mut fields: Vec<Field<'v>> = Vec::new();
-    for (name, is_required) in
-        required.chain(properties.iter().map(|(name, _)| (name.as_ref(), false)))
-    {
+    for (name, is_required) in names {
         let schema = json::member(properties, name)
-            .or(keyword("additionalProperties"))
+            .or(object.get("additionalProperties"))
             .unwrap_or(&Value::Null);
         if !matches!(schema, Value::Bool(false)) && fields.iter().all(|known| known.name != name) {
             fields.push(Field { name, schema, is_required });
@@ -76,7 +127,19 @@ fn fields<'v>(definition: &'v Value<'v>, part: &str) -> Vec<Field<'v>> {
     fields
 }
 
-impl Field<'_> {
+impl<'v> Field<'v> {
+    /// The fields of its object, or of the objects in its list, and what joins their paths to its own.
+    fn inner(&self) -> (&'static str, Vec<Field<'v>>) {
+        match self.schema.get("items") {
+            Some(items) => ("[].", fields(items, &[])),
+            None => (".", fields(self.schema, &[])),
+        }
+    }
+
+    fn is_decimal(&self) -> bool {
+        self.text("format") == Some("decimal")
+    }
+
     fn text(&self, keyword: &str) -> Option<&str> {
         self.schema.get(keyword)?.as_str()
     }
@@ -94,9 +157,10 @@ impl Field<'_> {
         types.unwrap_or_default().iter().filter_map(Value::as_str).collect()
     }
 
-    fn hint(&self, with_choices: bool) -> String {
+    fn hint(&self, is_in_table: bool) -> String {
         let mut parts = vec![if self.is_required { "Required" } else { "Optional" }.to_owned()];
         let words = self.types().into_iter().map(|name| match name {
+            "string" if self.is_decimal() => "decimal number as text",
             "string" => "text",
             "integer" => "whole number",
             "boolean" => "true or false",
@@ -105,7 +169,7 @@ impl Field<'_> {
             other => other,
         });
         parts.push(words.collect::<Vec<_>>().join(" or "));
-        if let Some(choices) = self.choices().filter(|_| with_choices) {
+        if let Some(choices) = self.choices().filter(|_| is_in_table) {
             parts.push(choices.iter().map(data::plain).collect::<Vec<_>>().join(" or "));
         }
         for (keyword, before, after) in BOUNDS {
@@ -113,12 +177,27 @@ impl Field<'_> {
                 self.schema.get(keyword).map(|it| format!("{before} {}{after}", data::text(it))),
             );
         }
+        parts.extend(
+            self.text("format")
+                .filter(|_| !self.is_decimal())
+                .map(|it| format!("in the format {it}")),
+        );
+        parts.extend(self.text("pattern").map(|it| format!("with the pattern {it}")));
+        let inner = Vec::from_iter(self.inner().1.iter().map(|it| it.name));
+        if !is_in_table && !inner.is_empty() {
+            parts.push(format!("with the fields {}", inner.join(", ")));
+        }
         parts.retain(|part| !part.is_empty());
         visible(&format!("{}. {}", parts.join(", "), self.text("description").unwrap_or_default()))
     }
 
     fn input(&self) -> Markup {
-        let kind = self.types().into_iter().find(|name| *name != "null").unwrap_or("string");
+        // Text keeps every digit of a decimal.
+        let kind = self
+            .types()
+            .into_iter()
+            .find(|name| *name != "null" && !self.is_decimal())
+            .unwrap_or("string");
         let booleans = [Value::Bool(true), Value::Bool(false)];
         html! {
             label {

@@ -20,6 +20,7 @@ use crate::Explorer;
 
 mod holdings;
 mod proxies;
+mod registers;
 
 const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 

@@ -22,7 +22,7 @@ use crate::{
     effect::{self, Effect},
     elections, erased,
     event::Event,
-    layout,
+    layout, passport,
     reader::{self, Reader},
     respond, sealed,
 };
@@ -73,10 +73,11 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
         h1 { (event.title()) }
         (layout::copied(&step.id.to_string()))
         div.event { (event.sentences(reader, usize::MAX)?) }
-        (warnings(reader, &event))
+        (warnings(reader, &event)?)
         dl.facts {
             dt { "Status" } dd { span.good { "committed" } " in " (layout::block(place.height)) }
             dt { "Time" } dd { (layout::time(step.decided.time_ms)) }
+            @if step.register.authority.is_some() { dt { "Signed by" } dd { "The authority, " (reader.keys(effect.signers())) ", in place of the owner" } }
             @if let Some(until) = step.terms.until { dt { "Deadline" } dd { (layout::time(until)) } }
             @if let Some(class) = asset.class.as_ref().filter(|_| !effect.has_shares()) { dt { "Class" } dd { (layout::class(&class.name)) } }
             @if event.0.len() > 1 {
@@ -97,7 +98,7 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
             p.muted { "The ledger has only the hash. " code { "cairn verify file" } " checks a copy against it." }
         }
         @if asset.kind == AssetKind::Asset { h2 { "Inputs and outputs" } (flow(reader, effect, &effect.other_ledger(reader)?)) }
-        (attestations::section(reader, Subject::Asset(step.id), &Default::default())?)
+        (attestations::section(reader, Subject::Asset(step.id), &Default::default(), &[])?)
         (receipt(&step.id))
     };
     Ok(Page::new(event.title(), reader.height, content))
@@ -115,23 +116,27 @@ fn without_history(reader: &Reader, place: Place, cause: &ApiError) -> Result<Pa
             dt { "Status" } dd { span.good { "committed" } " in " (layout::block(place.height)) }
             dt { "Time" } dd { (layout::time(reader.query().time_of(place.height)?)) }
         }
-        @if let Some(metadata) = reader.metadata(&id, &metadata, erased.as_ref()) { h2 { "Metadata" } (metadata) }
+        @if let Some(metadata) = reader.metadata(&id, (&metadata, &Default::default()), erased.as_ref()) { h2 { "Metadata" } (metadata) }
         (receipt(&id))
     };
     Ok(Page::new("Committed", reader.height, content))
 }
 
-/// Names the assets of an event that have no class, and its statements that are revoked by now.
-pub(super) fn warnings(reader: &Reader, event: &Event) -> Markup {
-    html! {
-        @for asset in event.assets() { (asset::warning(asset)) }
-        @for Effect { step, .. } in event.0.iter().filter(|it| it.step.terms.about.is_some()) {
+/// Names the assets of an event that have no class or are stopped by now, and its statements that are revoked by now.
+pub(super) fn warnings(reader: &Reader, event: &Event) -> Result<Markup, ApiError> {
+    Ok(html! {
+        @for asset in event.assets() {
+            (asset::warning(asset))
+            @let tags = passport::tags(reader, &asset.id)?;
+            @if !tags.0.is_empty() { p.warning { "At block " (reader.height) ", " (reader.asset(&asset.id)?) " is" (tags) } }
+        }
+        @for Effect { step, .. } in event.0.iter().filter(|it| it.step.terms.about.is_some() && it.act.is_none()) {
             @match step.outputs.first().and_then(|(output, _)| output.spent_by) {
                 Some(by) => p.warning { b { "The statement is revoked" } ": " (layout::transaction(&by)) },
                 None => p.muted { "The statement is not revoked at block " (reader.height) ". The ledger proves who made it, not that it is true." },
             }
         }
-    }
+    })
 }
 
 fn flow(reader: &Reader, effect: &Effect, other_ledger: &Markup) -> Markup {
@@ -140,7 +145,7 @@ fn flow(reader: &Reader, effect: &Effect, other_ledger: &Markup) -> Markup {
             ul {
                 @for (input, owners) in &effect.step.inputs {
                     li {
-                        @if let Some(amount) = &input.amount { (reader.owners(owners)) " " (layout::amount(amount)) }
+                        @if let Some(amount) = &input.amount { (reader.owners(owners)) " " (layout::amount(effect.decimals, amount)) }
                         @else if effect.step.terms.arrival.is_some() { "Shares locked on " (other_ledger) }
                         @else if effect.step.terms.refund.is_some() { "Shares locked for " (other_ledger) }
                         @else { "New shares" }
@@ -151,12 +156,12 @@ fn flow(reader: &Reader, effect: &Effect, other_ledger: &Markup) -> Markup {
             ul {
                 @for (output, owners) in &effect.step.outputs {
                     li {
-                        @if output.retired { "Retired" }
+                        @if output.retired { (effect.retirement()) }
                         @else if output.moved_to.is_some() { "Locked for " (reader.owners(owners)) " on " (other_ledger) ":" }
                         @else if let Some(escrow) = &output.escrow { "In " (effect::escrow(reader, escrow)) ":" }
                         @else if effect.is_change(owners) { span.muted { "Change, kept by " } (reader.owners(owners)) }
                         @else { (reader.owners(owners)) }
-                        " " (layout::amount(&output.amount))
+                        " " (layout::amount(effect.decimals, &output.amount))
                         @if output.spent_by.is_none() { " " span.held { "unspent" } }
                     }
                 }

@@ -42,7 +42,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
         noscript { p.warning { "Signing needs JavaScript. All other pages work without it." } }
         script type="module" src="/explorer/files/try.js" {}
         p.warning #unsupported role="alert" hidden {}
-        div #trial data-chain=(reader.query().genesis().chain()) data-has-terms[reader.has_terms()] hidden {
+        div #trial data-chain=(reader.query().genesis().chain()) data-has-terms[reader.has_terms()] data-has-registers[reader.has_registers()] hidden {
             h2 { "Your key" }
             p.whole { code #public-key {} }
             p.pages {
@@ -57,7 +57,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
                     form #create {
                         (fields(reader, class)?)
                         @if reader.has_terms() { (sealing()) }
-                        label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
+                        (amount(reader))
                         button { "Sign and send" }
                         p.outcome role="status" {}
                     }
@@ -69,7 +69,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
                         label { "To the public key" input name="to" required spellcheck="false" autocomplete="off"; }
                         label { "Metadata as JSON, if its class needs any" input name="metadata" spellcheck="false" autocomplete="off"; }
                         @if reader.has_terms() { (sealing()) }
-                        label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; }
+                        (amount(reader))
                         button { "Sign and send" }
                         p.outcome role="status" {}
                     }
@@ -80,6 +80,13 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
             pre #signed { "The transaction appears here before it is sent." }
         }
     })
+}
+
+fn amount(reader: &Reader) -> Markup {
+    html! {
+        @if reader.has_registers() { label { "Amount" input name="amount" inputmode="decimal" value="1" required autocomplete="off"; } }
+        @else { label { "Shares" input name="amount" inputmode="numeric" pattern="[0-9]{1,19}" value="1" required; } }
+    }
 }
 
 fn sealing() -> Markup {
@@ -157,12 +164,13 @@ fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
         });
     };
     let (version, _) = classes::version(reader, name, None)?;
+    let rules = reader.query().rules_of_class(name, version.version)?;
     Ok(html! {
         p.warning #not-issuer hidden {
             "Your key is no issuer of " (layout::class(name)) ", so the validators will refuse the asset. An administrator of the class can add it: "
             code { "cairn class update " (name) " --add-issuer " span {} }
         }
-        fieldset #class-data data-class=(version.definition.get()) { legend { "Data" } (schema::inputs(&version, "data_schema").unwrap_or(free)) }
-        @if let Some(inputs) = schema::inputs(&version, "metadata_schema") { fieldset #class-metadata { legend { "Metadata" } (inputs) } }
+        fieldset #class-data data-class=(version.definition.get()) { legend { "Data" } (schema::inputs(&version, &rules, "data_schema").unwrap_or(free)) }
+        @if let Some(inputs) = schema::inputs(&version, &rules, "metadata_schema") { fieldset #class-metadata { legend { "Metadata" } (inputs) } }
     })
 }

@@ -41,7 +41,16 @@ impl<T> Prominent<T> {
         class_of: fn(&T) -> String,
         search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
     ) -> Result<Self, E> {
-        let (mut unseen, mut classes) = (format!("exists {CLASS}"), Vec::new());
+        Self::find_by(CLASS, class_of, search)
+    }
+
+    /// The same for statements that name their class at another path, as a freeze does.
+    pub fn find_by<E>(
+        path: &str,
+        class_of: fn(&T) -> String,
+        search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
+    ) -> Result<Self, E> {
+        let (mut unseen, mut classes) = (format!("exists {path}"), Vec::new());
         let is_complete = loop {
             let found = search(Search { filter: &unseen, newest_first: false, most: 1 })?;
             let Some(mut found) = found else { break false };
@@ -50,7 +59,7 @@ impl<T> Prominent<T> {
                 break false;
             }
             let class = class_of(&oldest);
-            let filter = format!(r#"{CLASS} = "{class}""#);
+            let filter = format!(r#"{path} = "{class}""#);
             let newest = search(Search { filter: &filter, newest_first: true, most: NEWEST + 1 })?;
             let mut statements = newest.unwrap_or_default();
             // The last one is the oldest, or makes room for it.

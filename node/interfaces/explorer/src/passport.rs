@@ -1,0 +1,222 @@
+//! What stops an asset or can happen to it, by the rules of its class.
+//!
+//! The state alone says whether something is frozen, so no statement can add an alert or hide one.
+
+use std::collections::BTreeSet;
+
+use cairn_api::{
+    pages::ApiError,
+    reads::{assets, stored::StoredTransaction},
+};
+use cairn_api_types::{Asset, registers::Standing};
+use cairn_ledger::{
+    block::Place,
+    class::Power,
+    ids::{PublicKey, TransactionId},
+    register::Series,
+    terms::Subject,
+};
+use cairn_query::Stretch;
+use maud::{Markup, html};
+
+use crate::{acts, classes, effect::Effect, layout, reader::Reader, register};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// The alert of an asset that the authority has withdrawn, or of a deleted record.
+pub(super) fn end(
+    reader: &Reader,
+    id: &TransactionId,
+    total: u128,
+) -> Result<Option<Markup>, ApiError> {
+    let rules = reader.rules(id)?;
+    if !rules.records && !rules.grants(Power::Withdraw)
+        || assets::is_circulating(reader.query(), id, reader.height)? != Some(false)
+    {
+        return Ok(None);
+    }
+    let Some(place) = last_place(reader, id)? else { return Ok(None) };
+    let effect = Effect::at(reader, place)?;
+    let step = &effect.step;
+    let retired = step.outputs.iter().find(|(it, _)| it.retired).map(|(it, _)| &it.amount);
+    let (heading, text) = match retired {
+        Some(amount) if step.register.authority.is_some() => {
+            let text = html! {
+                @if *amount == total.to_string() { "The authority of its class has taken it out of circulation." }
+                @else { "The authority of its class has taken the last " (layout::amount(rules.decimals, amount)) " on this ledger out of circulation." }
+                " " (acts::reason(&step.metadata, step.erased.is_some()))
+            };
+            ("Withdrawn", text)
+        }
+        Some(_) if rules.records => {
+            ("Deleted", html! { "Its owner has deleted this record. It is no longer valid." })
+        }
+        Some(_) | None => return Ok(None),
+    };
+    let source = acts::source(reader, effect.signers(), step.decided.time_ms, &step.id);
+    Ok(Some(alert(heading, &html! { p { (text) } (source) })))
+}
+
+/// The alerts of an asset that is expired or frozen, or whose only owner is frozen.
+pub(super) fn alerts(
+    reader: &Reader,
+    asset: &Asset,
+    standing: &Standing,
+) -> Result<Markup, ApiError> {
+    Ok(html! {
+        @if let Some(expires_ms) = standing.expires_ms.filter(|_| standing.is_expired(reader.now_ms)) {
+            (alert("Expired", &html! { p { "It was valid until " (end_of_validity(expires_ms)) ". It cannot get another owner." } }))
+        }
+        @if let Some(id) = &standing.frozen_by {
+            (frozen(reader, "Frozen", &html! { "The authority of its class has frozen it, so its owner cannot sell or transfer it." }, id)?)
+        } @else if let Some(id) = freeze_of_only_owner(reader, asset)? {
+            (frozen(reader, "Its owner is frozen", &html! { "The authority of its class has frozen the key of its owner, who cannot sell or transfer it." }, &id)?)
+        }
+    })
+}
+
+/// The entries of a description list, for the rules that the asset has.
+pub(super) fn facts(
+    reader: &Reader,
+    id: &TransactionId,
+    standing: &Standing,
+) -> Result<Markup, ApiError> {
+    let revised =
+        reader.query().numbered(Series::Revisions(*id), standing.revision, reader.height)?;
+    Ok(html! {
+        @if let Some(expires_ms) = standing.expires_ms { dt { "Valid until" } dd { (end_of_validity(expires_ms)) } }
+        @if let Some(last) = revised {
+            dt { "Revision" }
+            dd {
+                (last.number) ", of " (layout::time(reader.query().time_of(last.place.height)?)) ". "
+                a href={ "/explorer/assets/" (id) "/revisions" } { "All revisions" }
+            }
+        }
+        @if standing.rules.custody {
+            dt { "Custodian" }
+            dd { @match &standing.custodian { Some(key) => (reader.key(key)), None => "Its owner has named none." } }
+        }
+        @if let Some(it) = &standing.authority { dt { "Authority" } dd { (register::authority(reader, it)) } }
+    })
+}
+
+/// Tags for a line that mentions an asset.
+pub(super) fn tags(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
+    let standing = reader.standing(id)?;
+    let all = [
+        ("no longer valid", standing.deleted),
+        ("expired", standing.is_expired(reader.now_ms)),
+        ("frozen", standing.frozen_by.is_some()),
+    ];
+    Ok(html! { @for (word, _) in all.iter().filter(|(_, applies)| *applies) { " " (tag(word)) } })
+}
+
+/// The tag of owners who cannot spend an asset, because one of their keys is frozen.
+pub(super) fn tag_of_owners(
+    reader: &Reader,
+    asset: &TransactionId,
+    keys: &[String],
+) -> Result<Markup, ApiError> {
+    Ok(html! { @if freeze_of_owners(reader, asset, keys)?.is_some() { " " (tag("frozen key")) } })
+}
+
+/// An alert for each of these classes in which a key is frozen.
+pub(super) fn of_key(
+    reader: &Reader,
+    key: PublicKey,
+    classes: &BTreeSet<String>,
+) -> Result<Markup, ApiError> {
+    Ok(html! {
+        @for class in classes {
+            @if let Some(id) = freeze_in_force(reader, class, key)? {
+                @let text = html! {
+                    "The authority of " (layout::class(class)) " has frozen this key. It can receive assets of that class, but cannot spend them. Other classes are not affected."
+                };
+                (frozen(reader, "Frozen in a class", &text, &id)?)
+            }
+        }
+    })
+}
+
+fn tag(word: &str) -> Markup {
+    html! { span.tag.stop { (word) } }
+}
+
+fn alert(heading: &str, content: &Markup) -> Markup {
+    html! { div.alert { h2 { (heading) } (content) } }
+}
+
+fn frozen(
+    reader: &Reader,
+    heading: &str,
+    text: &Markup,
+    freeze: &TransactionId,
+) -> Result<Markup, ApiError> {
+    let content = match reader.created(freeze) {
+        Ok(it) => html! {
+            p { (text) " " (acts::reason(&it.data, it.erased.is_some())) }
+            (acts::source(reader, &it.issuers, it.created.time_ms, freeze))
+        },
+        Err(ApiError::Pruned(_)) => html! {
+            p { (text) " The reason is in a block that this node has pruned: " (layout::transaction(freeze)) }
+        },
+        Err(other) => return Err(other),
+    };
+    Ok(alert(heading, &content))
+}
+
+/// An expiry at midnight is the end of the day before.
+fn end_of_validity(expires_ms: u64) -> Markup {
+    layout::time(expires_ms.saturating_sub(expires_ms.is_multiple_of(DAY_MS).into()))
+}
+
+fn last_place(reader: &Reader, id: &TransactionId) -> Result<Option<Place>, ApiError> {
+    let last = Stretch { to: reader.height, newest_first: true, after: None, most: 1 };
+    Ok(reader.query().transactions_along(id, &last)?.pop())
+}
+
+fn freeze_of_only_owner(reader: &Reader, asset: &Asset) -> Result<Option<TransactionId>, ApiError> {
+    if asset.amount != "1" || !reader.rules(&asset.id)?.grants(Power::Freeze) {
+        return Ok(None);
+    }
+    let Some(place) = last_place(reader, &asset.id)? else { return Ok(None) };
+    let (last, _) = StoredTransaction::at(reader.query(), place, None)?;
+    let is_issued_further = || -> Result<bool, ApiError> {
+        let Some(class) = &asset.class else { return Ok(false) };
+        Ok(classes::version(reader, &class.name, Some(class.version))?.1.reissuable)
+    };
+    match &last.outputs[..] {
+        [only] if !only.retired && only.moved_to.is_none() => {
+            let freeze = freeze_of_owners(reader, &asset.id, &only.public_keys)?;
+            Ok(if freeze.is_some() && is_issued_further()? { None } else { freeze })
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The freeze of one of these keys that stops its shares of an asset.
+fn freeze_of_owners(
+    reader: &Reader,
+    asset: &TransactionId,
+    keys: &[String],
+) -> Result<Option<TransactionId>, ApiError> {
+    if reader.rules(asset)?.grants(Power::Freeze)
+        && let Some(class) = &reader.created(asset)?.class
+    {
+        let all = keys.iter().filter_map(|it| it.parse().ok());
+        return all
+            .filter_map(|key| freeze_in_force(reader, &class.name, key).transpose())
+            .next()
+            .transpose();
+    }
+    Ok(None)
+}
+
+fn freeze_in_force(
+    reader: &Reader,
+    class: &str,
+    key: PublicKey,
+) -> Result<Option<TransactionId>, ApiError> {
+    let freezes = reader.query().freezes(class, Subject::Key(key), reader.height)?;
+    Ok(freezes.id.filter(|_| freezes.frozen))
+}

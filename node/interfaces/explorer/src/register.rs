@@ -1,0 +1,79 @@
+//! The rules of a register in words: the authority of a class, and its other rules.
+
+use cairn_api::reads::owners::Owners;
+use cairn_ledger::class::{Authority, Comparison, Power, RegisterRules, UniqueField};
+use maud::{Markup, html};
+
+use crate::{data, layout, reader::Reader};
+
+/// Who must sign, and what they may do.
+pub(super) fn authority(reader: &Reader, authority: &Authority) -> Markup {
+    let keys = authority.keys.iter().map(|it| Owners::Key { public_key: it.to_string() });
+    let signers = Owners::Joint { threshold: authority.needed(), subconditions: keys.collect() };
+    html! {
+        @if authority.may.is_empty() { "It has no power." }
+        @else {
+            @if let [only] = &authority.keys[..] { (reader.key(only)) }
+            @else { (layout::owners_with(&signers, &|key| reader.key(&key), usize::MAX)) }
+            " may, without the consent of the owner:"
+            ul.powers { @for it in &authority.may { li { (power(*it)) } } }
+        }
+        @if !authority.dropped.is_empty() {
+            div { "It has given up for ever: " (Vec::from_iter(authority.dropped.iter().map(|it| it.name())).join(", ")) "." }
+        }
+    }
+}
+
+fn power(power: Power) -> &'static str {
+    match power {
+        Power::Freeze => "freeze an asset or a key, so that nothing is transferred",
+        Power::Reassign => "reassign an asset to another owner",
+        Power::Withdraw => "withdraw an asset from circulation",
+        other => other.name(),
+    }
+}
+
+/// The entries of a description list, for the rules that a class has.
+pub(super) fn rules(reader: &Reader, rules: &RegisterRules) -> Markup {
+    html! {
+        @if let Some(it) = &rules.authority {
+            dt { "Authority" }
+            dd {
+                (authority(reader, it))
+                small { "The administrators can replace its keys. It has no power over assets that were created before it got that power." }
+            }
+        }
+        @if rules.records { dt { "Records" } dd { "The owner of an asset can update its data, or delete it. The history has every revision." } }
+        @if !rules.decimals.is_zero() {
+            dt { "Amounts" }
+            dd { "They have " (layout::count(rules.decimals.0, "decimal place", "decimal places")) ". The smallest is " (rules.decimals.text(1)) "." }
+        }
+        @if let Some(path) = &rules.expires_field {
+            dt { "Expiry" } dd { "An asset is valid until the day or time in " (field(path)) ". After that it cannot get another owner." }
+        }
+        @if let Some(path) = &rules.conserved_field {
+            dt { "Conserved" } dd { "The parts of a split together have at most the " (field(path)) " of what they are made from." }
+        }
+        @if rules.custody { dt { "Custody" } dd { "An asset can have a custodian, who has it in care. That gives no right to transfer it." } }
+    }
+}
+
+/// The unique fields of a class with this comparison.
+pub(super) fn unique(fields: &[String], compare: Comparison) -> Markup {
+    html! {
+        @for unique in fields.iter().map(|it| UniqueField::new(it, Some(compare))) {
+            div {
+                @for (at, path) in unique.paths().enumerate() { @if at > 0 { " together with " } (field(path)) }
+                @if unique.is_optional() { ", if it is given" }
+            }
+        }
+        small {
+            @if compare == Comparison::Looks { "Values that differ only in case, spacing or invisible characters count as one." }
+            @else { "Values are compared character by character." }
+        }
+    }
+}
+
+fn field(path: &str) -> Markup {
+    html! { code { bdi { (data::visible(path)) } } }
+}
