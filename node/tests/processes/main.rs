@@ -23,6 +23,7 @@ mod commands;
 mod costs;
 mod crashes;
 mod damage;
+mod decimals;
 mod duplicates;
 mod elections;
 mod erasure;

@@ -12,8 +12,8 @@ use cairn_base::{
     exit::{ExitCode, Failure},
 };
 use cairn_client::{
-    ErrorCode, Height, PublicKey, Query,
-    api::accounts::{Balance, Cutoff, Holding, Supply, SupplyAt},
+    Decimals, ErrorCode, Height, Pages, PublicKey, Query, TransactionId,
+    api::accounts::{BalanceEntry, Cutoff, Holding, Supply, SupplyAt},
 };
 use clap::Args;
 use serde_json::{Value, json};
@@ -30,6 +30,7 @@ use crate::{
         ledgers::Ledgers,
         names::{self, AssetName},
         profile::Signer,
+        scales::{Scales, marked},
     },
 };
 
@@ -105,13 +106,33 @@ pub(super) fn balance(
     explain(cutoff, when.last_ms());
 
     let mut sheet = Sheet::new(&client, context, &BALANCE_HEAD);
-    let pages = || client.library().balances(&owner, query.clone().as_of(cutoff.as_of));
-    sheet.add(pages, |sheet, balance: &Balance| {
+    let pages = || balances(&client, &owner, query.clone().as_of(cutoff.as_of));
+    sheet.add(pages, |sheet, entry: &BalanceEntry| {
+        let balance = &entry.balance;
+        note_stop(entry, &balance.asset_id, when);
         let (name, id) = (sheet.asset_name(&balance.asset_id)?, balance.asset_id.to_string());
-        let cells = [&[name][..], &amount_cells(balance.amounts), &[id]].concat();
-        Ok((cells, merged([json!({ "owner": owner }), json!(balance), json!(cutoff)])))
+        let cells = [&[name][..], &amount_cells(balance.amounts, entry.decimals), &[id]].concat();
+        Ok((cells, merged([json!({ "owner": owner }), json!(entry), json!(cutoff)])))
     })?;
     sheet.flush().map(|()| Printed::nothing())
+}
+
+/// The balances of a key, with their decimals.
+fn balances(client: &Client, owner: &PublicKey, query: Query) -> Pages<BalanceEntry> {
+    client.library().pages(&format!("/api/v2/accounts/{owner}/balances"), query)
+}
+
+/// Says on stderr that the owner cannot pay with a present balance.
+fn note_stop(entry: &BalanceEntry, asset: &TransactionId, when: &When) {
+    if when.at.is_some() || when.as_of.is_some() {
+        return;
+    }
+    if let Some(freeze) = entry.frozen_by {
+        note!("the shares of asset {asset} are frozen: cairn tx show {freeze} says why");
+    }
+    if let Some(ms) = entry.expires_ms.filter(|it| *it <= unix_ms()) {
+        note!("the shares of asset {asset} have expired at {}", dates::utc(ms));
+    }
 }
 
 pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
@@ -120,16 +141,22 @@ pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<P
         return shards::holders(&ledgers.parts(Some(&arguments.asset))?, &arguments.when, context);
     }
     let (client, SupplyAt { cutoff, supply }) = arguments.supply(&ledgers)?;
+    let decimals = Scales::on(&client)?.of_asset(&supply.asset_id)?;
     let mut sheet = Sheet::new(&client, context, &HOLDERS_HEAD);
     let query = Query::new().as_of(cutoff.as_of).page_size(PAGE_ROWS);
     sheet.add(
         || client.library().holders(&supply.asset_id, query.clone()),
-        |_, holding| Ok((holding_cells(holding), merged([json!(holding), json!(cutoff)]))),
+        |_, holding| {
+            Ok((
+                holding_cells(holding, decimals),
+                marked(merged([json!(holding), json!(cutoff)]), decimals),
+            ))
+        },
     )?;
     sheet.flush().map(|()| Printed::nothing())
 }
 
-fn holding_cells(holding: &Holding) -> Vec<String> {
+fn holding_cells(holding: &Holding, decimals: Decimals) -> Vec<String> {
     let Holding { public_keys, signatures, escrow_receiver, amount } = holding;
     let keys = public_keys.iter().filter(|key| Some(**key) != *escrow_receiver);
     let keys = keys.map(names::shown).collect::<Vec<_>>().join(", ");
@@ -140,29 +167,36 @@ fn holding_cells(holding: &Holding) -> Vec<String> {
         (None, 1) => ("alone".to_owned(), keys),
         (None, all) => (format!("jointly, {signatures} of {all}"), keys),
     };
-    vec![amount.to_string(), held, holder]
+    vec![decimals.text(amount), held, holder]
 }
 
 pub(super) fn supply(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
     let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
-    let (supply, json) = match arguments.when.merges(&ledgers) {
-        true => shards::supply(&ledgers.parts(Some(&arguments.asset))?, &arguments.when)?,
-        false => arguments.supply(&ledgers).map(|(_, answer)| (answer.supply, json!(answer)))?,
+    let (client, (supply, json)) = if arguments.when.merges(&ledgers) {
+        let parts = ledgers.parts(Some(&arguments.asset))?;
+        (parts[0].client.clone(), shards::supply(&parts, &arguments.when)?)
+    } else {
+        let (client, answer) = arguments.supply(&ledgers)?;
+        (client, (answer.supply, json!(answer)))
     };
+    let decimals = Scales::on(&client)?.of_asset(&supply.asset_id)?;
     let Supply { asset_id, issued, retired, circulating, holders, moved_out, moved_in, .. } =
         supply;
     let mut fields = vec![
         ("asset_id", asset_id.to_string()),
-        ("issued", issued.to_string()),
-        ("retired", retired.to_string()),
-        ("circulating", circulating.to_string()),
+        ("issued", decimals.text(issued)),
+        ("retired", decimals.text(retired)),
+        ("circulating", decimals.text(circulating)),
         ("holders", holders.to_string()),
     ];
     if (moved_out, moved_in) != (0, 0) {
-        fields.extend([("moved_out", moved_out.to_string()), ("moved_in", moved_in.to_string())]);
+        fields.extend([
+            ("moved_out", decimals.text(moved_out)),
+            ("moved_in", decimals.text(moved_in)),
+        ]);
     }
     if !context.is_csv {
-        return Ok(Printed::fields(&fields, json));
+        return Ok(Printed::fields(&fields, marked(json, decimals)));
     }
     let (head, cells): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
     Ok(Printed { table: line(&head) + &line(&cells), json: None })

@@ -1,5 +1,6 @@
 //! `cairn asset`: create, transfer and show assets.
 
+pub(super) mod acts;
 pub(super) mod cells;
 mod circulation;
 mod create;
@@ -14,6 +15,7 @@ mod relations;
 mod sending;
 mod show;
 mod split;
+mod standing;
 pub(super) mod transfer;
 mod writing;
 
@@ -37,6 +39,7 @@ pub(super) use self::{
     quantity::Quantity,
     sending::{Sending, Wait, send, send_advising, sent_as},
     show::{owners, required_signers, signers_of},
+    standing::Caveats,
     writing::{Annotations, Delivery, Merges, placed},
 };
 use crate::{

@@ -7,18 +7,18 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
-    asset::{Annotations, cells, json_text, only_signer, sent_as, signers},
+    asset::{Annotations, acts::Numbered, cells, json_text, only_signer, sent_as, signers},
     certified::ReadSource,
     console::{
         pasted::pasted,
-        print::{Printed, Rows, cell},
+        print::{Printed, Row, Rows, cell},
     },
     context::{
         Context,
-        client::{failure, text},
+        client::{failure, json_of, text},
         ledgers::{Ledgers, Part},
         names::{self, AssetName},
-        pages,
+        pages::Item,
         profile::{Connection, Signer},
     },
 };
@@ -152,7 +152,20 @@ fn list(
             let query = issuer
                 .iter()
                 .fold(subject.into_iter().fold(Query::new(), Query::about), Query::issuer);
-            pages::print_all(client.library().pages("/api/v2/statements", query), rows, line)
+            let numbered = Numbered::among(client, &query, usize::MAX)?;
+            let row = |item: &Item| {
+                let mut statement = json_of(item);
+                match numbered.complete(client, &mut statement) {
+                    true => Row::line(line(&statement), &statement),
+                    false => Row::raw(item, |it| vec![line(it)]),
+                }
+            };
+            for page in client.library().pages("/api/v2/statements", query) {
+                if !rows.print(page.map_err(failure)?.items.iter().map(row).collect())? {
+                    break;
+                }
+            }
+            Ok(())
         },
     )
 }
@@ -161,7 +174,9 @@ fn line(it: &Json) -> Vec<String> {
     let about = &it["about"];
     vec![
         text(&it["id"]),
-        if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned(),
+        cells::numbered(it).unwrap_or_else(|| {
+            if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned()
+        }),
         it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
         cell(&cells::data(it)),
         it["files"]

@@ -1,6 +1,7 @@
 //! The context of commands that reach validators: the profile, the client with its messages, the choice of a
 //! shard, and names and dates in flags.
 
+pub(crate) mod amounts;
 pub(crate) mod bulk;
 pub(crate) mod client;
 pub(crate) mod dates;
@@ -9,6 +10,7 @@ pub(crate) mod ledgers;
 pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod profile;
+pub(crate) mod scales;
 pub(crate) mod seals;
 
 use std::path::PathBuf;

@@ -1,5 +1,7 @@
 //! `cairn escrow`: outputs that their receiver can claim until a deadline, and their sender afterwards.
 
+use std::collections::{BTreeMap, btree_map::Entry};
+
 use cairn_base::{clock, exit::Failure, text::bare};
 use cairn_client::{
     ErrorCode, EscrowEnd, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
@@ -11,11 +13,11 @@ use serde_json::json;
 use crate::{
     accounts::when_indexed,
     asset::{
-        Annotations, Delivery, Idempotency, Merges, Quantity, Sending, json_text, only_signer,
-        send_advising,
+        Annotations, Caveats, Delivery, Idempotency, Merges, Quantity, Sending, json_text,
+        only_signer, send_advising,
     },
     certified::ReadSource,
-    console::print::{Printed, Row, Rows},
+    console::print::{Printed, Row, Rows, harmless},
     context::{
         Context,
         client::{failure, text},
@@ -24,6 +26,7 @@ use crate::{
         ledgers::{Ledgers, Part},
         names::{self, AssetName},
         profile::{Connection, Signer},
+        scales::{has_registers, marked},
         seals::SealFlags,
     },
 };
@@ -162,6 +165,10 @@ fn take(
             "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX"
         )));
     };
+    if escrow.receiver == key.public() {
+        let caveats = Caveats::read(&client, &escrow.asset)?;
+        caveats.sentences(&escrow.asset).iter().for_each(|it| note!("{}", harmless(it)));
+    }
     let end = draft(escrow, &json_text("--metadata", metadata)?);
     let transfer =
         client.library().sign_escrow_end(&end, &sealed.seals()?, &key).map_err(failure)?.bytes;
@@ -188,26 +195,45 @@ fn list(
         Rows::new(context.output, &head),
         |Part { client, asset, .. }, rows| {
             asset.iter().try_for_each(|id| client.check_asset(id))?;
-            let mut escrows: Vec<_> =
+            let mut escrows: Vec<OpenEscrow> =
                 when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
             escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
-            escrows.iter_mut().for_each(|it| it.asset_id = client.home_id(it.asset_id, it.home));
-            rows.print(escrows.iter().map(row).collect()).map(drop)
+            let (mut known, mut page) = (BTreeMap::new(), Vec::new());
+            let has_registers = !escrows.is_empty() && has_registers(client.library())?;
+            for mut escrow in escrows {
+                let local = escrow.asset_id;
+                escrow.asset_id = client.home_id(local, escrow.home);
+                if let Entry::Vacant(new) = known.entry(local) {
+                    let caveats = new.insert(if has_registers {
+                        Caveats::read(client, &local)?
+                    } else {
+                        Caveats::default()
+                    });
+                    caveats
+                        .sentences(&escrow.asset_id)
+                        .iter()
+                        .for_each(|it| note!("{}", harmless(it)));
+                }
+                page.push(row(&escrow, &known[&local]));
+            }
+            rows.print(page).map(drop)
         },
     )
 }
 
-fn row(escrow: &OpenEscrow) -> Row {
+fn row(escrow: &OpenEscrow, caveats: &Caveats) -> Row {
     let cells = vec![
         format!("{}:{}", escrow.output.transaction_id, escrow.output.output_index),
-        escrow.amount.to_string(),
+        caveats.decimals().text(escrow.amount),
         utc(escrow.until_ms),
         if clock::unix_ms() < escrow.until_ms { "claim" } else { "refund" }.to_owned(),
         names::short(&escrow.sender),
         names::short(&escrow.receiver),
         escrow.asset_id.to_string(),
     ];
-    Row::line(cells, &json!(escrow))
+    let mut json = marked(json!(escrow), caveats.decimals());
+    caveats.json().into_iter().for_each(|it| json["standing"] = it);
+    Row::line(cells, &json)
 }
 
 fn reference(text: &str) -> Result<(TransactionId, Option<u32>), String> {

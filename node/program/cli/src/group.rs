@@ -87,7 +87,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         }
         Command::Show(file) => {
             let (client, review) = file.review(context)?;
-            Ok(review::with_members(&review, client.library()))
+            review::with_members(&review, &client)
         }
         Command::Sign { signer, file } => sign(file, signer, context),
         Command::Send { files, connection } => send(files, &Ledgers::open(connection, context)?),
@@ -155,7 +155,7 @@ pub(super) fn failed(error: Error, remedy: &str) -> Failure {
 fn sign(file: &GroupFile, signer: &Signer, context: &Context) -> Result<Printed, Failure> {
     let keys = signers(signer, context)?;
     let (client, mut review) = file.review(context)?;
-    note!("{}", review::with_members(&review, client.library()).table);
+    note!("{}", review::with_members(&review, &client)?.table);
     review.check_state().map_err(|error| failed(error, REMEDY))?;
     if review.group.try_sign(&Vec::from_iter(&keys)).map_err(failure)? == 0 {
         return Err(cosign::not_needed(&file.file, &keys));

@@ -26,6 +26,7 @@ use crate::{
         names::{self, AssetName},
         pages::{Item, rows_of},
         profile::Connection,
+        scales::Scales,
     },
 };
 
@@ -272,6 +273,22 @@ impl Transactions {
 }
 
 impl Selection {
+    /// The flags that say how to reach validators.
+    pub(super) fn connection(&self) -> &Connection {
+        self.source.connection()
+    }
+
+    /// Prints the rows of a list that has no further parameters.
+    pub(super) fn print(
+        &self,
+        path: &str,
+        context: &Context,
+        rows: Rows,
+        show: RowFormat,
+    ) -> Result<Printed, Failure> {
+        select(&Listing { path, pairs: Vec::new(), asset: ("", None) }, self, context, (rows, show))
+    }
+
     fn ledgers(&self, context: &Context) -> Result<Ledgers, Failure> {
         self.since.inspect(|time| time.note_zone("--since"));
         self.until.inspect(|time| time.note_zone("--until"));
@@ -306,7 +323,7 @@ fn select(
 ) -> Result<Printed, Failure> {
     let ledgers = selection.ledgers(context)?;
     if ledgers.shards().is_some()
-        && listing.path != "/api/v2/assets"
+        && !["/api/v2/assets", "/api/v2/records"].contains(&listing.path)
         && (selection.issuer.is_some() || selection.filter.is_some())
     {
         note!(
@@ -331,7 +348,7 @@ fn select_on(
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
-    let mut is_empty = true;
+    let (mut is_empty, scales) = (true, Scales::on(client)?);
     pairs.extend(sort.map(|sort| ("sort", sort)));
     pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
     pairs.extend(explain.then(|| ("explain", "true".to_owned())));
@@ -362,6 +379,7 @@ fn select_on(
         fallback =
             fallback.zip(page.next_cursor.as_deref()).map(|(query, next)| query.cursor(next));
         is_empty &= page.items.is_empty();
+        scales.mark_all(&mut page.items)?;
         let is_old = |item: &Item| height_of(&json_of(item)) <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
             page.items.truncate(end);
@@ -397,7 +415,10 @@ fn select_on(
 }
 
 fn height_of(item: &Json) -> Option<u64> {
-    item["created"]["height"].as_u64().or(item["height"].as_u64())
+    item["created"]["height"]
+        .as_u64()
+        .or(item["height"].as_u64())
+        .or(item["decided"]["height"].as_u64())
 }
 
 fn asset(item: &Json) -> Vec<Vec<String>> {
@@ -410,7 +431,7 @@ fn asset(item: &Json) -> Vec<Vec<String>> {
     vec![vec![
         cell(height),
         text(&item["id"]),
-        cell(&item["amount"]),
+        cells::amount(item, &item["amount"]),
         free(&cells::data(item)),
         cells::class(item),
         state.to_owned(),
@@ -422,7 +443,7 @@ fn output(item: &Json) -> Vec<Vec<String>> {
         cell(&item["created"]["height"]),
         format!("{}:{}", text(&item["transaction_id"]), item["output_index"]),
         text(&item["asset_id"]),
-        cell(&item["amount"]),
+        cells::amount(item, &item["amount"]),
         cells::escrow(item).unwrap_or_else(|| required_signers(&item["condition"]["details"])),
         if item["retired"] == true {
             "(retired)".to_owned()

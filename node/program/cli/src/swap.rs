@@ -15,7 +15,7 @@ use crate::{
     console::print::Printed,
     context::{
         Context,
-        client::failure,
+        client::{Client, failure},
         deadline,
         ledgers::Ledgers,
         names::{self, AssetName},
@@ -93,7 +93,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Show(file) => {
             let (client, offer) = file.review(context)?;
             offer.check_swap().map_err(failure)?;
-            Ok(review::swap(&offer, &offer.parties[0], false, client.library()))
+            review::swap(&offer, &offer.parties[0], false, &client)
         }
         Command::Accept(arguments) => accept(arguments, context),
     }
@@ -116,7 +116,10 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
         Some(shards) => shards.offer(&swap, &key, named).map_err(failure)?.value,
         None => client.offer(&swap, &key).map_err(failure)?,
     };
-    let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true, &client);
+    // The offer has the ids that its assets have on its shard.
+    let own = client.shards().map(|it| it.of_chain(offer.group.chain()).cloned()).transpose();
+    let client = Client(own.map_err(failure)?.unwrap_or(client));
+    let shown = review::swap(&offer, offer.side_of(key.public()).map_err(failure)?, true, &client)?;
     note!("{}\nthe other party accepts it with cairn swap accept FILE", shown.table);
     Ok(Printed { table: offer.group.to_json(), json: None })
 }
@@ -135,7 +138,7 @@ fn accept(
     let (client, offer) = file.review(context)?;
     let ledgers = Ledgers::from(client.clone());
     let side = offer.side_of(key.public()).map_err(failure)?;
-    note!("{}", review::swap(&offer, side, true, client.library()).table);
+    note!("{}", review::swap(&offer, side, true, &client)?.table);
     for (flag, expected, found) in [("--give", give, side.gives()), ("--get", get, side.gets())] {
         let wanted = resolved(expected, &ledgers)?.into_iter().map(|(id, it)| (id, u128::from(it)));
         if !expected.is_empty() && wanted.ne(found) {

@@ -8,7 +8,7 @@ mod terms;
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
-use cairn_client::{Operation, TransactionId, api::operation_named};
+use cairn_client::{Decimals, Operation, TransactionId, api::operation_named};
 use cairn_tables::json::Json;
 use clap::{
     Args, Subcommand,
@@ -28,6 +28,7 @@ use crate::{
         ledgers::Ledgers,
         names::AssetName,
         profile::Connection,
+        scales::{self, Scales},
     },
 };
 
@@ -54,9 +55,12 @@ pub(super) enum Command {
         cairn tx sign transfer.json --key bob.key > bob.json             Bob, on his\n  \
         cairn tx combine alice.json bob.json > signed.json\n  \
         cairn tx send signed.json")]
-    Prepare(cosign::Prepare),
+    Prepare(Box<cosign::Prepare>),
     /// Sign a prepared transaction, offline; the last signature makes it ready to send
-    #[command(after_help = "Example:\n  cairn tx sign transfer.json --key alice.key > alice.json")]
+    #[command(
+        after_help = "It asks no node for the class, so it shows whole shares: with 3 decimals, 12500 is 12.500.\n\n\
+        Example:\n  cairn tx sign transfer.json --key alice.key > alice.json"
+    )]
     Sign(cosign::Sign),
     /// Combine the signatures of several people for one transaction
     #[command(after_help = "Example:\n  cairn tx combine alice.json bob.json > signed.json")]
@@ -152,6 +156,14 @@ fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
         let transaction = client.get(&format!("/api/v1/transactions/{id}"))?.json()?;
         report.set("transaction", transaction);
     }
+    if !report["transaction"].is_null() {
+        let scales = Scales::on(&client)?;
+        let found =
+            decimals(&report["transaction"], |it| scales.of_class(it), |it| scales.of_asset(it));
+        // A transaction that is not committed can name an asset that does not exist.
+        let is_committed = report["status"] == "committed";
+        scales::mark(&mut report, if is_committed { found? } else { found.unwrap_or_default() });
+    }
     if context.output == Output::Json {
         return Ok(Printed { table: String::new(), json: Some(report) });
     }
@@ -170,17 +182,34 @@ fn described(report: &Json) -> String {
         fields.push(("reason", format!("{}: {why}", text(&report["reason"]["code"]))));
     }
     fields.extend(asset::cells::erasure(report).map(|it| ("erased", it)));
-    fields.extend(content(&report["transaction"]));
+    fields.extend(content(&report["transaction"], scales::of(report)));
     let rows: Vec<Vec<String>> =
         fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
     table(&rows)
 }
 
+/// The decimals of a transaction's amounts: those of the class of a new asset, or those of its asset.
+pub(super) fn decimals(
+    transaction: &Json,
+    of_class: impl Fn(Option<&str>) -> Result<Decimals, Failure>,
+    of_asset: impl Fn(&TransactionId) -> Result<Decimals, Failure>,
+) -> Result<Decimals, Failure> {
+    let terms = terms::of(transaction).unwrap_or_default();
+    let spent = transaction["asset"]["id"].as_str().and_then(|id| id.parse().ok());
+    match spent.or(terms.paid_asset()) {
+        Some(asset) => of_asset(&asset),
+        None => {
+            of_class(terms.class.as_ref().filter(|_| terms.has_shares()).map(|it| it.name.as_str()))
+        }
+    }
+}
+
 /// What a transaction says.
-pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
+pub(super) fn content(transaction: &Json, decimals: Decimals) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
     if !transaction.is_null() {
         fields.push(("operation", cell(&transaction["operation"])));
+        fields.extend(terms::of_register(transaction));
         let paid = terms::of(transaction).and_then(|it| it.paid_asset()).map(|id| id.to_string());
         fields.push((
             "asset",
@@ -193,6 +222,7 @@ pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
         fields.push(("metadata", asset::cells::whole(&asset::cells::metadata(transaction))));
         fields.extend(terms::described(transaction));
     }
+    let is_act = asset::acts::terms(transaction).is_some_and(|it| it.authority.is_some());
     for input in transaction["inputs"].elements() {
         let fulfills = &input["fulfills"];
         // How many of them have to sign stands in the output that is spent.
@@ -201,11 +231,11 @@ pub(super) fn content(transaction: &Json) -> Vec<(&'static str, String)> {
             Some(id) => format!("{from}, spends {id}:{}", fulfills["output_index"]),
             None => from,
         };
-        fields.push(("from", spends));
+        fields.push((if is_act { "authority" } else { "from" }, spends));
     }
     let terms = terms::of(transaction).unwrap_or_default();
     for (index, output) in (0..).zip(transaction["outputs"].elements()) {
-        let amount = text(&output["amount"]);
+        let amount = decimals.text(text(&output["amount"]));
         let to = asset::required_signers(&output["condition"]["details"]);
         fields.push(terms::output(&terms, index, &to, &amount));
     }
@@ -236,7 +266,7 @@ fn list_on(
     let page = all.elements().iter().map(|transaction| {
         let outputs = transaction["outputs"].elements().len();
         let cells = vec![
-            cell(&transaction["operation"]),
+            asset::cells::operation(transaction),
             text(&transaction["id"]),
             outputs.to_string(),
             cell(&asset::cells::metadata(transaction)),

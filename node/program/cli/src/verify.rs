@@ -39,7 +39,8 @@ pub(super) enum Command {
     /// Verify receipts: did the federation with this genesis decide these transactions?
     #[command(
         after_help = "The exit code is 0 if all receipts are valid, else 1. A receipt behind a recovery\n\
-        needs a trust file that names it: see cairn trust.\n\n\
+        needs a trust file that names it: see cairn trust. A receipt lacks the decimals of a class, so its\n\
+        amounts are whole shares.\n\n\
         Examples:\n  \
         curl -s http://127.0.0.1:9984/api/v2/transactions/ID/receipt > receipt.json\n  \
         cairn verify receipt receipt.json --genesis genesis.json\n  \

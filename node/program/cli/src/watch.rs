@@ -7,10 +7,13 @@ use cairn_tables::json::Json;
 use clap::{Args, ValueEnum};
 
 use crate::{
-    asset::cells,
+    asset::{
+        acts::{self, Deed},
+        cells,
+    },
     console::{
         Output,
-        print::{self, Printed, Row, Rows, cell},
+        print::{self, Printed, Row, Rows, cell, clip},
     },
     context::{
         Context,
@@ -99,12 +102,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let head =
         ["event", "operation", "transaction", "asset", "status", "time", "class", "issued by"];
     let mut rows = Rows::new(context.output, &head);
+    // An event has no reason, because that can be erased.
+    let reason = |id: &TransactionId| acts::reason(&acts::fetch(&client, id));
     loop {
         let event = stream.next_raw().map_err(failure)?;
         let has_reader = match context.output {
             // Printed as received.
             Output::Json => print::out(&format!("{}\n", event.data))?,
-            Output::Table => rows.print(vec![Row::table(lines(&event))])?,
+            Output::Table => rows.print(vec![Row::table(lines(&event, &reason))])?,
         };
         if !has_reader {
             return Ok(Printed::nothing());
@@ -132,9 +137,10 @@ fn subscription(arguments: &Arguments, assets: &[TransactionId]) -> Subscription
     if *refused { all.with_refused() } else { all }
 }
 
-fn lines(event: &RawEvent) -> Vec<Vec<String>> {
+fn lines(event: &RawEvent, reason: &dyn Fn(&TransactionId) -> Option<String>) -> Vec<Vec<String>> {
     let data = Json::parse(event.data.as_bytes()).unwrap_or_default();
     let id = event.id.clone().unwrap_or_else(|| "-".to_owned());
+    let deed = Deed::of_event(&data);
     let mut line = if event.name == "block" {
         let count = &data["transactions"];
         let what = match count.as_u64() {
@@ -148,7 +154,9 @@ fn lines(event: &RawEvent) -> Vec<Vec<String>> {
             None => text(&data["status"]),
         };
         let of = |name: &str| cell(&data[name]);
-        vec![id, cells::operation(&data), of("id"), of("asset_id"), status]
+        let operation =
+            deed.as_ref().map_or_else(|| cells::operation(&data), |it| it.name.to_uppercase());
+        vec![id, operation, of("id"), of("asset_id"), status]
     };
     let asset = &data["asset"];
     line.extend([
@@ -156,6 +164,17 @@ fn lines(event: &RawEvent) -> Vec<Vec<String>> {
         cells::class(asset),
         cells::keys(&asset["issuers"]),
     ]);
+    line.extend(deed.map(|deed| {
+        let about = &data["about"];
+        let subject = match (about["asset"].as_str(), &about["key"]) {
+            (Some(id), _) => format!("asset {id}: "),
+            (None, Json::Null) => String::new(),
+            (None, key) => format!("key {}: ", names::cell(key)),
+        };
+        let id = text(&data["id"]).parse().ok().filter(|_| deed.is_of_authority());
+        let why = id.and_then(|id| reason(&id)).map(|it| format!("; reason {}", clip(&it)));
+        format!("{subject}{}{}", deed.described(names::all_short), why.unwrap_or_default())
+    }));
     vec![line]
 }
 
@@ -170,6 +189,7 @@ mod tests {
             name: name.to_owned(),
             data: data.to_owned(),
         };
+        let lines = |event: &RawEvent| lines(event, &|_| None);
         let row = lines(&event(
             "transaction",
             r#"{"operation":"CREATE","id":"a","asset_id":"a","status":"committed","action":"issue",

@@ -6,13 +6,13 @@ use cairn_accounts::csv::amount_cells;
 use cairn_base::exit::Failure;
 use cairn_client::{
     PublicKey, Query,
-    api::accounts::{Amounts, Balance, Cutoff, Holding, Supply, SupplyAt},
+    api::accounts::{Amounts, Balance, BalanceEntry, Cutoff, Holding, Supply, SupplyAt},
 };
 use cairn_ledger::link::LinkState;
 use serde_json::{Value, json};
 
 use super::{
-    BALANCE_HEAD, HOLDERS_HEAD, PAGE_ROWS, When, holding_cells, merged,
+    BALANCE_HEAD, HOLDERS_HEAD, PAGE_ROWS, When, balances, holding_cells, merged, note_stop,
     sheet::{Sheet, name_on},
     when_indexed,
 };
@@ -21,7 +21,11 @@ use crate::{
         Output,
         print::{Printed, harmless},
     },
-    context::{Context, ledgers::Part},
+    context::{
+        Context,
+        ledgers::Part,
+        scales::{Scales, marked},
+    },
 };
 
 /// A shard, and the height at which it is read.
@@ -40,20 +44,24 @@ pub(super) fn balance(
         shards.iter().enumerate()
     {
         let query = asset.iter().fold(shard.query().page_size(PAGE_ROWS), Query::asset);
-        let all: Vec<Balance> =
-            when_indexed(|| client.library().balances(&owner, query.clone()).items().collect())?;
-        for Balance { asset_id, home, amounts } in all {
+        let all: Vec<BalanceEntry> =
+            when_indexed(|| balances(client, &owner, query.clone()).items().collect())?;
+        for listed @ BalanceEntry {
+            balance: Balance { asset_id, home, amounts }, decimals, ..
+        } in all
+        {
             // A transaction that names no chain can create an asset with its id on each shard.
             let (home, id) = client.at_home(asset_id, home);
+            note_stop(&listed, &id, when);
             let entry =
                 assets.entry((id, home.library().shard_name().unwrap_or_default().to_owned()));
-            entry.or_insert_with(|| (home, vec![Amounts::default(); shards.len()])).1[index] =
-                amounts;
+            entry.or_insert_with(|| (home, vec![Amounts::default(); shards.len()], decimals)).1
+                [index] = amounts;
         }
     }
     let head = [&BALANCE_HEAD[..], &["home_shard"]].concat();
     let mut sheet = Sheet::new(&parts[0].client, context, &head);
-    for ((id, home_shard), (home, amounts)) in assets {
+    for ((id, home_shard), (home, amounts, decimals)) in assets {
         let name =
             if context.output == Output::Json { String::new() } else { name_on(&home, &id)? };
         let column = |at: usize| {
@@ -63,12 +71,13 @@ pub(super) fn balance(
         let each =
             Value::from_iter(shards.iter().zip(&amounts).map(|(shard, it)| shard.with(json!(it))));
         let cells =
-            [&[name][..], &amount_cells(sum), &[id.to_string(), home_shard.clone()]].concat();
+            [&[name][..], &amount_cells(sum, decimals), &[id.to_string(), home_shard.clone()]]
+                .concat();
         sheet.push((
             cells,
             merged([
                 json!({ "owner": owner, "asset_id": id, "home_shard": home_shard, "shards": each }),
-                json!(sum),
+                marked(json!(sum), decimals),
             ]),
         ))?;
     }
@@ -76,10 +85,14 @@ pub(super) fn balance(
 }
 
 pub(super) fn holders(parts: &[Part], when: &When, context: &Context) -> Result<Printed, Failure> {
-    let mut sheet = Sheet::new(&parts[0].client, context, &HOLDERS_HEAD);
+    let Part { client: home, asset, .. } = &parts[0];
+    let decimals = asset.map(|id| Scales::on(home)?.of_asset(&id)).transpose()?.unwrap_or_default();
+    let mut sheet = Sheet::new(home, context, &HOLDERS_HEAD);
     for (holding, each) in holdings(&pin(parts, when)?)? {
-        sheet
-            .push((holding_cells(&holding), merged([json!(holding), json!({ "shards": each })])))?;
+        sheet.push((
+            holding_cells(&holding, decimals),
+            merged([marked(json!(holding), decimals), json!({ "shards": each })]),
+        ))?;
     }
     sheet.flush().map(|()| Printed::nothing())
 }

@@ -6,14 +6,14 @@ use cairn_accounts::csv;
 use cairn_api_types::time::Zone;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::api::accounts::{
-    AccountStatement, Amounts, Balance, MovementKind, StatementEntry,
+    AccountStatement, Amounts, Balance, BalanceEntry, MovementKind, StatementEntry,
 };
-use cairn_ledger::ids::ChainId;
+use cairn_ledger::{class::Decimals, ids::ChainId};
 use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::json;
 
-use super::{Account, When, explain, sheet::Sheet, when_indexed};
+use super::{Account, When, balances, explain, sheet::Sheet, when_indexed};
 use crate::{
     asset::cells,
     console::{
@@ -26,6 +26,7 @@ use crate::{
         dates::{self, Moment},
         names,
         pages::Item,
+        scales::marked,
     },
 };
 
@@ -86,15 +87,22 @@ pub(crate) fn run(
     let head: &[&str] = if context.is_csv { &csv::STATEMENT_HEAD } else { &TABLE_HEAD };
     let mut sheet = Sheet::new(&client, context, head);
     let add_balances = |sheet: &mut Sheet<'_>, kind: &str, height| {
-        sheet.add(|| library.balances(&owner, query.clone().as_of(height)), |sheet, balance: &Balance| {
-            let Balance { asset_id, amounts, .. } = balance;
+        let pages = || balances(&client, &owner, query.clone().as_of(height));
+        sheet.add(pages, |sheet, &BalanceEntry { balance, decimals, .. }| {
+            let Balance { asset_id, amounts, .. } = &balance;
             let name = sheet.asset_name(asset_id)?;
             let cells = match context.is_csv {
-                true => csv::balance_cells(kind, height, balance, &name),
-                false => ["", kind, &with_id(&name, asset_id), "", &described(*amounts, "")].map(str::to_owned).into(),
+                true => csv::balance_cells(kind, height, &balance, &name, decimals),
+                false => {
+                    let (asset, held) = (with_id(&name, asset_id), described(*amounts, "", decimals));
+                    ["", kind, &asset, "", &held].map(str::to_owned).into()
+                }
             };
             let is_final = cutoff.is_final || height < cutoff.as_of;
-            Ok((cells, json!({ "kind": kind, "asset_id": asset_id, "height": height, "balance": amounts, "final": is_final })))
+            let json = json!({
+                "kind": kind, "asset_id": asset_id, "height": height, "balance": amounts, "final": is_final,
+            });
+            Ok((cells, marked(json, decimals)))
         })
     };
     add_balances(&mut sheet, "opening", opening_height)?;
@@ -142,10 +150,10 @@ fn table_cells(
     let group = movement.group.map(|hash| format!(" in group {:.8}", hash.to_string()));
     vec![
         style.zone.at(movement.decided.time_ms / 1000 * 1000).to_string(),
-        movement.kind.name().to_owned() + &group.unwrap_or_default(),
+        entry.kind_name().to_owned() + &group.unwrap_or_default(),
         with_id(asset_name, &movement.asset_id),
-        described(movement.net, "+"),
-        described(movement.balance, ""),
+        described(movement.net, "+", entry.decimals),
+        described(movement.balance, "", entry.decimals),
         csv::counterparties(movement, style.key) + &elsewhere.unwrap_or_default(),
         movement.transaction_id.to_string(),
         cell(&cells::own_metadata(json)),
@@ -158,10 +166,12 @@ fn with_id(name: &str, id: &impl ToString) -> String {
 }
 
 /// The amounts that are not zero, such as `-30, +30 escrow out`.
-fn described(amounts: Amounts, plus: &str) -> String {
+fn described(amounts: Amounts, plus: &str, decimals: Decimals) -> String {
     let parts =
         <[i128; 4]>::from(amounts).into_iter().zip(["", " joint", " escrow in", " escrow out"]);
-    let part = |(amount, name)| format!("{}{amount}{name}", if amount > 0 { plus } else { "" });
+    let part = |(amount, name)| {
+        format!("{}{}{name}", if amount > 0 { plus } else { "" }, decimals.text(amount))
+    };
     let parts: Vec<_> = parts.filter(|(amount, _)| *amount != 0).map(part).collect();
-    if parts.is_empty() { "0".to_owned() } else { parts.join(", ") }
+    if parts.is_empty() { decimals.text(0) } else { parts.join(", ") }
 }

@@ -4,9 +4,15 @@ use cairn_client::seal::Sealed;
 use cairn_tables::json::Json;
 use serde_json::json;
 
+use super::acts::Deed;
 use crate::{
     console::print::cell,
-    context::{client::text, dates, names::cell as key},
+    context::{
+        client::text,
+        dates,
+        names::{self, cell as key},
+        scales,
+    },
 };
 
 /// Free-form data is an object or null, so no sender can imitate this.
@@ -35,9 +41,22 @@ pub(crate) fn class(asset: &Json) -> String {
 
 /// What a transaction does.
 pub(crate) fn operation(transaction: &Json) -> String {
-    transaction["action"]
-        .as_str()
+    Deed::of(transaction)
+        .map(|it| it.name)
+        .or(transaction["action"].as_str())
         .map_or_else(|| cell(&transaction["operation"]), str::to_uppercase)
+}
+
+/// An amount in the decimals with which an item is marked.
+pub(crate) fn amount(of: &Json, shares: &Json) -> String {
+    scales::of(of).text(cell(shares))
+}
+
+/// The state of a freeze or a handover. It is not called in force, since a later one takes its place.
+pub(crate) fn numbered(statement: &Json) -> Option<String> {
+    Deed::of(statement)
+        .or_else(|| Deed::of_event(statement))
+        .map(|it| it.described(names::all_short))
 }
 
 /// Who can spend an output in escrow, and when.

@@ -1,16 +1,17 @@
 //! `cairn asset issue` and `retire`: the commands that change the supply of an asset.
 
 use cairn_base::exit::Failure;
-use cairn_client::{Create, Share, Transfer};
+use cairn_client::{Create, Share, TransactionId, Transfer};
 use clap::Args;
 
 use super::{
     Delivery, Merges, Quantity, only_signer, recipient::Recipient, signers, writing::Details,
 };
 use crate::{
-    console::{number, print::Printed},
+    console::print::Printed,
     context::{
         Context,
+        amounts::{self, Amount},
         ledgers::Ledgers,
         names::AssetName,
         profile::{Connection, Signer},
@@ -21,9 +22,9 @@ use crate::{
 pub(crate) struct Issue {
     /// The asset: its id, CLASS/VALUE, or a class with one asset
     asset: AssetName,
-    /// The number of new shares
-    #[arg(value_parser = number::amount)]
-    amount: u64,
+    /// The new amount, in the decimals of its class
+    #[arg(value_parser = amounts::amount)]
+    amount: Amount,
     /// Their owner: a public key, or several joined by + [default: the issuer]
     #[arg(long, value_name = "KEY[+KEY]", value_parser = Recipient::without_amount)]
     to: Option<Recipient>,
@@ -57,8 +58,10 @@ pub(super) fn issue(arguments: &Issue, context: &Context) -> Result<Printed, Fai
     let Issue { asset, amount, to, options } = arguments;
     let ledgers = Ledgers::open(&options.connection, context)?;
     let issuer = only_signer(&options.signer, context)?;
-    let share = to.as_ref().map_or(Share::to(issuer.public(), *amount), |to| to.share(*amount));
-    let issue = Create::issue(ledgers.resolve(asset)?).share(share);
+    let asset = ledgers.resolve(asset)?;
+    let amount = amount.shares(ledgers.decimals(&asset)?)?;
+    let share = to.as_ref().map_or(Share::to(issuer.public(), amount), |to| to.share(amount));
+    let issue = Create::issue(asset).share(share);
     options.delivery.create(&ledgers, options.details.on_create(issue)?, &issuer)
 }
 
@@ -68,8 +71,20 @@ pub(super) fn retire(
 ) -> Result<Printed, Failure> {
     let ledgers = Ledgers::open(&options.connection, context)?;
     let keys = signers(&options.signer, context)?;
-    let (asset, amount) = quantity.resolve(&ledgers)?;
+    let asset = quantity.asset(&ledgers)?;
+    check_no_record(&asset, &ledgers)?;
+    let amount = quantity.shares(&asset, &ledgers)?;
     let retire =
         Transfer::of(asset).retire(keys[0].public(), amount).merge_metadata(merges.metadata()?);
     options.delivery.transfer(&ledgers, options.details.on_transfer(retire)?, &keys)
+}
+
+/// Only a deletion retires a record.
+pub(super) fn check_no_record(asset: &TransactionId, ledgers: &Ledgers) -> Result<(), Failure> {
+    match ledgers.standing(asset)?.rules.records {
+        true => Err(Failure::general(format!(
+            "asset {asset} is a record, which is not retired: cairn record delete deletes it"
+        ))),
+        false => Ok(()),
+    }
 }

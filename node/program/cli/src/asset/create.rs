@@ -6,9 +6,10 @@ use clap::Args;
 
 use super::{Delivery, json_text, recipient::Recipient, signers, writing::Details};
 use crate::{
-    console::{number, print::Printed},
+    console::print::Printed,
     context::{
         Context,
+        amounts::{self, Amount},
         ledgers::Ledgers,
         names::{self, AssetName},
         profile::{Connection, Signer},
@@ -28,9 +29,9 @@ pub(crate) struct Arguments {
     /// An asset from which it is made, and of which its group retires shares; repeat it for several
     #[arg(long, value_name = "ASSET", requires = "prepare")]
     parent: Vec<AssetName>,
-    /// Amount for each --to that names none
-    #[arg(long, default_value_t = 1, value_parser = number::amount)]
-    amount: u64,
+    /// Amount for each --to that names none, in the decimals of the class
+    #[arg(long, default_value = "1", value_parser = amounts::amount)]
+    amount: Amount,
     /// Owner of an output: a public key, or several joined by + that own it together, with an
     /// optional :AMOUNT; repeat it for several outputs [default: the issuer]
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]")]
@@ -59,9 +60,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let asset = parent
         .iter()
         .try_fold(asset, |asset, it| ledgers.resolve(it).map(|id| asset.parent(id)))?;
+    let decimals = ledgers.class_decimals(class.as_deref())?;
     let asset = match &to[..] {
-        [] => asset.to(issuer.public(), *amount),
-        to => to.iter().map(|to| to.share(to.amount.unwrap_or(*amount))).fold(asset, Create::share),
+        [] => asset.to(issuer.public(), amount.shares(decimals)?),
+        to => to
+            .iter()
+            .try_fold(asset, |asset, to| to.share_or(amount, decimals).map(|it| asset.share(it)))?,
     };
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
     delivery.create(&ledgers, asset, issuer)

@@ -7,7 +7,7 @@ use cairn_client::{Query, TransactionId};
 use cairn_tables::json::Json;
 use clap::Args;
 
-use super::cells;
+use super::{acts::Deed, cells};
 use crate::{
     certified::ReadSource,
     console::print::{Printed, Row, Rows, cell},
@@ -18,6 +18,7 @@ use crate::{
         ledgers::{Ledgers, Part, note_heights},
         names::{self, AssetName},
         pages::Item,
+        scales::{Scales, mark_item},
     },
 };
 
@@ -72,6 +73,7 @@ fn timed_rows(
     arguments: &Arguments,
 ) -> Result<impl Iterator<Item = Result<(u64, Row), Failure>>, Failure> {
     client.check_asset(&id)?;
+    let decimals = Scales::on(client)?.of_asset(&id)?;
     let before = arguments.since.map_or(Ok(0), |time| time.height_before(client))?;
     let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(client))?;
     let height = move |item: &cairn_client::Result<Item>| {
@@ -81,7 +83,8 @@ fn timed_rows(
     let pages = client.library().pages(&format!("/api/v2/assets/{id}/history"), Query::new());
     let items = pages.items().take_while(move |it| height(it).is_none_or(|at| at <= last));
     Ok(items.filter(move |it| height(it).is_none_or(|at| at > before)).map(move |item| {
-        let item = item.map_err(failure)?;
+        let mut item = item.map_err(failure)?;
+        mark_item(&mut item, decimals);
         let mut row = Row::raw(&item, |it| lines_naming(it, &|chain| links.get(chain).cloned()));
         shard.iter().for_each(|(name, height)| row.set_shard(name, height.0));
         Ok((json_of(&item)["time_ms"].as_u64().unwrap_or(0), row))
@@ -106,7 +109,7 @@ fn lines_naming(transaction: &Json, link_name: LinkName<'_>) -> Vec<Vec<String>>
             cell(&transaction["height"]),
             cells::operation(transaction),
             cell(&transaction["id"]),
-            cell(&output["amount"]),
+            cells::amount(transaction, &output["amount"]),
             receiver(output),
             cell(&cells::own_metadata(transaction)),
             cells::time(&transaction["time_ms"]),
@@ -129,9 +132,13 @@ fn receiver(output: &Json) -> String {
 
 /// Whether an output goes back to the owners of all inputs, while another one does not.
 fn is_change(transaction: &Json, output: &Json) -> bool {
+    // The inputs of an authority list its own keys.
+    let taken_from =
+        Some(&transaction["metadata"]["$cairn"]["authority"]["from"]).filter(|it| !it.is_null());
     let goes_back = |output: &Json| {
         let is_owner = |input: &Json| {
-            !input["fulfills"].is_null() && input["owners_before"] == output["public_keys"]
+            let owners = taken_from.unwrap_or(&input["owners_before"]);
+            !input["fulfills"].is_null() && *owners == output["public_keys"]
         };
         output["retired"].is_null()
             && output["moved_to"].is_null()
@@ -144,7 +151,10 @@ fn is_change(transaction: &Json, output: &Json) -> bool {
 fn notes(transaction: &Json, output: &Json, link_name: LinkName<'_>) -> Vec<String> {
     let terms = &transaction["metadata"]["$cairn"];
     let mut notes = Vec::from_iter(cells::escrow(output));
-    notes.extend(is_change(transaction, output).then(|| "change".to_owned()));
+    let is_change = is_change(transaction, output);
+    let act = Deed::of(transaction).filter(|_| !is_change).map(|it| it.described(names::all_short));
+    let is_act = act.is_some();
+    notes.extend(is_change.then(|| "change".to_owned()).or(act));
     let ledger = |chain: &str| link_name(chain).unwrap_or_else(|| format!("chain {chain:.8}"));
     notes.extend(output["moved_to"].as_str().map(|chain| format!("on {}", ledger(chain))));
     let is_moved = terms["move"].is_null() || !output["moved_to"].is_null();
@@ -154,7 +164,7 @@ fn notes(transaction: &Json, output: &Json, link_name: LinkName<'_>) -> Vec<Stri
     // A retired output can list any key. With a class or a subject, all `owners_before` have signed.
     let class = terms["class"]["name"].as_str();
     notes.extend(class.map(|name| format!("class {name}")));
-    if output["retired"] == true || class.is_some() || !terms["about"].is_null() {
+    if is_act || output["retired"] == true || class.is_some() || !terms["about"].is_null() {
         let inputs = transaction["inputs"].elements().iter();
         let owners: BTreeSet<_> =
             inputs.map(|input| cells::keys(&input["owners_before"])).collect();

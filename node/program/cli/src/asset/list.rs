@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    Condition, ErrorCode, PublicKey, Query, TransactionId,
-    api::{AssetOrigin, Output, OutputEscrow},
+    Condition, Decimals, ErrorCode, PublicKey, Query, TransactionId,
+    api::{AssetKind, AssetOrigin, Output, OutputEscrow},
     output_condition,
 };
 use cairn_tables::json::Json;
@@ -22,6 +22,7 @@ use crate::{
         ledgers::Ledgers,
         names,
         profile::Signer,
+        scales::{Scales, marked},
     },
 };
 
@@ -59,6 +60,7 @@ struct Holding {
     escrowed: BTreeMap<String, (OutputEscrow, Total)>,
     /// `None` from a validator without classes.
     origin: Option<AssetOrigin>,
+    decimals: Decimals,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
@@ -110,13 +112,21 @@ fn holdings(
             outputs = plain;
         }
     }
-    let mut held = BTreeMap::<_, Holding>::new();
+    let (mut held, scales) = (BTreeMap::<_, Holding>::new(), Scales::on(client)?);
     for output in outputs {
         let mut output = output.map_err(failure)?;
+        let decimals = match &output.asset {
+            Some(origin) if origin.kind != AssetKind::Asset => Decimals(0),
+            Some(origin) => scales.of_class(origin.class.as_ref().map(|it| it.name.as_str()))?,
+            None => scales.of_asset(&output.asset_id)?,
+        };
         output.asset_id = client.home_id(output.asset_id, output.home);
         let invalid =
             || Failure::general(format!("{} lists an output that is invalid", client.url()));
-        held.entry(output.asset_id).or_default().add(output).ok_or_else(invalid)?;
+        let holding = held
+            .entry(output.asset_id)
+            .or_insert_with(|| Holding { decimals, ..Holding::default() });
+        holding.add(output).ok_or_else(invalid)?;
     }
     // Only the home of an asset knows its issuers.
     if let Some(shards) = client.library().shards() {
@@ -156,7 +166,7 @@ impl Holding {
             vec![
                 asset.to_string(),
                 owner.to_owned(),
-                amount.to_string(),
+                self.decimals.text(amount),
                 outputs.to_string(),
                 cells::class(&origin),
                 cells::keys(&origin["issuers"]),
@@ -180,6 +190,6 @@ impl Holding {
             "outputs": self.own.outputs, "joint": joint.collect::<Vec<_>>(),
             "escrowed": escrowed.collect::<Vec<_>>(), "asset": self.origin,
         });
-        Row::lines(lines, &json)
+        Row::lines(lines, &marked(json, self.decimals))
     }
 }

@@ -3,21 +3,23 @@
 use std::time::Duration;
 
 use cairn_base::{clock, exit::Failure};
-use cairn_client::{Error, Move, Moved};
+use cairn_client::{Decimals, Error, Move, Moved};
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Idempotency, Merges, json_text, recipient::Recipient, signers};
 use crate::{
-    console::{number, print::Printed},
+    console::print::Printed,
     context::{
         Context,
+        amounts::{self, Amount},
         client::failure,
         dates::utc,
         deadline,
         ledgers::Ledgers,
         names::AssetName,
         profile::{Connection, Signer},
+        scales::marked,
         seals::SealFlags,
     },
 };
@@ -26,12 +28,12 @@ use crate::{
 pub(crate) struct Arguments {
     /// The asset: the id that it has at its home, CLASS/VALUE, or a class with one asset
     asset: AssetName,
-    /// The number of shares [default: all]
-    #[arg(value_name = "AMOUNT", value_parser = number::amount)]
-    shares: Option<u64>,
+    /// The amount, in the decimals of its class [default: all]
+    #[arg(value_name = "AMOUNT", value_parser = amounts::amount)]
+    shares: Option<Amount>,
     /// The same as a flag
-    #[arg(long, value_parser = number::amount, conflicts_with = "shares")]
-    amount: Option<u64>,
+    #[arg(long, value_parser = amounts::amount, conflicts_with = "shares")]
+    amount: Option<Amount>,
     /// The name of a link or a shard
     #[arg(long, value_name = "NAME", value_parser = crate::link::link_name)]
     to_ledger: String,
@@ -64,19 +66,21 @@ pub(crate) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let Arguments { asset, to, no_wait, .. } = arguments;
-    let amount = arguments.shares.or(arguments.amount);
+    let amount = arguments.shares.as_ref().or(arguments.amount.as_ref());
     if amount.is_some() && to.amount.is_some() {
         return Err(Failure::general("--to has an amount already: leave out the other"));
     }
     let ledgers = Ledgers::open(&arguments.connection, context)?;
     let (keys, is_chosen) = (signers(&arguments.signer, context)?, ledgers.shards().is_none());
     let client = ledgers.home(asset)?;
-    let wanted =
-        Move::to_owners(asset.resolve(&client)?, &arguments.to_ledger, to.condition.clone())
-            .metadata(json_text("--metadata", &arguments.metadata)?, arguments.sealed.seals()?)
-            .merge_metadata(arguments.merges.metadata()?)
-            .timeout(Duration::from_millis(arguments.timeout));
-    let wanted = amount.or(to.amount).into_iter().fold(wanted, Move::amount);
+    let asset = asset.resolve(&client)?;
+    let decimals = ledgers.decimals(&asset)?;
+    let shares = amount.or(to.amount.as_ref()).map(|it| it.shares(decimals)).transpose()?;
+    let wanted = Move::to_owners(asset, &arguments.to_ledger, to.condition.clone())
+        .metadata(json_text("--metadata", &arguments.metadata)?, arguments.sealed.seals()?)
+        .merge_metadata(arguments.merges.metadata()?)
+        .timeout(Duration::from_millis(arguments.timeout));
+    let wanted = shares.into_iter().fold(wanted, Move::amount);
     let wanted = arguments.until.into_iter().fold(wanted, Move::until);
     let (client, keys) = (client.library(), Vec::from_iter(&keys));
     let wanted = client.shard_name().filter(|_| is_chosen).into_iter().fold(wanted, Move::from);
@@ -92,7 +96,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         (None, false) => client.move_asset(&wanted, &keys).map(|it| vec![it]),
         (None, true) => client.lock(&wanted, &keys).map(|it| vec![it]),
     };
-    Ok(printed(&hops.map_err(|error| failed(error, &name))?, *no_wait))
+    Ok(printed(&hops.map_err(|error| failed(error, &name))?, *no_wait, decimals))
 }
 
 fn failed(error: Error, name: &str) -> Failure {
@@ -106,7 +110,7 @@ fn failed(error: Error, name: &str) -> Failure {
     }
 }
 
-fn printed(hops: &[Moved], is_only_locked: bool) -> Printed {
+fn printed(hops: &[Moved], is_only_locked: bool, decimals: Decimals) -> Printed {
     let (last, before) = hops.split_last().expect("a move has a hop");
     let outcome = if is_only_locked { "locked" } else { "arrived" };
     let mut fields = vec![
@@ -114,7 +118,7 @@ fn printed(hops: &[Moved], is_only_locked: bool) -> Printed {
             outcome,
             format!(
                 "{} {} {}",
-                last.amount,
+                decimals.text(last.amount),
                 if is_only_locked { "for" } else { "on" },
                 last.to_ledger
             ),
@@ -140,5 +144,5 @@ fn printed(hops: &[Moved], is_only_locked: bool) -> Printed {
         "amount": last.amount.to_string(), "to_ledger": last.to_ledger, "until_ms": last.record.until,
         "resubmitted": last.lock.resubmitted, "hops": Value::from_iter(hops.iter().map(hop)),
     });
-    Printed::fields(&fields, json)
+    Printed::fields(&fields, marked(json, decimals))
 }

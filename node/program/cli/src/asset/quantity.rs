@@ -6,25 +6,33 @@ use cairn_base::{exit::Failure, text::bare};
 use cairn_client::TransactionId;
 use clap::Args;
 
-use crate::{
-    console::number,
-    context::{client::failure, ledgers::Ledgers, names::AssetName},
+use crate::context::{
+    amounts::{self, Amount},
+    client::failure,
+    ledgers::Ledgers,
+    names::AssetName,
 };
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Quantity {
     /// The asset: its id, CLASS/VALUE, or a class with one asset
     asset: AssetName,
-    /// The number of shares; an asset of one share needs none
-    #[arg(value_parser = number::amount)]
-    amount: Option<u64>,
+    /// The amount, in the decimals of its class; an asset of one share needs none
+    #[arg(value_parser = amounts::amount)]
+    amount: Option<Amount>,
     /// The whole text as a name, if its last colon may be a part of the value.
     #[arg(skip)]
     whole: Option<AssetName>,
 }
 
 impl Quantity {
+    /// The asset, and the number of shares.
     pub(crate) fn resolve(&self, ledgers: &Ledgers) -> Result<(TransactionId, u64), Failure> {
+        let id = self.asset(ledgers)?;
+        Ok((id, self.shares(&id, ledgers)?))
+    }
+
+    pub(crate) fn asset(&self, ledgers: &Ledgers) -> Result<TransactionId, Failure> {
         if let Some(whole) = &self.whole
             && exists(ledgers.first()?.library(), whole).map_err(failure)?
         {
@@ -33,12 +41,17 @@ impl Quantity {
                 self.asset
             )));
         }
-        let id = ledgers.resolve(&self.asset)?;
-        if let Some(amount) = self.amount {
-            return Ok((id, amount));
+        ledgers.resolve(&self.asset)
+    }
+
+    pub(crate) fn shares(&self, id: &TransactionId, ledgers: &Ledgers) -> Result<u64, Failure> {
+        let decimals = ledgers.decimals(id)?;
+        if let Some(amount) = &self.amount {
+            return amount.shares(decimals);
         }
-        let why = match has_one_share(ledgers.home(&self.asset)?.library(), &id) {
-            Ok(true) => return Ok((id, 1)),
+        let why = match has_one_share(ledgers.home(&self.asset)?.library(), id) {
+            _ if !decimals.is_zero() => "has decimals",
+            Ok(true) => return Ok(1),
             Ok(false) => "can have several shares",
             Err(error) if error.is_pruned() => {
                 "was created in a pruned block, so its number of shares is not known"
@@ -59,7 +72,7 @@ impl FromStr for Quantity {
         let wrong = |why| format!("the amount after the last colon, {amount:?}: {why}");
         Ok(Self {
             asset: asset.parse()?,
-            amount: Some(number::amount(amount).map_err(wrong)?),
+            amount: Some(amounts::amount(amount).map_err(wrong)?),
             whole: text.parse().ok(),
         })
     }

@@ -2,10 +2,13 @@
 
 use std::str::FromStr;
 
-use cairn_base::text::bare;
-use cairn_ledger::{condition::Condition, transaction::build::Share};
+use cairn_base::{exit::Failure, text::bare};
+use cairn_ledger::{class::Decimals, condition::Condition, transaction::build::Share};
 
-use crate::{console::number, context::names};
+use crate::context::{
+    amounts::{self, Amount},
+    names,
+};
 
 /// The owners and amount of a new output.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +16,7 @@ pub(super) struct Recipient {
     /// The keys that must sign to spend it.
     pub(super) condition: Condition,
     /// The amount, if the flag names one.
-    pub(super) amount: Option<u64>,
+    pub(super) amount: Option<Amount>,
 }
 
 impl Recipient {
@@ -26,6 +29,11 @@ impl Recipient {
     pub(super) fn share(&self, amount: u64) -> Share {
         Share { amount, condition: self.condition.clone() }
     }
+
+    /// The output with its own amount, or else with this one.
+    pub(super) fn share_or(&self, amount: &Amount, decimals: Decimals) -> Result<Share, Failure> {
+        Ok(self.share(self.amount.as_ref().unwrap_or(amount).shares(decimals)?))
+    }
 }
 
 impl FromStr for Recipient {
@@ -36,7 +44,7 @@ impl FromStr for Recipient {
             None => (text, None),
             Some((keys, amount)) => {
                 let wrong = |why: String| format!("the amount {amount:?}: {why}");
-                (keys, Some(number::amount(amount).map_err(wrong)?))
+                (keys, Some(amounts::amount(amount).map_err(wrong)?))
             }
         };
         let key = names::key;
@@ -78,13 +86,13 @@ mod tests {
         let alone: Recipient = ALICE.parse().unwrap();
         assert_eq!((alone.condition.keys().len(), alone.amount), (1, None));
         let both: Recipient = format!("{ALICE}+{BOB}:7").parse().unwrap();
-        assert_eq!((both.condition.keys().len(), both.amount), (2, Some(7)));
+        assert_eq!((both.condition.keys().len(), both.amount.clone()), (2, Some(7.into())));
         assert!(matches!(both.condition, Condition::Threshold { threshold: 2, .. }));
         let pasted: Recipient = format!(" \"{ALICE}\" + {BOB}{}: 7 ", '\u{a0}').parse().unwrap();
         assert_eq!(pasted, both);
         let two: Recipient = format!("2 of {ALICE}, {BOB},{CAROL}:7").parse().unwrap();
         assert_eq!((two.condition.keys().len(), two.condition.signatures_needed()), (3, 2));
-        assert_eq!(two.amount, Some(7));
+        assert_eq!(two.amount, Some(7.into()));
         #[rustfmt::skip]
         let table = [
             (format!("3 of {ALICE},{BOB}"), "more than there are"),

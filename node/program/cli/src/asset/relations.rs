@@ -7,12 +7,13 @@ use cairn_client::{ErrorCode, PublicKey, Query, TransactionId, ledger::terms::Su
 use cairn_tables::json::Json;
 use serde_json::json;
 
-use super::cells;
+use super::{acts::Numbered, cells};
 use crate::{
     console::print::{cell, table},
     context::{
         client::{Client, failure, json_of, text},
         pages::Item,
+        scales::Scales,
     },
 };
 
@@ -26,6 +27,7 @@ pub(super) fn add(
     add_declarers(client, asset)?;
     if !asset["parents"].elements().is_empty() {
         asset.set("parents_retired", retired_in_group(client, id, asset)?);
+        add_decimals_of_parents(client, asset)?;
     }
     let query = Query::new().parameter("as_of", &asset["as_of"]);
     let about =
@@ -53,6 +55,14 @@ pub(super) fn add(
     }
     if has_index && asset["statements_complete"] == false {
         add_prominent(client, &about, asset)?;
+    }
+    let mut statements = asset["statements"].elements().to_vec();
+    if !statements.is_empty() {
+        let numbered = Numbered::among(client, &about, statements.len())?;
+        for statement in &mut statements {
+            numbered.complete(client, statement);
+        }
+        asset.set("statements", Json::Array(statements));
     }
     Ok(())
 }
@@ -120,6 +130,19 @@ fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result
     Ok(Json::Object(asset["parents"].elements().iter().map(text).map(retired).collect()))
 }
 
+/// Adds `parents_decimals` for the parents that have any.
+fn add_decimals_of_parents(client: &Client, asset: &mut Json) -> Result<(), Failure> {
+    let (scales, mut all) = (Scales::on(client)?, Vec::new());
+    for parent in asset["parents"].elements().iter().filter_map(|it| text(it).parse().ok()) {
+        let decimals = Some(scales.of_asset(&parent)?).filter(|it| !it.is_zero());
+        all.extend(decimals.map(|it| (parent.to_string(), json!(it).into())));
+    }
+    if !all.is_empty() {
+        asset.set("parents_decimals", Json::Object(all));
+    }
+    Ok(())
+}
+
 /// The tables of children and statements, each after an empty line.
 pub(super) fn described(asset: &Json) -> String {
     let id = text(&asset["id"]);
@@ -160,7 +183,7 @@ fn child(child: &Json) -> Vec<String> {
 
 fn statement(statement: &Json) -> Vec<String> {
     let state = match &statement["revoked"] {
-        Json::Null => "in force".to_owned(),
+        Json::Null => cells::numbered(statement).unwrap_or_else(|| "in force".to_owned()),
         revoked => format!("revoked {}", cells::time(&revoked["time_ms"])),
     };
     let files = statement["files"].elements().iter().map(|file| format!("; file {}", file["name"]));

@@ -1,12 +1,16 @@
 //! `cairn asset show`: the class, the data and the current owners of an asset.
 
 use cairn_base::exit::Failure;
-use cairn_client::{Condition, PublicKey, Query, TransactionId, condition_of};
+use cairn_client::{Condition, Decimals, PublicKey, Query, TransactionId, condition_of};
 use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::json;
 
-use super::{cells, relations};
+use super::{
+    Caveats,
+    acts::{self, Deed},
+    cells, relations,
+};
 use crate::{
     certified::ReadSource,
     console::{
@@ -19,8 +23,11 @@ use crate::{
         ledgers::Ledgers,
         names::{self, AssetName},
         pages::Item,
+        scales,
     },
 };
+
+type Fields = Vec<(&'static str, String)>;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -37,6 +44,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
     let (parts, is_json) = (ledgers.parts(Some(&arguments.asset))?, context.output == Output::Json);
     let (mut asset, mut holders, mut heights) = (Json::Null, Vec::new(), Vec::new());
+    let (mut caveats, mut warnings) = (Caveats::default(), Vec::new());
     for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
         let found = read(&part.client, &id, is_json)?;
         for mut held in found["holders"].elements().iter().cloned() {
@@ -48,8 +56,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                 .iter()
                 .map(|(name, _)| json!({ "shard": name, "as_of": found["as_of"].as_u64() })),
         );
+        let is_asset = kind(&found) == "asset";
+        let here = if is_asset { Caveats::read(&part.client, &id)? } else { Caveats::default() };
+        // Each shard has freezes of its own.
+        let on =
+            part.shard.as_ref().map(|(name, _)| format!(" (shard {name})")).unwrap_or_default();
+        warnings.extend(here.warnings().into_iter().map(|(name, it)| (name, it + &on)));
         if asset.is_null() {
-            asset = found;
+            (asset, caveats) = (found, here);
             // A validator that does not name the kind has neither classes nor statements.
             if !asset["kind"].is_null() {
                 relations::add(&part.client, &id, &mut asset, arguments.statements_by.as_ref())?;
@@ -61,14 +75,43 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         asset.set("shards", json!(heights));
         asset.set("holders", Json::Array(holders));
     }
+    scales::mark(&mut asset, caveats.decimals());
     if is_json {
+        caveats.json().into_iter().for_each(|it| asset.set("standing", it));
         return Ok(Printed { table: format!("{asset}\n"), json: None });
     }
     if circulating(&asset) == 0 {
         let links = ledgers.first()?.library().links();
         asset.set("may_be_away", json!(!links.is_ok_and(|it| it.links.is_empty())));
     }
-    Ok(Printed { table: described(&asset), json: None })
+    let rows = register_rows(&caveats, &asset, &parts[0].client);
+    Ok(Printed { table: described(&asset, (warnings, rows)), json: None })
+}
+
+/// What the rules of a register add, beside the warnings.
+fn register_rows(caveats: &Caveats, asset: &Json, client: &Client) -> Fields {
+    let standing = &caveats.standing;
+    let mut rows = Vec::from_iter(caveats.authority().map(|it| ("authority", it)));
+    if standing.rules.custody {
+        let none = || "none has been named".to_owned();
+        rows.push(("custodian", standing.custodian.as_ref().map_or_else(none, names::shown)));
+    }
+    if let Some(id) = standing.revision_id {
+        rows.push(("revision", format!("{}, by transaction {id}", standing.revision)));
+    }
+    let has_ended = circulating(asset) == 0 && standing.rules.authority.is_some();
+    let last = has_ended.then(|| text(&asset["last_transaction"]["id"]).parse().ok()).flatten();
+    let last =
+        last.and_then(|id| Deed::of(&acts::fetch(client, &id))).filter(|it| it.name == "withdraw");
+    rows.extend(last.map(|it| {
+        ("withdrawn", format!("in its newest transaction {}", it.described(names::all_shown)))
+    }));
+    rows.extend(
+        standing
+            .deleted
+            .then(|| ("deleted", "its revisions stay: cairn record history shows them".to_owned())),
+    );
+    rows
 }
 
 /// An asset on one ledger, with all its holders there.
@@ -154,9 +197,9 @@ pub(crate) fn signers_of(condition: &Condition) -> String {
     }
 }
 
-fn described(asset: &Json) -> String {
-    let head: Vec<_> =
-        fields(asset).into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
+fn described(asset: &Json, (warnings, register): (Fields, Fields)) -> String {
+    let head = warnings.into_iter().chain(fields(asset)).chain(register);
+    let head: Vec<_> = head.map(|(name, value)| vec![name.to_owned(), value]).collect();
     let mut rows = vec![["held by", "amount", "output"].map(str::to_owned).to_vec()];
     rows.extend(asset["holders"].elements().iter().map(|held| {
         let output = format!("{}:{}", text(&held["transaction_id"]), held["output_index"]);
@@ -165,7 +208,7 @@ fn described(asset: &Json) -> String {
             details => required_signers(details),
         });
         let shard = held["shard"].as_str().map(|name| format!(" on {name}"));
-        vec![owners, cell(&held["amount"]), output + &shard.unwrap_or_default()]
+        vec![owners, cells::amount(asset, &held["amount"]), output + &shard.unwrap_or_default()]
     }));
     let has_holders = kind(asset) == "asset" && rows.len() > 1;
     let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
@@ -194,7 +237,10 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
         head.extend(
             class(asset).filter(|_| !asset["class"].is_null()).map(|class| ("class", class)),
         );
-        head.push(("amount", format!("{} on this ledger", circulating(asset))));
+        head.push((
+            "amount",
+            format!("{} on this ledger", scales::of(asset).text(circulating(asset))),
+        ));
         return head;
     }
     head.extend(class(asset).map(|class| ("class", class)));
@@ -212,7 +258,12 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
     head.extend(asset["parents"].elements().iter().map(text).map(|parent| {
         match &asset["parents_retired"][parent.as_str()] {
             Json::Null => ("made from", parent),
-            retired => ("made from", format!("{parent}, retiring {} of it", cell(retired))),
+            retired => {
+                let places =
+                    serde_json::from_str(&asset["parents_decimals"][parent.as_str()].to_string());
+                let retired = places.unwrap_or(Decimals(0)).text(cell(retired));
+                ("made from", format!("{parent}, retiring {retired} of it"))
+            }
         }
     }));
     head.extend(asset["files"].elements().iter().map(|file| ("file", cells::file(file))));
@@ -242,9 +293,10 @@ fn class(asset: &Json) -> Option<String> {
 /// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
 fn state(asset: &Json) -> Vec<(&'static str, String)> {
     let held = circulating(asset);
-    let (first, about) = (amount(asset), &asset["about"]);
+    let (decimals, about) = (scales::of(asset), &asset["about"]);
+    let first = decimals.text(amount(asset));
     match kind(asset) {
-        "asset" if held == first => vec![("amount", first.to_string())],
+        "asset" if held == amount(asset) => vec![("amount", first)],
         "asset" if asset["may_be_away"] == true => vec![(
             "amount",
             format!("0: all is retired or has moved away; {first} at its creation"),
@@ -252,12 +304,18 @@ fn state(asset: &Json) -> Vec<(&'static str, String)> {
         "asset" if held == 0 => {
             vec![("amount", format!("0: all is retired; {first} at its creation"))]
         }
-        "asset" => vec![("amount", format!("{held} in circulation; {first} at its creation"))],
+        "asset" => vec![(
+            "amount",
+            format!("{} in circulation; {first} at its creation", decimals.text(held)),
+        )],
         "statement" => {
             let of_key = || format!("key {}", names::cell(&about["key"]));
             let subject = about["asset"].as_str().map_or_else(of_key, |id| format!("asset {id}"));
             let state = if held == 0 { "revoked" } else { "in force" };
-            vec![("about", subject), ("state", state.to_owned())]
+            vec![
+                ("about", subject),
+                ("state", cells::numbered(asset).unwrap_or_else(|| state.to_owned())),
+            ]
         }
         _ => Vec::new(),
     }
@@ -290,13 +348,13 @@ mod tests {
                 { "transaction_id": "b", "output_index": 1, "amount": "7", "condition": { "details": either } },
             ],
         }));
-        let reported = described(&asset);
+        let reported = described(&asset, Default::default());
         let joint = format!("1 of 2: {y}, {z}  7       b:1");
         for said in ["none: anybody", "in block 3", "b in block 5", "{\"m\":2}", "W  ", &joint] {
             assert!(reported.contains(said), "{said}: {reported}");
         }
         asset.set("last_transaction", json!({ "id": "a" }));
-        assert!(!described(&asset).contains("newest"));
+        assert!(!described(&asset, Default::default()).contains("newest"));
     }
 
     #[test]
@@ -310,7 +368,7 @@ mod tests {
             "statements": [{ "id": "s", "issuers": ["LAB"], "revoked": { "time_ms": 1500 } }],
             "statements_complete": false,
         }));
-        let reported = described(&asset);
+        let reported = described(&asset, Default::default());
         for said in [
             "stone, version 2, declared by REGISTRY",
             "MINE",

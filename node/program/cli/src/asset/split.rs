@@ -5,11 +5,15 @@ use cairn_client::{Create, Share, Split};
 use clap::Args;
 use serde_json::json;
 
-use super::{Annotations, Idempotency, Quantity, json_text, recipient::Recipient, signers};
+use super::{
+    Annotations, Idempotency, Quantity, circulation::check_no_record, json_text,
+    recipient::Recipient, signers,
+};
 use crate::{
-    console::{number, print::Printed},
+    console::print::Printed,
     context::{
         Context,
+        amounts::{self, Amount},
         client::{failure, repeatable_failure},
         ledgers::Ledgers,
         names,
@@ -29,9 +33,9 @@ pub(crate) struct Arguments {
     /// Class of the new assets [default: that of the retired one]
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
-    /// Number of shares of each new asset; or repeat it, once for each --part [default: 1, if one share is retired]
-    #[arg(long, value_parser = number::amount)]
-    amount: Vec<u64>,
+    /// Amount of each new asset; or repeat it, once for each --part [default: 1, if one share is retired]
+    #[arg(long, value_parser = amounts::amount)]
+    amount: Vec<Amount>,
     /// Owner of the new assets [default: the first --key]
     #[arg(long, value_name = "KEY[+KEY]", value_parser = Recipient::without_amount)]
     to: Option<Recipient>,
@@ -57,9 +61,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             "give the --key of the owner, and then at most that of an issuer",
         ));
     };
-    let (parent, retired) = arguments.parent.resolve(&ledgers)?;
+    let parent = arguments.parent.asset(&ledgers)?;
+    check_no_record(&parent, &ledgers)?;
+    let retired = arguments.parent.shares(&parent, &ledgers)?;
     let client = ledgers.choose(|shards| shards.home(&parent))?;
-    let amount = if amount.is_empty() && retired == 1 { &[1][..] } else { amount };
+    let one = [Amount::from(1)];
+    let is_single = amount.is_empty() && retired == 1 && ledgers.decimals(&parent)?.is_zero();
+    let amount = if is_single { &one[..] } else { amount };
     if ![1, part.len()].contains(&amount.len()) {
         return Err(Failure::general(
             "say how many shares each new asset has: give one --amount for all, or one for each --part",
@@ -68,12 +76,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let inherited =
         client.library().origin_or_state(&parent, &[]).map_err(failure)?.class.map(|it| it.name);
     let class = arguments.class.clone().or(inherited);
+    let decimals = ledgers.class_decimals(class.as_deref())?;
     let split = Split::of(parent, retired)
         .seals(annotations.sealed.seals()?)
         .metadata(json_text("--retire-metadata", &arguments.retire_metadata)?);
     let mut split = idempotency.idempotency_key.iter().fold(split, Split::idempotency_key);
     for (data, amount) in part.iter().zip(amount.iter().cycle()) {
-        let share = to.as_ref().map_or(Share::to(owner.public(), *amount), |to| to.share(*amount));
+        let amount = amount.shares(decimals)?;
+        let share = to.as_ref().map_or(Share::to(owner.public(), amount), |to| to.share(amount));
         let part = annotations.on_part(Create::new(json_text("--part", data)?).share(share))?;
         split = split.part(class.iter().fold(part, Create::class));
     }

@@ -1,14 +1,15 @@
 //! `cairn asset transfer`, and its flags, which `cairn tx prepare` has too.
 
 use cairn_base::{exit::Failure, text::bare};
-use cairn_client::{OutputReference, Share, Transfer};
+use cairn_client::{Decimals, OutputReference, Share, Transfer};
 use clap::Args;
 
 use super::{Delivery, Merges, recipient::Recipient, signers, writing::Details};
 use crate::{
-    console::{number, print::Printed},
+    console::print::Printed,
     context::{
         Context,
+        amounts::{self, Amount},
         ledgers::Ledgers,
         names::AssetName,
         profile::{Connection, Signer},
@@ -39,9 +40,9 @@ pub(crate) struct Change {
     /// an optional :AMOUNT; repeat it for several outputs
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", required = true)]
     to: Vec<Recipient>,
-    /// Amount for each --to that names none [default: all]
-    #[arg(long, value_parser = number::amount)]
-    amount: Option<u64>,
+    /// Amount for each --to that names none, in the decimals of the class [default: all]
+    #[arg(long, value_parser = amounts::amount)]
+    amount: Option<Amount>,
     /// Spend exactly this output; repeat it for several, from which the amount is taken in their order
     /// [default: as many unspent outputs as needed]
     #[arg(long, value_name = "TX:INDEX", value_parser = output_reference)]
@@ -61,8 +62,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 impl Change {
     /// The transfer that the flags describe.
     pub(crate) fn transfer(&self, ledgers: &Ledgers) -> Result<Transfer, Failure> {
-        let transfer = Transfer::of(ledgers.resolve(&self.asset)?);
-        let transfer = match &shares(&self.to, self.amount)?[..] {
+        let asset = ledgers.resolve(&self.asset)?;
+        let (transfer, decimals) = (Transfer::of(asset), ledgers.decimals(&asset)?);
+        let transfer = match &shares(&self.to, self.amount.as_ref(), decimals)?[..] {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),
         };
@@ -71,7 +73,11 @@ impl Change {
 }
 
 /// The outputs for the recipients; none if the only one gets everything.
-fn shares(to: &[Recipient], amount: Option<u64>) -> Result<Vec<Share>, Failure> {
+fn shares(
+    to: &[Recipient],
+    amount: Option<&Amount>,
+    decimals: Decimals,
+) -> Result<Vec<Share>, Failure> {
     let silent = to.iter().filter(|to| to.amount.is_none()).count();
     if silent > 1 || (silent == 1 && to.len() > 1 && amount.is_none()) {
         return Err(Failure::general("several recipients need an amount each: --to KEY:AMOUNT"));
@@ -79,7 +85,7 @@ fn shares(to: &[Recipient], amount: Option<u64>) -> Result<Vec<Share>, Failure> 
     if silent == 0 && amount.is_some() {
         return Err(Failure::general("every --to has an amount already: leave out --amount"));
     }
-    Ok(to.iter().filter_map(|to| Some(to.share(to.amount.or(amount)?))).collect())
+    to.iter().filter_map(|to| Some(to.share_or(to.amount.as_ref().or(amount)?, decimals))).collect()
 }
 
 pub(crate) fn output_reference(text: &str) -> Result<OutputReference, String> {
@@ -102,10 +108,10 @@ mod tests {
 
     #[test]
     fn each_recipient_has_one_amount_or_one_gets_everything() {
-        let to = |amount| {
+        let to = |amount: Option<u64>| {
             let text = SigningKey::from_seed([3; 32]).public().to_string();
             let mut to: Recipient = text.parse().unwrap();
-            to.amount = amount;
+            to.amount = amount.map(Amount::from);
             to
         };
         #[rustfmt::skip]
@@ -120,7 +126,8 @@ mod tests {
         ];
         for (amounts, flag, expected, why) in table {
             let recipients: Vec<Recipient> = amounts.iter().map(|amount| to(*amount)).collect();
-            let found = shares(&recipients, flag).map_err(|_| ());
+            let found =
+                shares(&recipients, flag.map(Amount::from).as_ref(), Decimals(0)).map_err(|_| ());
             assert_eq!(
                 found.map(|all| all.iter().map(|it| it.amount).collect()),
                 expected,

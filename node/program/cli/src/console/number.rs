@@ -25,6 +25,11 @@ pub(crate) fn amount(text: &str) -> Result<u64, String> {
     within(1, AMOUNT_MAX)(text)
 }
 
+/// Reads the digits before a decimal point, where a comma can only separate thousands.
+pub(crate) fn before_point(text: &str) -> Option<u64> {
+    whole(&text.replace(',', "_")).ok().filter(|_| text == bare(text))
+}
+
 /// Reads a whole number. Separators of thousands are accepted where they cannot be a decimal point.
 fn whole(text: &str) -> Result<u64, String> {
     let text = bare(text);

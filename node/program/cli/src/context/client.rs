@@ -1,6 +1,7 @@
 //! The command's client: [`cairn_client`] with the settings of flags and profile. Its notices are
 //! printed, and its errors become failures.
 
+mod decimals;
 mod messages;
 
 use std::{collections::HashMap, ops::Deref, path::Path, time::Duration};
@@ -17,7 +18,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use ureq::tls::TlsConfig;
 
-pub(crate) use self::messages::{failure, notice, repeatable_failure};
+pub(crate) use self::decimals::{failure, notice, remember_decimals, repeatable_failure};
 use super::{
     Context,
     ledgers::Ledgers,

@@ -86,6 +86,11 @@ pub(crate) fn short(key: &PublicKey) -> String {
     name_of(key).cloned().unwrap_or_else(|| key.to_string())
 }
 
+/// The same for several keys.
+pub(crate) fn all_short(keys: &[PublicKey]) -> String {
+    keys.iter().map(short).collect::<Vec<_>>().join(", ")
+}
+
 /// The same for a key in an answer.
 pub(crate) fn cell(key: &Json) -> String {
     text(key).parse().map_or_else(|_| text(key), |key| short(&key))

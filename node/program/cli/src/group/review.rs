@@ -2,54 +2,93 @@
 
 use std::collections::BTreeMap;
 
-use cairn_client::{Client, Condition, GroupState, Origin, Party, Review, TransactionId};
+use cairn_base::exit::Failure;
+use cairn_client::{
+    Condition, Decimals, GroupState, Origin, Party, Review, TransactionId, api::registers::Record,
+};
 use cairn_ledger::ids::ChainId;
 use cairn_tables::json::Json;
 use serde_json::{Value, json};
 
 use crate::{
-    asset::{cells, signers_of},
+    asset::{Caveats, cells, signers_of},
     console::print::{Printed, clip},
-    context::{dates::utc, names},
-    transactions::content,
+    context::{
+        client::{Client, json_of},
+        dates::utc,
+        ledgers::Ledgers,
+        names,
+        scales::marked,
+    },
+    transactions::{self, content},
 };
 
 type Fields = Vec<(&'static str, String)>;
 
+/// The confirmed decimals and the standing of each asset of a group.
+type Standings = BTreeMap<TransactionId, (Decimals, Caveats)>;
+
+fn standings(review: &Review, client: &Client) -> Result<Standings, Failure> {
+    let ledgers = Ledgers::from(client.clone());
+    let read = |id: &TransactionId| Ok((*id, (ledgers.decimals(id)?, Caveats::read(client, id)?)));
+    review.assets.keys().map(read).collect()
+}
+
+/// What stops its assets, now or later.
+fn warnings(standings: &Standings) -> Fields {
+    let of_asset = |(id, (_, caveats)): (&TransactionId, &(Decimals, Caveats))| {
+        Vec::from_iter(
+            caveats.warnings().into_iter().map(|(name, it)| (name, format!("{it} (asset {id})"))),
+        )
+    };
+    standings.iter().flat_map(of_asset).collect()
+}
+
 /// Every member, and then the sum for each party.
-pub(crate) fn with_members(review: &Review, client: &Client) -> Printed {
-    let mut fields = Fields::new();
+pub(crate) fn with_members(review: &Review, client: &Client) -> Result<Printed, Failure> {
+    let (standings, ledgers) = (standings(review, client)?, Ledgers::from(client.clone()));
+    let mut fields = warnings(&standings);
     for (index, member) in members(review).enumerate() {
         fields.push(("member", index.to_string()));
-        fields.extend(content(&member).into_iter().chain([("", String::new())]));
+        let of_asset =
+            |id: &_| standings.get(id).map_or_else(|| ledgers.decimals(id), |it| Ok(it.0));
+        let decimals = transactions::decimals(&member, |it| ledgers.class_decimals(it), of_asset)?;
+        fields.extend(content(&member, decimals).into_iter().chain([("", String::new())]));
     }
     for party in &review.parties {
         fields.push(("party", owners(party)));
-        fields.extend(amounts("  gives", &party.gives(), review, client));
-        fields.extend(amounts("  gets", &party.gets(), review, client));
+        fields.extend(amounts("  gives", &party.gives(), (review, &standings), client));
+        fields.extend(amounts("  gets", &party.gets(), (review, &standings), client));
     }
-    printed(review, fields)
+    Ok(printed(review, &standings, fields))
 }
 
 /// A swap as one of its parties sees it. `is_signer` says that this party runs the command.
-pub(crate) fn swap(review: &Review, side: &Party, is_signer: bool, client: &Client) -> Printed {
+pub(crate) fn swap(
+    review: &Review,
+    side: &Party,
+    is_signer: bool,
+    client: &Client,
+) -> Result<Printed, Failure> {
     let [who, gives, gets] =
         if is_signer { ["you are", "you give", "you get"] } else { ["party", "gives", "gets"] };
-    let mut fields = vec![(who, owners(side))];
-    fields.extend(amounts(gives, &side.gives(), review, client));
-    fields.extend(amounts(gets, &side.gets(), review, client));
+    let standings = standings(review, client)?;
+    let mut fields = warnings(&standings);
+    fields.push((who, owners(side)));
+    fields.extend(amounts(gives, &side.gives(), (review, &standings), client));
+    fields.extend(amounts(gets, &side.gets(), (review, &standings), client));
     fields.extend(review.parties.iter().filter(|it| *it != side).map(|it| ("with", owners(it))));
     // Each signature covers the metadata of all members.
     let metadata = members(review).map(|it| cells::own_metadata(&it)).filter(|it| !it.is_null());
     fields.extend(metadata.map(|it| ("metadata", it.to_string())));
-    printed(review, fields)
+    Ok(printed(review, &standings, fields))
 }
 
 fn members(review: &Review) -> impl Iterator<Item = Json> {
     review.group.members().map(|member| Json::parse(&member.to_json()).unwrap_or_default())
 }
 
-fn printed(review: &Review, mut fields: Fields) -> Printed {
+fn printed(review: &Review, standings: &Standings, mut fields: Fields) -> Printed {
     let (group, mut missing) = (&review.group, Vec::new());
     let (state, detail) = match &review.state {
         GroupState::Open => {
@@ -71,7 +110,8 @@ fn printed(review: &Review, mut fields: Fields) -> Printed {
     };
     fields.extend([("until", utc(group.until())), ("state", format!("{state}{detail}"))]);
     fields.extend(missing.iter().map(|key| ("not signed by", names::shown(key))));
-    let parties: Value = review.parties.iter().map(|party| party_json(party, review)).collect();
+    let parties: Value =
+        review.parties.iter().map(|party| party_json(party, review, standings)).collect();
     let mut json = Json::from(json!({
         "group": group.hash(), "until": utc(group.until()), "state": state, "parties": parties,
         "missing": missing,
@@ -93,14 +133,20 @@ const NO_CLASS: &str =
 fn amounts(
     verb: &'static str,
     amounts: &BTreeMap<TransactionId, u128>,
-    review: &Review,
+    (review, standings): (&Review, &Standings),
     client: &Client,
 ) -> Fields {
     let mut fields = Fields::new();
     for (id, amount) in amounts {
         let Origin { class, issuers, data, amount: created, erasure, home, is_from_state, .. } =
             &review.assets[id];
-        fields.push((verb, format!("{amount} of asset {id}")));
+        let (decimals, caveats) = &standings[id];
+        fields.push((verb, format!("{} of asset {id}", decimals.text(amount))));
+        fields.extend(caveats.authority().map(|it| ("", format!("its authority {it}"))));
+        let custodian = caveats.standing.custodian.as_ref().map(names::shown);
+        fields.extend(
+            custodian.map(|it| ("", format!("its custodian is {it}, who stays after a sale"))),
+        );
         if let Some(home) = home {
             let ledger = ledger_name(home.chain_id, client);
             fields.push(("", format!("a voucher for asset {} of {ledger}", home.asset_id)));
@@ -120,17 +166,25 @@ fn amounts(
             continue;
         }
         let data = cells::readable(&Json::parse(data.as_bytes()).unwrap_or_default());
-        let issued =
-            format!("created by {} with an amount of {created}", names::all_shown(issuers));
+        let issued = format!(
+            "created by {} with an amount of {}",
+            names::all_shown(issuers),
+            decimals.text(created)
+        );
+        let is_revised = caveats.standing.revision > 1;
         let class = match class {
             None => NO_CLASS.to_owned(),
-            Some(class) if erasure.is_some() => format!("class {}", class.name),
+            // The unique values of a record can have changed.
+            Some(class) if erasure.is_some() || is_revised => format!("class {}", class.name),
             Some(class) => {
-                let unique = class.unique.iter().map(|it| format!(", {it} {}", data[it.as_str()]));
+                // A nested or a combined field is not the name of a member.
+                let plain = class.unique.iter().filter(|it| !data[it.as_str()].is_null());
+                let unique = plain.map(|it| format!(", {it} {}", data[it.as_str()]));
                 format!("class {}{}", class.name, unique.collect::<String>())
             }
         };
         let data = match erasure {
+            _ if is_revised => present_data(id, client),
             Some(_) => "WARNING: its data was erased, so with one --url its class and issuer are that validator's word".to_owned(),
             None => format!("data {}", clip(&data.to_string())),
         };
@@ -139,14 +193,25 @@ fn amounts(
     fields
 }
 
+/// The data of a record's last revision.
+fn present_data(record: &TransactionId, client: &Client) -> String {
+    match client.library().record(record) {
+        Ok(Record { revision, data: Some(data), .. }) => {
+            let data = clip(&cells::readable(&json_of(&data)).to_string());
+            format!("data {data}, in revision {revision}, says one validator")
+        }
+        _ => "WARNING: it is a record whose present data is erased, pruned or deleted".to_owned(),
+    }
+}
+
 /// Names come from the signer's list of shards. That of a link would be the word of one validator.
 fn ledger_name(chain: ChainId, client: &Client) -> String {
-    let shards = client.shards();
+    let shards = client.library().shards();
     let name = shards.as_ref().and_then(|it| it.of_chain(chain).ok()?.shard_name());
     name.map_or_else(|| format!("chain {chain}"), |name| format!("shard {name}"))
 }
 
-fn party_json(party: &Party, review: &Review) -> Value {
+fn party_json(party: &Party, review: &Review, standings: &Standings) -> Value {
     let one = |(id, amount): (TransactionId, u128)| {
         let Origin { class, issuers, home, is_from_state, .. } = &review.assets[&id];
         let class = class.as_ref().map(|it| &it.name);
@@ -155,7 +220,9 @@ fn party_json(party: &Party, review: &Review) -> Value {
             json["pruned"] = json!(true);
         }
         home.iter().for_each(|home| json["home"] = json!(home));
-        json
+        let (decimals, caveats) = &standings[&id];
+        caveats.json().into_iter().for_each(|it| json["standing"] = it);
+        marked(json, *decimals)
     };
     let [gives, gets] =
         [party.gives(), party.gets()].map(|it| Value::from_iter(it.into_iter().map(one)));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    Client, Condition,
+    Client, Condition, Decimals,
     api::links::{MoveReport, MoveStage},
 };
 use cairn_ledger::{
@@ -19,7 +19,15 @@ use crate::{
         pasted::pasted,
         print::{Printed, Row, Rows},
     },
-    context::{Context, client::failure, dates::utc, ledgers::Ledgers, names, profile::Connection},
+    context::{
+        Context,
+        client::{self, failure},
+        dates::utc,
+        ledgers::Ledgers,
+        names,
+        profile::Connection,
+        scales::{Scales, marked},
+    },
 };
 
 /// The subcommands.
@@ -51,11 +59,14 @@ pub(crate) fn run(command: &MoveCommand, context: &Context) -> Result<Printed, F
             Rows::new(context.output, &HEAD),
             |part, rows| {
                 let name = ledger_names(part.client.library())?;
+                let scales = Scales::on(&part.client)?;
+                let row = |it: &MoveReport| {
+                    let decimals = decimals(it, &scales)?;
+                    Ok(Row::line(cells(it, &name, decimals), &marked(json!(it), decimals)))
+                };
                 for page in part.client.library().open_moves(None) {
                     let moves = page.map_err(failure)?.items;
-                    if !rows.print(
-                        moves.iter().map(|it| Row::line(cells(it, &name), &json!(it))).collect(),
-                    )? {
+                    if !rows.print(moves.iter().map(row).collect::<Result<_, Failure>>()?)? {
                         break;
                     }
                 }
@@ -91,11 +102,12 @@ fn show(id: &Hash, ledgers: &Ledgers) -> Result<Printed, Failure> {
         MoveStage::Refunded => "the shares were given back",
     };
     let mut fields = vec![("state", format!("{}: {meaning}", report.state))];
-    fields.extend(HEAD.into_iter().zip(cells(&report, &ledger_names(client)?)));
+    let decimals = decimals(&report, &Scales::on(&client::Client(client.clone()))?)?;
+    fields.extend(HEAD.into_iter().zip(cells(&report, &ledger_names(client)?, decimals)));
     fields.push(("transaction", report.transaction.to_string()));
     fields.extend(client.shard_name().map(|name| ("on shard", name.to_owned())));
     fields.extend(report.problem.clone().map(|why| ("problem", why)));
-    let mut json = json!(report);
+    let mut json = marked(json!(report), decimals);
     json["shard"] = client.shard_name().into();
     Ok(Printed::fields(&fields, json))
 }
@@ -109,11 +121,22 @@ fn ledger_names(client: &Client) -> Result<impl Fn(ChainId) -> String, Failure> 
     })
 }
 
+/// The decimals of a move's asset on the ledger that reports it. A voucher of another federation has none.
+fn decimals(report: &MoveReport, scales: &Scales<'_>) -> Result<Decimals, Failure> {
+    let Some(record) = &report.record else { return Ok(Decimals(0)) };
+    let here = if report.state == MoveStage::Arrived { record.to } else { record.from };
+    scales.of_asset(&record.asset_on(here))
+}
+
 /// The cells of [`HEAD`].
-fn cells(report: &MoveReport, name: &impl Fn(ChainId) -> String) -> Vec<String> {
+fn cells(
+    report: &MoveReport,
+    name: &impl Fn(ChainId) -> String,
+    decimals: Decimals,
+) -> Vec<String> {
     let details =
         report.record.iter().flat_map(|Move { amount, asset, to, receiver, until, .. }| {
-            [amount.to_string(), asset.to_string(), name(*to), owners(receiver), utc(*until)]
+            [decimals.text(amount), asset.to_string(), name(*to), owners(receiver), utc(*until)]
         });
     [report.id.to_string()].into_iter().chain(details).collect()
 }

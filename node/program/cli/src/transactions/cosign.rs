@@ -7,7 +7,7 @@ use std::{
 
 use cairn_base::{exit::Failure, text};
 use cairn_ledger::{
-    ids::PublicKey, limits::TRANSACTION_BYTES_MAX, signature::SigningKey,
+    class::Decimals, ids::PublicKey, limits::TRANSACTION_BYTES_MAX, signature::SigningKey,
     transaction::prepared::Prepared,
 };
 use cairn_tables::json::Json;
@@ -66,7 +66,9 @@ pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failu
             file.display()
         )));
     }
-    let rows = content(&transaction).into_iter().map(|(name, value)| vec![name.to_owned(), value]);
+    let rows = content(&transaction, Decimals(0))
+        .into_iter()
+        .map(|(name, value)| vec![name.to_owned(), value]);
     eprint!("{}", table(&rows.collect::<Vec<_>>()));
     if prepared.try_sign(&keys.iter().collect::<Vec<_>>()).map_err(Failure::general)? == 0 {
         return Err(not_needed(file, &keys));

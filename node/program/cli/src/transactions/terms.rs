@@ -8,7 +8,10 @@ use cairn_ledger::{
 use cairn_tables::json::Json;
 
 use crate::{
-    asset::signers_of,
+    asset::{
+        acts::{self, Deed},
+        signers_of,
+    },
     class,
     context::{dates::utc, names},
 };
@@ -83,6 +86,20 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
             .iter()
             .map(|it| ("file", format!("{}, {} bytes, SHA-256 {}", it.name, it.size, it.sha256))),
     );
+    fields
+}
+
+/// What it does in a register, and why.
+pub(super) fn of_register(transaction: &Json) -> Vec<(&'static str, String)> {
+    let Some(terms) = acts::terms(transaction) else {
+        return vec![("warning", "the terms of a register cannot be read: do not sign".to_owned())];
+    };
+    let mut fields =
+        Vec::from_iter(Deed::of(transaction).map(|it| ("action", it.described(names::all_shown))));
+    fields.extend(acts::reason(transaction).map(|it| ("its reason", it)));
+    fields.extend(terms.unchanged.iter().map(|it| {
+        ("only if", format!("record {} is still at revision {}", it.record, it.revision))
+    }));
     fields
 }
 

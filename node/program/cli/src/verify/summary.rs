@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use cairn_client::ErrorCode;
+use cairn_client::{ErrorCode, Power};
 use cairn_ledger::{
     json::Strictness,
     link::{Move, Payout},
     refusal::RecordedRefusal,
+    register::{Act, Freeze, Handover, REASON, RegisterTerms, Revision},
     terms::{ClassReference, Declares, File, Subject, Terms},
     transaction::parse,
 };
@@ -25,6 +26,7 @@ pub(super) struct Content {
     /// Whether the metadata is left out, on a chain where it can have terms.
     pub(super) hides_terms: bool,
     pub(super) terms: Terms,
+    register: RegisterTerms,
 }
 
 impl Content {
@@ -32,13 +34,15 @@ impl Content {
         let bytes = text(&receipt["transaction"]).as_bytes();
         let transaction = Json::parse(bytes).unwrap_or_default();
         let parsed = parse(bytes.into(), Strictness::Strict).ok();
+        let register =
+            parsed.as_ref().and_then(|it| it.register_terms().cloned()).unwrap_or_default();
         let terms = parsed.and_then(|parsed| parsed.terms().cloned());
         let refusal = receipt["outcome"]["refused"]["number"].as_u64().map(|number| {
             let number = number.try_into().unwrap_or(u16::MAX);
             ErrorCode::named(RecordedRefusal { number, text: String::new() }.code())
         });
         let hides_terms = !receipt["data_hash"].is_null() && receipt["format"].as_u64() > Some(2);
-        Self { transaction, refusal, hides_terms, terms: terms.unwrap_or_default() }
+        Self { transaction, refusal, hides_terms, terms: terms.unwrap_or_default(), register }
     }
 
     /// The id of the asset.
@@ -59,7 +63,11 @@ impl Content {
         }
         let mut rows = match text(&self.transaction["operation"]) {
             "CREATE" => self.created(),
-            "TRANSFER" => self.transferred(),
+            "TRANSFER" => match (&self.register.authority, &self.register.revision) {
+                (Some(act), _) => self.taken(act),
+                (None, Some(revision)) => self.revised(revision),
+                (None, None) => self.transferred(),
+            },
             _ => Vec::new(),
         };
         rows.extend(self.terms.parents.iter().map(|parent| {
@@ -130,12 +138,6 @@ impl Content {
         // Otherwise a threshold can name keys that have not signed.
         let all_signed = keys.len() == 1 || terms.class.is_some() || !terms.has_shares();
         let by = signers(&joined(&keys), all_signed);
-        let stated = |about: String| {
-            (
-                "statement",
-                format!("by {by} about {about}; a receipt does not show a later revocation"),
-            )
-        };
         let declared = |what: String| ("declared", format!("{what}, by {by}"));
         let mut rows = vec![match (terms.declares, terms.about) {
             (Some(Declares::Class), _) => declared(format!(
@@ -161,13 +163,14 @@ impl Content {
             (Some(Declares::Delivery), _) => {
                 declared("a delivery of notices from another ledger".to_owned())
             }
-            (None, Some(Subject::Asset(id))) => stated(format!("asset {id}")),
-            (None, Some(Subject::Key(key))) => stated(format!("key {key}")),
+            (None, Some(Subject::Asset(id))) => self.stated(&format!("asset {id}"), &by),
+            (None, Some(Subject::Key(key))) => self.stated(&format!("key {key}"), &by),
             (None, None) if terms.issue.is_some() => {
                 ("issued", format!("more of asset {asset}, by {by}"))
             }
             (None, None) => ("created", format!("asset {asset}, by {by}")),
         }];
+        rows.extend(self.register.freeze.as_ref().and_then(|_| reason(data)));
         if let Some(ClassReference { name, version, .. }) = &terms.class {
             rows.push((
                 "class",
@@ -185,10 +188,81 @@ impl Content {
         rows
     }
 
+    /// Only its terms make a statement a freeze or a handover.
+    fn stated(&self, about: &str, by: &str) -> Row {
+        match (&self.register.freeze, &self.register.custody) {
+            (Some(Freeze { class, frozen, .. }), _) => (
+                if *frozen { "frozen" } else { "unfrozen" },
+                format!(
+                    "{about}, by {by} as the authority of the class {class}; a receipt does not show a later change"
+                ),
+            ),
+            (None, Some(Handover { custodian, .. })) => (
+                "handed over",
+                format!(
+                    "{about} to the custodian {custodian}, by {by}; a receipt does not show a later handover"
+                ),
+            ),
+            (None, None) => (
+                "statement",
+                format!("by {by} about {about}; a receipt does not show a later revocation"),
+            ),
+        }
+    }
+
+    /// The inputs of a reassignment or a withdrawal list the keys of the authority that have signed.
+    fn taken(&self, Act { act, from }: &Act) -> Vec<Row> {
+        let from = Vec::from_iter(from.iter().map(ToString::to_string));
+        let (from, by) = (joined(&from.iter().map(String::as_str).collect()), self.givers());
+        let mut rows = vec![
+            ("asset", self.asset()),
+            ("authority", format!("{by} signed for the class, in place of the owner")),
+        ];
+        rows.extend(self.outputs().map(|(at, output)| {
+            let (amount, to) =
+                (text(&output["amount"]), required_signers(&output["condition"]["details"]));
+            if self.terms.retire == Some(at) {
+                ("withdrawn", format!("{amount} from {from}"))
+            } else if *act == Power::Withdraw || joined(&keys(&output["public_keys"])) == from {
+                ("left", format!("{amount} to {to}"))
+            } else {
+                ("reassigned", format!("{amount} from {from} to {to}"))
+            }
+        }));
+        rows.extend(
+            self.register
+                .revision
+                .as_ref()
+                .map(|it| ("deleted", format!("the record, as revision {}", it.number))),
+        );
+        rows.extend(reason(&self.transaction["metadata"]));
+        rows
+    }
+
+    fn revised(&self, Revision { number, class }: &Revision) -> Vec<Row> {
+        let from = self.givers();
+        let inputs = self.transaction["inputs"].elements();
+        let by = signers(&from, inputs.iter().all(|it| keys(&it["owners_before"]).len() == 1));
+        let what = format!("record {}, as revision {number}, by {by}", self.asset());
+        let mut rows = vec![
+            (if self.terms.retire.is_some() { "deleted" } else { "updated" }, what),
+            ("class", format!("{}, version {}", class.name, class.version)),
+        ];
+        let owners = self.outputs().filter(|_| self.terms.retire.is_none());
+        rows.extend(owners.map(|(at, output)| self.given(at, output, "")));
+        rows
+    }
+
+    /// The keys of all inputs.
+    fn givers(&self) -> String {
+        let inputs = self.transaction["inputs"].elements().iter();
+        joined(&inputs.flat_map(|input| keys(&input["owners_before"])).collect())
+    }
+
     fn transferred(&self) -> Vec<Row> {
         let inputs = self.transaction["inputs"].elements().iter();
         let owners: BTreeSet<_> = inputs.map(|input| keys(&input["owners_before"])).collect();
-        let from = joined(&owners.iter().flatten().copied().collect());
+        let from = self.givers();
         // An output of several owners may need the signatures of only some.
         let by = signers(&from, owners.iter().all(|keys| keys.len() == 1));
         let lock_of = |at| self.terms.lock.as_ref().filter(|it| it.output == at);
@@ -243,6 +317,11 @@ impl Content {
     fn outputs(&self) -> impl Iterator<Item = (u32, &Json)> {
         (0..).zip(self.transaction["outputs"].elements())
     }
+}
+
+/// Why the authority has acted, in its own words.
+fn reason(of: &Json) -> Option<Row> {
+    of[REASON].as_str().map(|words| ("its reason", words.to_owned()))
 }
 
 fn link_version(link: &Json) -> String {

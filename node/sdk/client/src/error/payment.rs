@@ -6,17 +6,14 @@ use cairn_ledger::{
 };
 
 use super::{Error, joined};
-use crate::{ErrorCode, OutputReference, PublicKey, TransactionId, Unspent};
+use crate::{Decimals, ErrorCode, OutputReference, PublicKey, TransactionId, Unspent};
 
 /// Why a creation or a payment was not made. Nothing was created or paid.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PaymentError {
     /// The keys can spend less than the amount.
-    #[error(
-        "{} can spend {spendable} of asset {asset}; {amount} were asked for{}",
-        who(keys), held_jointly(*joint)
-    )]
+    #[error("{}", self.in_decimals(Decimals(0)))]
     Insufficient {
         /// The keys that pay.
         keys: Vec<PublicKey>,
@@ -60,12 +57,7 @@ pub enum PaymentError {
     },
     /// Several owners hold too little together, and it is not known who gives how much of the rest:
     /// see [`crate::Transfer::spend`].
-    #[error(
-        "{} hold {together} of asset {asset} together, and {} each alone. Say who gives how much by \
-         naming the outputs, from which the amount is taken in their order",
-        who(keys),
-        crate::unspent::sum(alone)
-    )]
+    #[error("{}", self.in_decimals(Decimals(0)))]
     OwnersAmbiguous {
         /// The owners.
         keys: Vec<PublicKey>,
@@ -77,11 +69,7 @@ pub enum PaymentError {
         alone: Vec<Unspent>,
     },
     /// The outputs for the amount do not fit into one transaction, and were not merged.
-    #[error(
-        "the amount takes {outputs} outputs, and one transaction has room for {fitting}. Pay at most \
-         {payable} at a time{}",
-        merge.map(merge_first).unwrap_or_default()
-    )]
+    #[error("{}", self.in_decimals(Decimals(0)))]
     TooManyOutputs {
         /// The number of outputs that the amount takes.
         outputs: usize,
@@ -130,7 +118,7 @@ pub enum PaymentError {
     )]
     PayerOwnsNothing(PublicKey),
     /// The named outputs have less than the amount.
-    #[error("the named outputs have {held}; {amount} were asked for")]
+    #[error("{}", self.in_decimals(Decimals(0)))]
     NamedInsufficient {
         /// Their sum.
         held: u64,
@@ -206,6 +194,39 @@ pub enum PaymentError {
     TermsInMergeMetadata,
 }
 
+impl PaymentError {
+    /// Its sentence with the amounts in the decimals of the asset. `Display` has whole shares.
+    pub fn in_decimals(&self, decimals: Decimals) -> String {
+        let text = |shares: &u64| decimals.text(shares);
+        match self {
+            Self::Insufficient { keys, asset, amount, spendable, joint } => format!(
+                "{} can spend {} of asset {asset}; {} were asked for{}",
+                who(keys),
+                text(spendable),
+                text(amount),
+                if *joint == 0 { String::new() } else { held_jointly(&text(joint)) }
+            ),
+            Self::OwnersAmbiguous { keys, asset, together, alone } => format!(
+                "{} hold {} of asset {asset} together, and {} each alone. Say who gives how much by \
+                 naming the outputs, from which the amount is taken in their order",
+                who(keys),
+                text(together),
+                text(&crate::unspent::sum(alone))
+            ),
+            Self::TooManyOutputs { outputs, fitting, payable, merge } => format!(
+                "the amount takes {outputs} outputs, and one transaction has room for {fitting}. Pay at most \
+                 {} at a time{}",
+                text(payable),
+                merge.map(|it| merge_first(&text(&it))).unwrap_or_default()
+            ),
+            Self::NamedInsufficient { held, amount } => {
+                format!("the named outputs have {}; {} were asked for", text(held), text(amount))
+            }
+            _ => self.to_string(),
+        }
+    }
+}
+
 /// How the transaction of an idempotency key differs from a call with the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -235,13 +256,10 @@ fn name(OutputReference { transaction, index }: &OutputReference) -> String {
     format!("{transaction}:{index}")
 }
 
-fn held_jointly(amount: u64) -> String {
-    match amount {
-        0 => String::new(),
-        _ => format!(". {amount} more are held jointly, and need the signatures of others"),
-    }
+fn held_jointly(amount: &str) -> String {
+    format!(". {amount} more are held jointly, and need the signatures of others")
 }
 
-fn merge_first(amount: u64) -> String {
+fn merge_first(amount: &str) -> String {
     format!(", or merge outputs first: a transfer of {amount} to their owners makes one of them")
 }

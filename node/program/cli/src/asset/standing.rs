@@ -1,0 +1,77 @@
+//! The standing of an asset in words, for whoever is about to accept it.
+
+use cairn_base::{clock, exit::Failure};
+use cairn_client::{Authority, Decimals, TransactionId, api::registers::Standing};
+use serde_json::{Value, json};
+
+use super::acts;
+use crate::context::{
+    client::{Client, failure},
+    dates::utc,
+    names,
+    scales::has_registers,
+};
+
+/// The standing of an asset on one ledger.
+#[derive(Default)]
+pub(crate) struct Caveats {
+    pub(crate) standing: Standing,
+    /// Why it is frozen, in quotes, unless that is erased or pruned.
+    reason: Option<String>,
+}
+
+impl Caveats {
+    pub(crate) fn read(client: &Client, asset: &TransactionId) -> Result<Self, Failure> {
+        if !has_registers(client.library())? {
+            return Ok(Self::default());
+        }
+        let standing = client.library().standing(asset).map_err(failure)?;
+        let reason = standing.frozen_by.and_then(|id| acts::reason(&acts::fetch(client, &id)));
+        Ok(Self { standing, reason })
+    }
+
+    pub(crate) fn decimals(&self) -> Decimals {
+        self.standing.rules.decimals
+    }
+
+    /// What stops the asset, now or later. A command says it first.
+    pub(crate) fn warnings(&self) -> Vec<(&'static str, String)> {
+        let Standing { frozen_by, expires_ms, .. } = &self.standing;
+        let frozen = frozen_by.map(|id| {
+            let why = self.reason.as_ref().map_or_else(
+                || "whose reason cannot be read here".to_owned(),
+                |reason| format!("with the reason {reason}"),
+            );
+            ("FROZEN", format!("by statement {id}, {why}: its owners cannot spend it"))
+        });
+        let expiry = expires_ms.map(|ms| match self.standing.is_expired(clock::unix_ms()) {
+            true => ("EXPIRED", format!("since {}: it gets no other owner", utc(ms))),
+            false => ("expires", format!("at {}: then it gets no other owner", utc(ms))),
+        });
+        frozen.into_iter().chain(expiry).collect()
+    }
+
+    /// Who has which powers over it.
+    pub(crate) fn authority(&self) -> Option<String> {
+        let authority @ Authority { keys, may, .. } = self.standing.authority.as_ref()?;
+        let who = match keys.len() {
+            1 => names::all_shown(keys),
+            all => format!("{} of {all} keys: {}", authority.needed(), names::all_shown(keys)),
+        };
+        let powers = Vec::from_iter(may.iter().map(|it| it.name())).join(", ");
+        Some(format!("may {powers} without the owners: {who}"))
+    }
+
+    /// The warnings and the authority, as sentences that name the asset.
+    pub(crate) fn sentences(&self, asset: &TransactionId) -> Vec<String> {
+        let warnings =
+            self.warnings().into_iter().map(|(name, text)| format!("asset {asset}: {name} {text}"));
+        let authority = self.authority().map(|it| format!("asset {asset}: its authority {it}"));
+        warnings.chain(authority).collect()
+    }
+
+    /// The member `standing` of a JSON result; `None` without the rules of a register.
+    pub(crate) fn json(&self) -> Option<Value> {
+        (!self.standing.rules.is_empty()).then(|| json!(self.standing))
+    }
+}
