@@ -223,6 +223,13 @@ fn is_path(path: &str) -> bool {
     path.split('.').all(is_member_name)
 }
 
+/// Maximum length of a path that the rules of a register name, in bytes. Each transaction of the class repeats it.
+const PATH_BYTES_MAX: usize = 255;
+
+fn is_short_path(path: &str) -> bool {
+    path.len() <= PATH_BYTES_MAX && is_path(path)
+}
+
 fn value_at<'v, 'a>(data: &'v Value<'a>, path: &str) -> Option<&'v Value<'a>> {
     path.split('.').try_fold(data, Value::get)
 }

@@ -168,7 +168,11 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
     let protocol = checker.electorate.rules();
     block.decisions.outcomes.reserve(transactions.len());
     while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
-        if let Some(members) = group::leading(rest.iter().map_while(Candidate::admitted)) {
+        // The parser of an earlier protocol refuses a member with the terms of a register, so its group is not whole.
+        let is_known = |it: &&Parsed| protocol.has_registers() || it.register_terms().is_none();
+        if let Some(members) =
+            group::leading(rest.iter().map_while(|it| it.admitted().filter(is_known)))
+        {
             let results = checker.check_group(&block.view, &members);
             assert_eq!(results.len(), members.len(), "all members of a group are decided together");
             for (member, result) in members.iter().zip(results) {

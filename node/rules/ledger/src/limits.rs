@@ -28,7 +28,8 @@ pub const GROUP_MEMBERS_MAX: usize = 16;
 /// the registry costs as much as the inputs of the largest transaction.
 pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
 
-/// The same for a class from protocol 4 on. Its delivery to a shard, with a certificate, still fits a transaction.
+/// The same for a class from protocol 4 on. Its delivery to a shard, with a certificate of up to 64 validators, still fits
+/// a transaction.
 pub const CLASS_BYTES_MAX: usize = 32 * 1024;
 
 /// The steps that the check of any value against a schema may take.

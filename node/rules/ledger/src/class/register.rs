@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Class, Comparison, Decimals, UniqueField, is_path};
+use super::{Class, Comparison, Decimals, UniqueField, is_short_path};
 use crate::{
     field::Field,
     ids::PublicKey,
@@ -187,7 +187,7 @@ impl RegisterRules {
     /// Reads its members from an object that may have others.
     pub(super) fn read(data: Field<'_>) -> Result<Self, Refusal> {
         let path = |it: Field<'_>| {
-            let text = Some(it.text()?).filter(|it| is_path(it));
+            let text = Some(it.text()?).filter(|it| is_short_path(it));
             text.ok_or_else(|| it.must_be("the path of a field of the data, such as `size.carat`"))
         };
         Ok(Self {

@@ -111,7 +111,7 @@ impl<'f> UniqueField<'f> {
     pub(super) fn is_valid(self) -> bool {
         match self.compare {
             None => super::is_member_name(self.text),
-            Some(_) => self.paths().count() <= PARTS_MAX && self.paths().all(super::is_path),
+            Some(_) => self.paths().count() <= PARTS_MAX && self.paths().all(super::is_short_path),
         }
     }
 
@@ -199,7 +199,7 @@ mod tests {
         for character in '\0'..'\u{f0000}' {
             hash.update(looks(&format!("a{character}b")).unwrap_or_default().as_bytes());
         }
-        assert_eq!(&hash.finalize().to_hex()[..16], "HASH");
+        assert_eq!(&hash.finalize().to_hex()[..16], "697c5ec91655fdd0");
     }
 
     #[test]

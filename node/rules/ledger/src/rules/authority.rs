@@ -1,6 +1,6 @@
 //! The rules for the authority of a class: freezes, what they stop, and the transfers that it signs in place of owners.
 
-use super::{Checker, OutputRow, SIGNERS, View, creation::unknown_class};
+use super::{Checker, OutputRow, SIGNERS, View, creation::unknown_class, spent};
 use crate::{
     class::{Authority, Class, Power, RegisterRules},
     ids::{PublicKey, TransactionId},
@@ -57,13 +57,18 @@ impl Checker<'_, '_> {
             return Err(RegisterRule::AuthorityPower
                 .at(ACT, "must spend outputs of one owner, whose keys are `from`"));
         }
-        let mut others =
-            (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
-        if *act == Power::Withdraw
-            && others.any(|(_, it)| it.condition.fingerprint() != first.condition)
-        {
+        let others = (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
+        let stays =
+            Vec::from_iter(others.map(|(_, it)| it.condition.fingerprint() == first.condition));
+        if *act == Power::Withdraw && stays.contains(&false) {
             return Err(RegisterRule::AuthorityPower
                 .at(ACT, "is `withdraw`, so the rest of the shares stays with their owner"));
+        }
+        if stays.contains(&true)
+            && spent(transaction).any(|it| self.registry.lock(view, it).is_some())
+        {
+            return Err(RegisterRule::AuthorityPower
+                .at(ACT, "must take all of an escrow, since a rest would lose its deadline"));
         }
         Ok(())
     }

@@ -40,7 +40,13 @@ impl Checker<'_, '_> {
                 let why = format_args!("has transaction {id}, which is not committed: an election can erase refused ones");
                 return Err(Rule::ErasureTarget.at("asset.data.targets", why));
             }
-            request.check(self.registry, view, target)
+            request.check(self.registry, view, target)?;
+            // Otherwise a thief could erase what identifies the asset.
+            let rules = (ground == Ground::Owner).then(|| self.registry.rules_of(view, target.asset)).flatten();
+            match rules.and_then(|it| Some((self.registry.class_of(view, target.asset)?, it))) {
+                Some((class, rules)) => self.check_not_frozen(view, (&class, &rules), Some(target.asset), signers.iter()),
+                None => Ok(()),
+            }
         })
     }
 

@@ -20,6 +20,8 @@ pub(super) fn reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads
     if let Some((series, number)) = reserved.numbered(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
     }
+    let owned_in = reserved.register.as_ref().and_then(|it| it.custody?.owned_in);
+    reads.outputs.extend(owned_in.map(|transaction| OutputReference { transaction, index: 0 }));
 }
 
 fn receivers(transaction: &Parsed) -> impl Iterator<Item = &crate::ids::PublicKey> {

@@ -3,9 +3,12 @@
 //! Blocks record the first keyword that a value breaks, so the order of the keywords and the texts are part of the
 //! protocol. So is the count of steps. No schema of protocol 3 can use all of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
-use super::{BOUNDS, Bound, Exhausted, Measure, Node, NodeId, Number, Steps, comparable};
+use super::{
+    BOUNDS, Bound, Exhausted, Measure, Node, NodeId, Number, Pattern, Steps, comparable,
+    pattern::Matcher,
+};
 use crate::{
     field::Path,
     json::{Text, Value, truncated},
@@ -26,11 +29,9 @@ pub(super) fn value(
         return Ok(());
     }
     let steps = Steps(SCHEMA_STEPS_BASE + SCHEMA_STEPS_PER_BYTE * size(value));
-    match (Check { nodes, sealed, steps, depth: 0, is_trial: false }).node(
-        0,
-        value,
-        &Path::Root(name),
-    ) {
+    match (Check { nodes, sealed, steps, matchers: HashMap::new(), depth: 0, is_trial: false })
+        .node(0, value, &Path::Root(name))
+    {
         Ok(()) => Ok(()),
         Err(Stop::Refused(refusal)) => Err(*refusal),
         Err(Stop::Unfit | Stop::Exhausted) => {
@@ -40,12 +41,11 @@ pub(super) fn value(
     }
 }
 
-/// About the length of a value's JSON, whichever way that is written.
+/// About the length of a value's JSON.
 fn size(value: &Value<'_>) -> usize {
     2 + match value {
         Value::Null | Value::Bool(_) => 0,
-        Value::Number(text) if value.is_integer() => text.len(),
-        Value::Number(_) => 3,
+        Value::Number(text) => text.len(),
         Value::String(text) => text.len(),
         Value::Array(elements) => elements.iter().map(size).sum(),
         Value::Object(members) => members.iter().map(|(name, it)| name.len() + size(it)).sum(),
@@ -71,6 +71,8 @@ struct Check<'c> {
     nodes: &'c [Node],
     sealed: &'c [&'c Value<'c>],
     steps: Steps,
+    /// The patterns that it has compiled, by their addresses.
+    matchers: HashMap<usize, Matcher>,
     depth: usize,
     is_trial: bool,
 }
@@ -162,7 +164,7 @@ impl Check<'_> {
         }
         let Some(text) = value.as_str() else { return Ok(()) };
         if let Some(pattern) = &node.pattern {
-            let matches = pattern.matches(text, &mut self.steps)?;
+            let matches = self.matches(pattern, text)?;
             self.require(matches, path, "pattern", || {
                 format!("match {}", truncated(&pattern.source, 200))
             })?;
@@ -173,6 +175,20 @@ impl Check<'_> {
             self.require(Number::parse(text).is_some(), path, "format", must)?;
         }
         Ok(())
+    }
+
+    /// The limit on the states of a schema bounds the compiling, apart from long classes of characters.
+    fn matches(&mut self, pattern: &Pattern, text: &str) -> Result<bool, Exhausted> {
+        let address = std::ptr::from_ref(pattern).addr();
+        self.steps.take(if self.matchers.contains_key(&address) {
+            1
+        } else {
+            1 + pattern.source.len() / 8
+        })?;
+        self.matchers
+            .entry(address)
+            .or_insert_with(|| pattern.compile())
+            .matches(text, &mut self.steps)
     }
 
     fn comparable(&mut self, value: &Value<'_>) -> Result<String, Exhausted> {
@@ -213,7 +229,7 @@ impl Check<'_> {
         keyword: &str,
     ) -> Checked {
         names.iter().try_for_each(|name| {
-            self.steps.take(1)?;
+            self.steps.take(steps_for(name))?;
             let must = || "be present".to_owned();
             self.require(object.get(name).is_some(), &Path::Member(path, name), keyword, must)
         })
@@ -227,14 +243,25 @@ impl Check<'_> {
         path: &Path<'_>,
     ) -> Checked {
         self.present(&node.required, object, path, "required")?;
-        self.steps
-            .take(members.len() + node.dependent_required.len() + node.dependent_schemas.len())?;
+        let dependent = node
+            .dependent_required
+            .iter()
+            .map(|it| &it.0)
+            .chain(node.dependent_schemas.iter().map(|it| &it.0));
+        self.steps.take(
+            members
+                .iter()
+                .map(|it| &*it.0)
+                .chain(dependent.map(String::as_str))
+                .map(steps_for)
+                .sum(),
+        )?;
         for (name, member) in members {
             let (path, listed) = (Path::Member(path, name), node.properties.get(name.as_ref()));
             let mut is_additional = listed.is_none();
             listed.map_or(Ok(()), |id| self.node(*id, member, &path))?;
             for (pattern, id) in &node.pattern_properties {
-                if pattern.matches(name, &mut self.steps)? {
+                if self.matches(pattern, name)? {
                     is_additional = false;
                     self.node(*id, member, &path)?;
                 }
@@ -289,7 +316,10 @@ impl Check<'_> {
         for (keyword, all, enough) in [("anyOf", &node.any_of, 1), ("oneOf", &node.one_of, 2)] {
             let mut count = 0;
             for id in all {
-                count += usize::from(count < enough && self.fits(*id, value, path)?);
+                count += usize::from(self.fits(*id, value, path)?);
+                if count == enough {
+                    break;
+                }
             }
             if count == 0 && !self.is_trial {
                 self.explain(all, value, path)?;
@@ -318,6 +348,11 @@ impl Check<'_> {
             _ => Ok(()),
         }
     }
+}
+
+/// The steps for looking a name up.
+fn steps_for(name: &str) -> usize {
+    1 + name.len() / 64
 }
 
 fn has_type(value: &Value<'_>, name: &str, is_integer: bool) -> bool {

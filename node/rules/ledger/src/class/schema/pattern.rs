@@ -7,10 +7,14 @@ mod syntax;
 use self::syntax::{Assertion, Expression, Set, Syntax};
 use super::{Exhausted, Steps};
 
-/// A compiled regular expression.
+/// A valid regular expression. A short one can have many states, so a class keeps only its text.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Pattern {
     pub(super) source: String,
+}
+
+/// The automata of a pattern.
+pub(super) struct Matcher {
     sets: Vec<Set>,
     states: Vec<State>,
     /// The automata of the look-arounds, the inner ones first, and at the end that of the whole expression.
@@ -36,55 +40,75 @@ enum State {
 impl Pattern {
     /// `room` is the number of states that the patterns of a schema may still have. The error names what is not
     /// supported.
-    pub(super) fn compile(source: &str, room: &mut Steps) -> Result<Self, &'static str> {
-        let Syntax { sets, expressions } = syntax::parse(source)?;
-        let (states, automata) = (vec![State::Accept], Vec::new());
-        let mut pattern = Self { source: source.to_owned(), sets, states, automata };
-        for (expression, is_backward) in expressions {
-            let start = pattern.add(&expression, 0, is_backward, room);
-            let start = start.map_err(|Exhausted| "so many repetitions")?;
-            pattern.automata.push(Automaton { start, is_backward });
-        }
-        Ok(pattern)
+    pub(super) fn read(source: &str, room: &mut Steps) -> Result<Self, &'static str> {
+        let all = syntax::parse(source)?.expressions;
+        let taken = all.iter().try_for_each(|(it, _)| room.take(states_max(it)));
+        taken.map_err(|Exhausted| "so many repetitions")?;
+        Ok(Self { source: source.to_owned() })
     }
 
+    pub(super) fn compile(&self) -> Matcher {
+        let Syntax { sets, expressions } =
+            syntax::parse(&self.source).expect("it was parsed before");
+        let mut matcher = Matcher { sets, states: vec![State::Accept], automata: Vec::new() };
+        for (expression, is_backward) in expressions {
+            let start = matcher.add(&expression, 0, is_backward);
+            matcher.automata.push(Automaton { start, is_backward });
+        }
+        matcher
+    }
+}
+
+/// A bound for the states of an expression, and for the work of adding them.
+fn states_max(expression: &Expression) -> usize {
+    let sum = |parts: &[Expression], first| {
+        parts.iter().map(states_max).fold(first, usize::saturating_add)
+    };
+    match expression {
+        Expression::Read(_) | Expression::Assert(_) => 1,
+        Expression::Sequence(parts) => sum(parts, 1),
+        Expression::Alternatives(all) => sum(all, all.len()),
+        Expression::Repeat { part, least, most } => {
+            let (each, optional) = (states_max(part), most.map_or(1, |most| most - least) as usize);
+            let required = each.saturating_mul(*least as usize);
+            required
+                .saturating_add(each.saturating_add(1).saturating_mul(optional))
+                .saturating_add(1)
+        }
+    }
+}
+
+impl Matcher {
     /// Adds the states that match an expression and then lead to `next`. Returns the first one.
-    fn add(
-        &mut self,
-        expression: &Expression,
-        next: usize,
-        is_backward: bool,
-        room: &mut Steps,
-    ) -> Result<usize, Exhausted> {
-        room.take(1)?;
-        let mut add = |own: &mut Self, part, next| own.add(part, next, is_backward, room);
+    fn add(&mut self, expression: &Expression, next: usize, is_backward: bool) -> usize {
+        let add = |own: &mut Self, part, next| own.add(part, next, is_backward);
         match expression {
-            Expression::Read(set) => Ok(self.push(State::Read { set: *set, next })),
-            Expression::Assert(assertion) => Ok(self.push(State::Assert(*assertion, next))),
+            Expression::Read(set) => self.push(State::Read { set: *set, next }),
+            Expression::Assert(assertion) => self.push(State::Assert(*assertion, next)),
             Expression::Sequence(parts) if is_backward => {
-                parts.iter().try_fold(next, |next, part| add(self, part, next))
+                parts.iter().fold(next, |next, part| add(self, part, next))
             }
             Expression::Sequence(parts) => {
-                parts.iter().rev().try_fold(next, |next, part| add(self, part, next))
+                parts.iter().rev().fold(next, |next, part| add(self, part, next))
             }
             Expression::Alternatives(all) => {
-                let first = add(self, &all[0], next)?;
-                all[1..].iter().try_fold(first, |others, part| {
-                    let own = add(self, part, next)?;
-                    Ok(self.push(State::Either(own, others)))
+                let first = add(self, &all[0], next);
+                all[1..].iter().fold(first, |others, part| {
+                    let own = add(self, part, next);
+                    self.push(State::Either(own, others))
                 })
             }
             Expression::Repeat { part, least, most } => {
                 let mut start = next;
                 if most.is_none() {
                     start = self.push(State::Accept);
-                    self.states[start] = State::Either(add(self, part, start)?, next);
+                    self.states[start] = State::Either(add(self, part, start), next);
                 }
                 for _ in *least..most.unwrap_or(*least) {
-                    let again = add(self, part, start)?;
+                    let again = add(self, part, start);
                     start = self.push(State::Either(again, next));
                 }
-                (0..*least).try_fold(start, |next, _| add(self, part, next))
+                (0..*least).fold(start, |next, _| add(self, part, next))
             }
         }
     }

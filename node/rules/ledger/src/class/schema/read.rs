@@ -107,7 +107,13 @@ impl Reader<'_> {
     /// The node of a value, and whether it is new.
     fn id_of(&mut self, value: &Value<'_>) -> (NodeId, bool) {
         let next = self.nodes.len();
-        let id = *self.ids.entry(std::ptr::from_ref(value).addr()).or_insert(next);
+        // A node takes far more memory than `{}` takes text, so all schemas without keywords share two.
+        let key = match value.as_object() {
+            Some([]) => 1,
+            _ if matches!(value, Value::Bool(_)) => usize::from(*value == Value::Bool(true)),
+            Some(_) | None => std::ptr::from_ref(value).addr(),
+        };
+        let id = *self.ids.entry(key).or_insert(next);
         self.nodes.extend((id == next).then(Node::default));
         (id, id == next)
     }
@@ -304,7 +310,7 @@ impl Reader<'_> {
     }
 
     fn pattern(&mut self, source: &str, at: Field<'_>) -> Option<Pattern> {
-        let compiled = Pattern::compile(source, &mut self.room);
+        let compiled = Pattern::read(source, &mut self.room);
         compiled
             .map_err(|what| {
                 self.unsupported.push(format!("a pattern with {what} in `{}`", at.path))

@@ -236,6 +236,46 @@ fn expired_shares_are_only_retired_and_an_escrow_is_still_refunded() {
 }
 
 #[test]
+fn the_authority_takes_all_of_an_escrow_and_a_frozen_owner_erases_nothing() {
+    let class = Version::new(
+        1,
+        merged(authority(&["freeze", "withdraw"]), json!({"erasure": {"by": ["owner"]}})),
+    );
+    let asset = class.asset(json!({"n": 1}), &[to(2, 5)]);
+    let both = |amount| Share { amount, condition: Condition::all_of(&[public(3), public(2)]) };
+    let held = send(
+        2,
+        (&asset, &asset, 0),
+        json!({"escrow": [{"output": 0, "receiver": public(3), "until": 9}]}),
+        &[both(5)],
+    );
+    let withdraw = |outputs: &[Share]| {
+        let own = terms(
+            json!({"authority": {"act": "withdraw", "from": [public(2), public(3)]}, "retire": 0}),
+        );
+        signed(
+            pay(AUTHORITY, (&asset, &held, 0), merged(own, json!({"reason": "wrong"})), outputs),
+            &[AUTHORITY],
+        )
+    };
+    let target = json!({"transaction": id(&asset), "outputs": [{"transaction_id": id(&asset), "output_index": 0}]});
+    let erasure =
+        state(2, json!({"ground": "owner", "targets": [target]}), json!({"declares": "erasure"}));
+    let about = json!({"asset": id(&asset)});
+    expect_each(&[
+        (&class.declared(), "ok"),
+        (&asset, "ok"),
+        (&freeze(AUTHORITY, &about, 1), "ok"),
+        (&erasure, "FROZEN"),
+        (&freeze(AUTHORITY, &about, 2), "ok"),
+        (&erasure, "ok"),
+        (&held, "ok"),
+        (&withdraw(&[both(1), both(4)]), "AUTHORITY_POWER"),
+        (&withdraw(&[both(5)]), "ok"),
+    ]);
+}
+
+#[test]
 fn a_split_does_not_raise_a_conserved_field() {
     let class = Version::new(1, json!({"conserved_field": "carat"}));
     let (small, large) = (
@@ -336,6 +376,13 @@ fn protocol_3_refuses_all_of_it_as_it_was_released() {
         (&create(&[1], json!({"a": {"b": 1}}), nested), "FIELD_VALUE"),
     ];
     expect(&mut ledger(3), &story);
+    let member = |more| {
+        let terms = merged(json!({"chain": chain(), "until": 9}), more);
+        make(1, json!(null), json!({"$cairn": terms}), &[to(1, 1)])
+    };
+    let later = json!({"class": {"name": "a", "version": 1}, "register": {"compare": "exact"}});
+    let pair = group_of(&[member(json!({})), member(later)], &[1]);
+    expect(&mut ledger(3), &[(&pair[0], "GROUP_INCOMPLETE"), (&pair[1], "FIELD_UNKNOWN")]);
     let large = json!({"description": "a".repeat(30_000), "data_schema": {"$defs": {"a.b": false}, "properties": {"n": {"$ref": "#/$defs/a.b"}}}});
     let class = Version::new(1, large);
     expect_each(&[
