@@ -62,13 +62,13 @@ fn ten_thousand_idle_connections_cost_little_memory() {
     node.start_and_serve();
     node.commits();
     let request = "GET /api/v1/ HTTP/1.1\r\nHost: x\r\n\r\n";
-    // Freed memory is reused, so each kind is measured by what it needs beyond the one before.
+    // Whether freed memory has gone back to the system depends on the time, so all kinds are measured from here.
+    let before = resident_bytes(node);
     for (text, most, kind) in [
         ("", 8 * 1024, "said nothing"),
         ("GET /api/v1/ HT", 32 * 1024, "said half of a request"),
-        (request, 16 * 1024, "had an answer"),
+        (request, 32 * 1024, "had an answer"),
     ] {
-        let before = resident_bytes(node);
         let mut streams = connect(node, CLIENTS, text);
         until("all are counted", || (connections(node) >= CLIENTS).then_some(()));
         if text == request {
