@@ -105,6 +105,6 @@ export async function derived(write: Transaction, signer: Signer): Promise<{ sal
     signer instanceof SigningKey ? signer : new SigningKey((await signer.sign(utf8ToBytes('cairn/secret/1'))).slice(32))
   const reference = write.metadata?.$cairn?.class
   const metadata = withTerms(write.metadata, { class: reference && Object({ ...reference, version: undefined }) })
-  const request = hashOf(bodyOf(withoutTerms({ ...write, metadata }, 'salt', 'chain', 'until', 'group')))
+  const request = hashOf(bodyOf(withoutTerms({ ...write, metadata }, 'salt', 'chain', 'until', 'group', 'register', 'claims')))
   return { salt: secret.mac('cairn/salt/1', request, '0'), key: secret.mac('cairn/once/1', request, '0') }
 }

@@ -103,5 +103,5 @@ def derived(write: Prepared, signer: Signer) -> tuple[str, str]:
         write = write.with_terms(
             **{"class": {name: it for name, it in reference.items() if name != "version"}}
         )
-    request = digest(without_terms(write.body, "salt", "chain", "until", "group"))
+    request = digest(without_terms(write.body, "salt", "chain", "until", "group", "register", "claims"))
     return key.mac("cairn/salt/1", request, "0"), key.mac("cairn/once/1", request, "0")

@@ -542,7 +542,8 @@ mod tests {
     fn command_lines_parse_or_are_rejected() {
         let key = "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD";
         for (line, fine, why) in LINES {
-            let parsed = Cli::try_parse_from(line.split(' ').map(|it| if it == "KEY" { key } else { it }));
+            let parsed =
+                Cli::try_parse_from(line.split(' ').map(|it| if it == "KEY" { key } else { it }));
             assert_eq!(parsed.is_ok(), *fine, "{why}: {line}");
         }
     }

@@ -10,12 +10,12 @@ use cairn_ledger::{
 use serde_json::json;
 
 use crate::{
-    Client, Condition, Error, ErrorCode, OnShard, OutputReference, PaymentError, Power, Prepared,
-    PublicKey, Query, Result, Sent, Shards, Share, SigningKey, Subject, TermsError, TransactionId,
-    Unspent,
+    Client, Condition, Error, OnShard, OutputReference, PaymentError, Power, Prepared, PublicKey,
+    Query, Result, Sent, Shards, Share, SigningKey, Subject, TermsError, TransactionId, Unspent,
     classes::make_set,
     idempotency::{Earlier, key_of},
     moves::public_keys,
+    sending::is_overtaken,
     transfer::output_of,
     unspent::sum,
 };
@@ -107,13 +107,6 @@ impl AuthorityAct {
 
 fn untakeable(why: String) -> Error {
     TermsError::NotTakeable(why).into()
-}
-
-/// Whether another transaction came first, so that a new attempt may succeed.
-pub(crate) fn is_overtaken(error: &Error) -> bool {
-    use ErrorCode::{DoubleSpend, InputPending, NumberTaken, RevisionConflict};
-    !matches!(error, Error::OutcomeUnknown { .. })
-        && matches!(error.code(), Some(DoubleSpend | InputPending | NumberTaken | RevisionConflict))
 }
 
 impl Client {
@@ -208,7 +201,7 @@ impl Client {
     ) -> Result<Option<Sent>> {
         repeated(|| {
             let statement = self.freeze_statement(what, frozen, reason, &public_keys(keys)?)?;
-            statement.map(|it| self.sign_and_send(it, keys)).transpose()
+            statement.map(|it| self.send_until_decided(it, keys)).transpose()
         })
     }
 
@@ -225,8 +218,9 @@ impl Client {
         if let Some(earlier) = self.earlier_act(act, signers[0])? {
             return Ok(vec![earlier]);
         }
-        let next =
-            || self.next_act(act, &signers)?.map(|it| self.sign_and_send(it, keys)).transpose();
+        let next = || {
+            self.next_act(act, &signers)?.map(|it| self.send_until_decided(it, keys)).transpose()
+        };
         while let Some(sent) = repeated(next)? {
             all.push(sent);
             if !act.takes_all() {

@@ -306,14 +306,6 @@ impl<'a> Creation<'a> {
         let class = client.class_of(asset)?;
         let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
         let mut metadata = client.with_terms(&self.metadata, &terms)?;
-        if let Some(class) = class.as_ref().filter(|_| terms.issue.is_none()) {
-            let (rules, mut own) = (client.listed_rules(class)?, RegisterTerms::default());
-            (own.register, own.unchanged) = (rules.repeated(), asset.unchanged.clone());
-            if rules.records {
-                own.claims = client.claims((&class.reference(), &rules), None, &asset.data)?;
-            }
-            metadata = own.add_to(&metadata).map_err(PaymentError::Build)?;
-        }
         let protection = match terms.issue {
             Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
             None => client.protection_of(
@@ -322,6 +314,15 @@ impl<'a> Creation<'a> {
                 &asset.seals,
             )?,
         };
+        // After the protection, which refuses a unique value that is to be sealed.
+        if let Some(class) = class.as_ref().filter(|_| terms.issue.is_none()) {
+            let (rules, mut own) = (client.listed_rules(class)?, RegisterTerms::default());
+            (own.register, own.unchanged) = (rules.repeated(), asset.unchanged.clone());
+            if rules.records {
+                own.claims = client.claims((&class.reference(), &rules), None, &asset.data)?;
+            }
+            metadata = own.add_to(&metadata).map_err(PaymentError::Build)?;
+        }
         let (has_terms, is_sealed) =
             (terms != Terms::default() || client.1.is_some(), protection.seals(&asset.content()));
         let derives = asset.is_deterministic && protection.salting == Salting::On;

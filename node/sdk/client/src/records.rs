@@ -10,7 +10,7 @@ use cairn_api_types::{
 };
 use cairn_base::clock;
 use cairn_ledger::{
-    class::UniqueField,
+    class::{Class, UniqueField},
     json::Value,
     refusal::RegisterRule,
     register::{DOCUMENT, RegisterTerms, Revision, Unchanged},
@@ -23,10 +23,9 @@ pub use self::transaction::RecordTransaction;
 use crate::{
     Client, Condition, Error, Height, Pages, PaymentError, Prepared, PublicKey, Query,
     RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId, Unspent,
-    authority::is_overtaken,
     http::BodyKind,
     moves::public_keys,
-    sending::{checked_metadata, has_members},
+    sending::{checked_metadata, has_members, is_overtaken},
     terms::{text_of, value_of},
     transfer::output_of,
 };
@@ -121,19 +120,13 @@ impl Client {
     /// # Errors
     /// The code `REVISION_CONFLICT` if the revision that it replaces is not the last one.
     pub fn update_record(&self, update: &Update, keys: &[&SigningKey]) -> Result<Sent> {
-        for _ in 1..transaction::ATTEMPTS_MAX {
-            // The rival that is pending may be refused, or may only change the owner.
-            match self.sign_and_send(self.prepare_update(update, &public_keys(keys)?)?, keys) {
-                Err(error)
-                    if is_overtaken(&error)
-                        && error.code() != Some(&crate::ErrorCode::RevisionConflict) =>
-                {
-                    std::thread::sleep(crate::moves::PAUSE);
-                }
-                outcome => return outcome,
-            }
+        let attempt =
+            || self.send_until_decided(self.prepare_update(update, &public_keys(keys)?)?, keys);
+        match attempt() {
+            // A rival has spent the output. The next attempt finds its revision, or only another owner.
+            Err(error) if is_overtaken(&error) => attempt(),
+            outcome => outcome,
         }
-        Err(TermsError::RecordsContended(transaction::ATTEMPTS_MAX).into())
     }
 
     /// The same without signatures, for [`Client::bind`] or [`Prepared::sign`].
@@ -143,10 +136,9 @@ impl Client {
         self.current_height()?;
         let owned = self.owned_share(record, owners)?;
         let standing = self.standing(record)?;
-        let class = standing
-            .class
-            .filter(|_| standing.rules.records)
-            .ok_or(TermsError::NoRecord(*record))?;
+        // The confirmed class says which values are unique, and so are sent in clear for their claims.
+        let rules = self.confirmed_class_of_asset(record)?.filter(|_| standing.rules.records);
+        let class = rules.as_ref().map(Class::reference).ok_or(TermsError::NoRecord(*record))?;
         if standing.revision != *replaces {
             let why = format_args!(
                 "is {replaces}, and the last revision of the record is {}: read it again",
@@ -161,7 +153,6 @@ impl Client {
         })?;
 
         let given = checked_metadata(&update.metadata)?;
-        let rules = self.confirmed_class_of_asset(record)?;
         let protection =
             self.protection_of((data.as_deref(), given), rules.as_ref(), seals)?.of_revision();
         let mut own = RegisterTerms::default();

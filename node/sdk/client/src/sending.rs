@@ -7,13 +7,17 @@ use cairn_ledger::{
 };
 
 use crate::{
-    Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Query, Result, TransactionId,
+    Client, Error, ErrorCode, Fault, Height, Notice, PaymentError, Prepared, Query, Result,
+    SigningKey, TransactionId,
     erased::erased_id,
     http::{BodyKind, Request, Response, STORAGE_FULL},
     idempotency::Earlier,
     reads::transferred_asset,
     second_opinions::SecondOpinions,
 };
+
+/// How often the same bytes are sent while a rival is pending: for about ten seconds.
+const PENDING_ATTEMPTS_MAX: usize = 200;
 
 /// The state of a transaction that a call waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,6 +84,17 @@ impl Client {
             true => self.sent(&answer, transaction),
             false => Err(rejection(&answer, transaction)),
         }
+    }
+
+    /// Signs and sends a transaction that its caller replaces after a conflict: see [`until_decided`].
+    pub(crate) fn send_until_decided(
+        &self,
+        mut prepared: Prepared,
+        keys: &[&SigningKey],
+    ) -> Result<Sent> {
+        prepared.try_sign(keys)?;
+        let signed = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
+        until_decided(&signed, || self.send(&signed, Wait::Committed))
     }
 
     /// Posts a transaction. A refusal is returned as a response.
@@ -177,6 +192,27 @@ impl Sent {
     }
 }
 
+/// Sends the same bytes again while a rival is pending. That answer is the word of one validator, which may pass the
+/// bytes on all the same, so a new transaction in their place could apply the change twice.
+pub(crate) fn until_decided<T>(first: &[u8], send: impl Fn() -> Result<T>) -> Result<T> {
+    let is_pending = |error: &Error| error.code() == Some(&ErrorCode::InputPending);
+    for _ in 1..PENDING_ATTEMPTS_MAX {
+        match send() {
+            Err(error) if is_pending(&error) => std::thread::sleep(crate::moves::PAUSE),
+            outcome => return outcome,
+        }
+    }
+    let id = claimed_id(first).unwrap_or_default();
+    send().map_err(|error| if is_pending(&error) { error.leaves_unknown(id) } else { error })
+}
+
+/// Whether another transaction has been committed first, so that a new attempt may succeed.
+pub(crate) fn is_overtaken(error: &Error) -> bool {
+    use ErrorCode::{DoubleSpend, NumberTaken, RevisionConflict};
+    !matches!(error, Error::OutcomeUnknown { .. })
+        && matches!(error.code(), Some(DoubleSpend | NumberTaken | RevisionConflict))
+}
+
 pub(crate) fn posting(transaction: &[u8], wait: Wait) -> Request<'_> {
     Request { path: wait.path(), body: Some((BodyKind::Json, transaction)) }
 }
@@ -231,6 +267,21 @@ mod tests {
             let answer = client_of(&stubs.each_ref()).submit(b"{}", Wait::Committed);
             assert_eq!(answer.ok().map(|it| it.status), status, "{second}");
         }
+    }
+
+    #[test]
+    fn a_pending_rival_is_no_reason_to_sign_again() {
+        let rival = (409, r#"{"status":409,"code":"INPUT_PENDING"}"#);
+        let spent = (409, r#"{"status":409,"code":"DOUBLE_SPEND"}"#);
+        let stub = Stub::start(vec![rival, rival, spent]);
+        let client = client_of(&[&stub]);
+        let error = until_decided(b"{}", || client.send(b"{}", Wait::Committed)).unwrap_err();
+        assert!(is_overtaken(&error), "{error}");
+        assert_eq!(stub.asked().len(), 3);
+
+        let pending = Stub::start(vec![rival]);
+        let error = client_of(&[&pending]).send(b"{}", Wait::Committed).unwrap_err();
+        assert!(!is_overtaken(&error), "{error}");
     }
 
     #[test]

@@ -16,9 +16,15 @@ use crate::{
 };
 
 impl Client {
-    /// Whether the chain has protocol 4, and so the rules of registers.
+    /// Whether the chain has protocol 4, and so the rules of registers. A node that lags first catches up, because it may not
+    /// know of the upgrade. One without a quorum answers with what it has, so that reads go on.
     pub fn has_registers(&self) -> Result<bool> {
-        Ok(self.status_with_protocol()?.rules().has_registers())
+        let status = self.status()?;
+        if status.rules().has_registers() || !status.quorum || status.ready && status.lag == 0 {
+            return Ok(status.rules().has_registers());
+        }
+        self.current_height()?;
+        Ok(self.status()?.rules().has_registers())
     }
 
     pub(crate) fn chain_for_registers(&self) -> Result<ChainId> {

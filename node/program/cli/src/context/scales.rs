@@ -86,10 +86,9 @@ impl Ledgers {
     }
 }
 
-/// Whether the node that answers has protocol 4; one without the route of the status does not. Unlike the check of the
-/// library, it never needs a quorum, because reads go on without one.
+/// Whether a ledger has protocol 4. One without the route of the status does not.
 pub(crate) fn has_registers(client: &cairn_client::Client) -> Result<bool, Failure> {
-    match client.status().map(|it| it.rules().has_registers()) {
+    match client.has_registers() {
         Err(Error::Rejected(answer)) if answer.status == 404 => Ok(false),
         has => has.map_err(failure),
     }

@@ -15,13 +15,13 @@ use super::Update;
 use crate::{
     Client, Create, Error, Fault, Height, PaymentError, Query, Result, Sent, SigningKey,
     TermsError, TransactionId, Wait,
-    authority::is_overtaken,
     moves::public_keys,
+    sending::{is_overtaken, until_decided},
     terms::{text_of, value_of},
 };
 
 /// How often a transaction runs before it gives up.
-pub(super) const ATTEMPTS_MAX: usize = 50;
+const ATTEMPTS_MAX: usize = 50;
 
 /// The deadline of a group, from the moment when it is signed.
 const GROUP_WITHIN_MS: u64 = 120_000;
@@ -93,11 +93,12 @@ impl RecordTransaction<'_> {
         let creations = inserts.iter().map(|it| client.prepare_own_create(it, keys[0]));
         let mut members = revisions.chain(creations).collect::<Result<Vec<_>>>()?;
         if members.len() == 1 {
-            return Ok(vec![client.sign_and_send(members.remove(0), keys)?]);
+            return Ok(vec![client.send_until_decided(members.remove(0), keys)?]);
         }
         let mut group = client.bind(&members, clock::unix_ms() + GROUP_WITHIN_MS)?;
         group.try_sign(keys)?;
-        client.send_group(&group.signed()?, Wait::Committed)
+        let signed = group.signed()?;
+        until_decided(&signed[0], || client.send_group(&signed, Wait::Committed))
     }
 }
 

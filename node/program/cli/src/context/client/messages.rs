@@ -259,9 +259,6 @@ pub(crate) fn notice(notice: &Notice<'_>) {
         Notice::Merging(outputs) => {
             note!("{outputs} outputs do not fit into one transaction: they are merged first");
         }
-        Notice::MovingFirst { amount, from, to } => {
-            note!("{amount} of your shares move from {from} to {to} first, and stay yours");
-        }
         Notice::Locked(moved) => interrupt::explain(Some(format!(
             "the shares are locked, and will arrive or return by themselves; cairn move show {} prints their state",
             moved.id
@@ -271,15 +268,6 @@ pub(crate) fn notice(notice: &Notice<'_>) {
                 "warning: an asset with the same id has come from {}; its id here is {voucher}",
                 harmless(link)
             );
-        }
-        Notice::JointAmountStays(amount) => {
-            note!("{amount} stay: they are held jointly, and others have to sign");
-        }
-        Notice::EscrowedAmountStays(amount) => {
-            note!("{amount} are in escrow, and stay there: cairn escrow list shows them");
-        }
-        Notice::SpendsSharedAmount(amount) => {
-            note!("it spends outputs of {amount} that other keys can spend too");
         }
         Notice::VotedAlready => note!("this member has cast this vote already"),
         Notice::Revoked(statement, by) => {
