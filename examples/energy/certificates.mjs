@@ -76,14 +76,15 @@ assert.deepEqual([proof.outcome, proof.transaction_id], ['committed', retired.id
 assert.equal((await client.transaction(proof.transaction_id)).fields.metadata.beneficiary, 'Head office')
 
 // 7. The books: what a key owns of each class, without expired shares.
-async function balancesByClass({ publicKey }) {
-  const totals = new Map()
-  for await (const { asset_id, own } of client.balances(publicKey)) {
-    const { class: of, rules, expires_ms } = await client.standing(asset_id)
-    if (!of || own === 0n || (expires_ms ?? Infinity) <= Date.now()) continue
-    totals.set(of.name, { shares: own + (totals.get(of.name)?.shares ?? 0n), scale: new Decimals(rules.decimals ?? 0) })
+async function total({ publicKey }, name) {
+  let [shares, places] = [0n, 0]
+  for await (const { own, decimals, expires_ms } of client.balances(publicKey, { class: name })) {
+    if ((expires_ms ?? Infinity) > Date.now()) [shares, places] = [shares + own, decimals ?? 0]
   }
-  return Object.fromEntries([...totals].map(([name, { shares, scale }]) => [name, scale.text(shares)]))
+  return new Decimals(places).text(shares)
+}
+async function balancesByClass(key) {
+  return { 'green-kwh': await total(key, 'green-kwh'), 'bank-euro': await total(key, 'bank-euro') }
 }
 const books = { windPark: await balancesByClass(windPark), buyer: await balancesByClass(buyer) }
 assert.deepEqual(books, {

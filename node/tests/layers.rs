@@ -19,7 +19,7 @@ const LAYERS: &[&str] = &[
 #[rustfmt::skip]
 const PURE: &[(&str, &[&str])] = &[
     ("simd", &["blake3", "curve25519-dalek", "fearless_simd"]),
-    ("ledger", &["blake3", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror"]),
+    ("ledger", &["blake3", "cairn-simd", "curve25519-dalek", "ed25519-dalek", "five8", "hex", "keccak", "serde", "serde_json", "sha2", "thiserror", "unicode-normalization"]),
     ("moves", &["cairn-ledger", "hex", "serde", "serde_json", "sha2", "thiserror"]),
     ("packed", &["five8", "memchr"]),
     ("consensus", &["blake3", "bytes", "cairn-ledger", "foldhash", "malachite-core", "malachite-types", "thiserror"]),

@@ -10,6 +10,7 @@ use cairn_ledger::{
     policy::Policy,
     registry::{Kind, Registry, class_key, policy_key, vote_key},
     rules::View,
+    terms::ClassReference,
 };
 
 use crate::{At, Query, StoreError, as_of::last_where};
@@ -67,8 +68,16 @@ impl Query {
         if !self.is_known(asset, as_of)? {
             return Ok(None);
         }
-        let class = self.in_registry(|registry, view| registry.class_of(view, asset))?;
+        let class = self.class_reference(asset)?;
         class.map_or(Ok(None), |it| self.class(&it.name, Some(it.version), as_of))
+    }
+
+    /// Only the name and the number of that version.
+    pub fn class_reference(
+        &self,
+        asset: TransactionId,
+    ) -> Result<Option<ClassReference>, StoreError> {
+        self.in_registry(|registry, view| registry.class_of(view, asset).map(|it| it.reference()))
     }
 
     /// Whether a transaction or a voucher had this id at `as_of`. It needs no block.

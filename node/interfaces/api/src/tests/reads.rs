@@ -15,6 +15,7 @@ mod assets;
 mod catalog;
 mod mistakes;
 mod openapi;
+mod records;
 
 /// A chain with an asset of ten shares that is split and partly transferred, a second asset, and a
 /// refused double spend.
@@ -77,6 +78,25 @@ impl Story {
                 None => return rows,
             }
         }
+    }
+}
+
+/// Compares a part of each response. `/*` in a pointer stands for each element of an array.
+async fn expect(world: &World, table: &[(&str, &str, Value)]) {
+    for (path, pointer, expected) in table {
+        let reply = world.get(&format!("/api{path}")).await.json();
+        let part = |of: &Value, pointer| of.pointer(pointer).cloned().unwrap_or_default();
+        let found = match pointer.split_once("/*") {
+            None => part(&reply, *pointer),
+            Some((list, each)) => {
+                let list = part(&reply, list);
+                json!(
+                    list.as_array()
+                        .map(|all| all.iter().map(|it| part(it, each)).collect::<Value>())
+                )
+            }
+        };
+        assert_eq!(found, *expected, "{path} {pointer}: {reply}");
     }
 }
 

@@ -19,7 +19,7 @@ use utoipa::IntoParams;
 
 use super::{
     cursor::{Cursor, CursorScope},
-    filters::dates,
+    filters::{CLASS_NAME, class_name, dates, unknown_class},
     openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, public_key},
     respond,
@@ -69,6 +69,7 @@ struct PageParameters {
     params(
         ("key" = schema::KeyOrAddress, Path, description = "The owner"),
         ("asset_id" = Option<schema::Id>, Query, description = "Only the row of this asset, also if it is zero"),
+        ("class" = Option<String>, Query, description = "Only the rows of assets of this class. A page can then be empty and have a `next_cursor`"),
         CutoffParameters,
         PageParameters,
     ),
@@ -80,8 +81,10 @@ pub(super) async fn balances(
     uri: Uri,
 ) -> Response {
     let answer = async {
-        let request = AccountRequest::parse(&api, &uri, &["asset_id", "limit", "cursor"]).await?;
+        let request =
+            AccountRequest::parse(&api, &uri, &["asset_id", "class", "limit", "cursor"]).await?;
         let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
+        let class = request.class(&api).await?;
         let (from, most) = (request.from.unwrap_or(0), request.most);
         let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
             let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
@@ -89,8 +92,15 @@ pub(super) async fn balances(
         });
         let (Listed { items, next }, height) = (listed.await?, request.cutoff.as_of);
         let entries = api.read(move |query| {
-            let entries = items.into_iter().map(|it| entries::of_balance(query, owner, it, height));
-            Ok(At { height, found: entries.collect::<Result<Vec<_>, _>>()? })
+            let mut found = Vec::new();
+            for row in items {
+                if class.is_none()
+                    || query.class_reference(row.asset_id)?.map(|it| it.name) == class
+                {
+                    found.push(entries::of_balance(query, owner, row, height)?);
+                }
+            }
+            Ok(At { height, found })
         });
         Ok(request.page(Listed { items: entries.await?.found, next }))
     };
@@ -296,6 +306,19 @@ impl AccountRequest {
     async fn asset(&self, api: &Arc<Api>) -> Result<Option<TransactionId>, ApiError> {
         let Some(id) = self.parameters.transaction("asset_id")? else { return Ok(None) };
         existing(api, id).await.map(Some)
+    }
+
+    /// Fails for the name of no class, so that a typing error is not answered with an empty list.
+    async fn class(&self, api: &Arc<Api>) -> Result<Option<String>, ApiError> {
+        let Some(name) = self.parameters.read("class", CLASS_NAME, class_name)? else {
+            return Ok(None);
+        };
+        let height = api.latest();
+        let checked = api.read(move |query| {
+            let found = query.class(&name, None, height)?.ok_or_else(|| unknown_class(&name));
+            Ok(At { height, found: found.map(|_| Some(name)) })
+        });
+        checked.await?.found
     }
 
     async fn opening_height(&self, api: &Arc<Api>) -> Result<Height, ApiError> {

@@ -97,7 +97,7 @@ enum ConditionDetails {
     },
 }
 
-/// What a transaction asks of the rules of protocol 3. Times are in milliseconds since 1970.
+/// What a transaction asks of the rules of protocols 3 and 4. Times are in milliseconds since 1970.
 #[derive(ToSchema)]
 struct Terms {
     /// 32 random bytes, which an erasure removes with the data.
@@ -140,6 +140,74 @@ struct Terms {
     refund: PayoutTerm,
     #[schema(required = false)]
     motion: MotionTerm,
+    #[schema(required = false)]
+    register: RegisterTerm,
+    #[schema(required = false)]
+    revision: RevisionTerm,
+    /// For each unique field of a record: the number of its claim on the value, or 0.
+    #[schema(required = false)]
+    claims: Vec<u32>,
+    #[schema(required = false)]
+    unchanged: Vec<UnchangedTerm>,
+    #[schema(required = false)]
+    authority: AuthorityTerm,
+    #[schema(required = false)]
+    freeze: FreezeTerm,
+    #[schema(required = false)]
+    custody: CustodyTerm,
+}
+
+/// From protocol 4 on: the rules that a CREATE or a revision repeats from its class.
+#[derive(ToSchema)]
+struct RegisterTerm {
+    #[schema(required = false)]
+    records: bool,
+    #[schema(required = false, pattern = "^(exact|looks)$")]
+    compare: String,
+    #[schema(required = false)]
+    expires_field: String,
+    #[schema(required = false)]
+    conserved_field: String,
+}
+
+/// The revision of a record that a TRANSFER makes, with the class of the record's CREATE.
+#[derive(ToSchema)]
+struct RevisionTerm {
+    number: u32,
+    class: ClassTerm,
+}
+
+/// A record that has to be still at this revision.
+#[derive(ToSchema)]
+struct UnchangedTerm {
+    record: Id,
+    revision: u32,
+}
+
+/// A TRANSFER that the authority of the class signs in place of the owners `from`.
+#[derive(ToSchema)]
+struct AuthorityTerm {
+    #[schema(pattern = "^(reassign|withdraw)$")]
+    act: String,
+    from: Vec<PublicKey>,
+}
+
+/// A statement by which the authority of a class freezes its subject, or ends that.
+#[derive(ToSchema)]
+struct FreezeTerm {
+    class: String,
+    number: u32,
+    frozen: bool,
+}
+
+/// A statement that names the next custodian of an asset.
+#[derive(ToSchema)]
+struct CustodyTerm {
+    number: u32,
+    custodian: PublicKey,
+    /// If the owners sign: the transaction whose output has the asset.
+    #[schema(required = false)]
+    owned_in: Id,
 }
 
 /// From protocol 4 on: what a member's statement votes for, or what a declaration carries out. It has either

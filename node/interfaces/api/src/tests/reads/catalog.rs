@@ -58,23 +58,8 @@ impl Catalog {
         self.last[height - 1].id
     }
 
-    /// Compares a part of each response. `/*` in a pointer stands for each element of an array.
     async fn expect(&self, table: &[(&str, &str, Value)]) {
-        for (path, pointer, expected) in table {
-            let reply = self.world.get(&format!("/api{path}")).await.json();
-            let part = |of: &Value, pointer| of.pointer(pointer).cloned().unwrap_or_default();
-            let found = match pointer.split_once("/*") {
-                None => part(&reply, *pointer),
-                Some((list, each)) => {
-                    let list = part(&reply, list);
-                    json!(
-                        list.as_array()
-                            .map(|all| all.iter().map(|it| part(it, each)).collect::<Value>())
-                    )
-                }
-            };
-            assert_eq!(found, *expected, "{path} {pointer}: {reply}");
-        }
+        expect(&self.world, table).await;
     }
 }
 

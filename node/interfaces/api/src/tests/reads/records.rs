@@ -1,0 +1,176 @@
+//! Reads on a chain with records, a freeze and decimal strings. A block's time is its height in seconds.
+
+use cairn_ledger::terms::{ClassReference, Declares, Subject};
+use cairn_store::testing::Draft;
+
+use super::*;
+
+struct Register {
+    world: World,
+    office: Arc<SigningKey>,
+}
+
+impl Register {
+    /// Block 1 declares the class.
+    fn new() -> Self {
+        let register = Self { world: World::newest(&NoPages), office: Arc::new(key(1)) };
+        let class = json!({
+            "name": "car", "version": 1, "administrators": [], "issuers": [public(1)],
+            "records": true, "unique": ["plate?"], "compare": "looks",
+            "authority": {"keys": [public(1)], "may": ["freeze"]},
+            "data_schema": {"properties": {"price": {"type": "string", "format": "decimal"}}},
+        });
+        register.commit(
+            Draft::create(&register.office, class).with(|it| it.declares = Some(Declares::Class)),
+        );
+        register
+    }
+
+    fn commit(&self, draft: Draft) -> Signed {
+        let signed = draft.with(|it| it.chain = Some(self.world.federation.genesis.chain())).sign();
+        let block = self.world.federation.commit(&*self.world.store, &[Arc::clone(&signed.bytes)]);
+        assert_eq!(block.header.committed, 1, "{:?}", block.outcomes);
+        signed
+    }
+
+    fn class() -> ClassReference {
+        ClassReference { name: "car".to_owned(), version: 1, unique: vec!["plate?".to_owned()] }
+    }
+
+    fn create(&self, data: Value) -> Signed {
+        let metadata = json!({"$cairn": {"register": {"records": true, "compare": "looks"}}});
+        self.commit(
+            Draft { metadata, ..Draft::create(&self.office, data) }
+                .with(|it| it.class = Some(Self::class())),
+        )
+    }
+
+    /// Without a document it deletes the record.
+    fn revise(
+        &self,
+        (record, last): (&Signed, &Signed),
+        (number, claim): (u32, u32),
+        document: Option<Value>,
+    ) -> Signed {
+        let mut metadata = json!({"$cairn": {
+            "register": {"records": true, "compare": "looks"}, "revision": {"number": number, "class": Self::class()},
+            "claims": [claim], "salt": last.id,
+        }});
+        let retire = document.is_none().then_some(0);
+        document.into_iter().for_each(|it| metadata["document"] = it);
+        self.commit(
+            Draft { metadata, ..Draft::transfer(&self.office, record.id, last.output(0)) }
+                .with(|it| it.retire = retire),
+        )
+    }
+}
+
+#[tokio::test]
+async fn lists_and_filters_have_the_revision_of_their_height() {
+    let register = Register::new();
+    let one = register.create(json!({"city": "Bonn", "plate": "BN-1"}));
+    let two = register.create(json!({"city": "Bonn"}));
+    let moved = register.revise((&one, &one), (2, 0), Some(json!({"city": "Ulm"})));
+    let sold =
+        register.commit(Draft::transfer(&register.office, one.id, moved.output(0)).to(&key(2), 1));
+    let taken =
+        register.revise((&two, &two), (2, 2), Some(json!({"city": "Bonn", "plate": "bn-1"})));
+    register.revise((&two, &taken), (3, 0), None);
+    let [one, two] = [one.id, two.id];
+    let (bonn, ulm) = ("filter=asset.city=%22Bonn%22", "filter=asset.city=%22Ulm%22");
+    let plate = "/v2/unique-values?class=car&field=plate&value=BN-1";
+    #[rustfmt::skip]
+    let table = [
+        (&*format!("/v2/records?{bonn}&as_of=3"),        "/items/*/id", json!([one, two])),
+        (&format!("/v2/records?{bonn}&as_of=6"),         "/items/*/revision", json!([2])),
+        (&format!("/v2/records?{bonn}"),                 "/items", json!([])),
+        (&format!("/v2/assets?{ulm}"),                   "/items/*/id", json!([one])),
+        ("/v2/assets?class=car&as_of=6",                 "/items/*/data/city", json!(["Ulm", "Bonn"])),
+        ("/v2/assets/count?class=car&as_of=6",           "/count", json!(2)),
+        ("/v2/assets/count",                             "/count", json!(1)),
+        (&format!("/v2/records/count?{bonn}&as_of=4"),   "/count", json!(1)),
+        (&format!("/v2/outputs?{ulm}&spent=false"),      "/items/*/transaction_id", json!([sold.id])),
+        (&format!("/v2/assets/{one}"),                   "/data", json!({"city": "Ulm"})),
+        (&format!("/v2/assets/{one}?as_of=3"),           "/data/city", json!("Bonn")),
+        (&format!("/v2/records/{one}"),                  "/revision_id", json!(moved.id)),
+        (&format!("/v2/records/{one}?revision=1"),       "/data/plate", json!("BN-1")),
+        (&format!("/v2/records/{one}?revision=3"),       "/code", json!("NOT_FOUND")),
+        (&format!("/v2/records/{two}"),                  "/deleted", json!(true)),
+        (&format!("/v2/records/{two}/revisions?order=desc"), "/items/*/revision", json!([3, 2, 1])),
+        (&format!("/v2/records/{two}/revisions?since=0000000004000&until=0000000006000"), "/items/*/revision", json!([2])),
+        ("/v2/revisions?class=car&since=0000000004000",  "/items/*/id", json!([one, two, two])),
+        (plate,                                          "/assets", json!([null])),
+    ];
+    expect(&register.world, &table).await;
+    let first =
+        register.world.get(&format!("/api/v2/records/{two}/revisions?limit=2")).await.json();
+    let next = format!(
+        "/v2/records/{two}/revisions?limit=2&cursor={}",
+        first["next_cursor"].as_str().unwrap()
+    );
+    expect(&register.world, &[(&next, "/items/*/revision", json!([3]))]).await;
+    let wanted = json!({"class": "car", "record": one, "data": {"plate": " Bn-1"}});
+    assert_eq!(
+        register.world.post("/api/v2/claims", wanted.to_string()).await.json()["claims"],
+        json!([3])
+    );
+}
+
+#[tokio::test]
+async fn decimal_strings_are_compared_as_numbers_within_their_class() {
+    let register = Register::new();
+    for price in ["9.50", "10.00", "10.000000000000000000001", "-2"] {
+        register.create(json!({"price": price}));
+    }
+    let prices = "/items/*/data/price";
+    #[rustfmt::skip]
+    let table = [
+        ("/v2/assets?class=car&filter=asset.price%3E5%20and%20asset.price%3C=10", prices, json!(["9.50", "10.00"])),
+        ("/v2/assets?class=car&filter=asset.price%3E%2210.00%22",  prices, json!(["10.000000000000000000001"])),
+        ("/v2/assets?class=car&filter=asset.price=9.5",            prices, json!(["9.50"])),
+        ("/v2/records/count?class=car&filter=asset.price!=9.5",    "/count", json!(3)),
+        ("/v2/records?class=car&sort=asset.price&limit=3",         prices, json!(["-2", "9.50", "10.00"])),
+        ("/v2/assets?filter=asset.price%3E5",                      prices, json!([])),
+    ];
+    expect(&register.world, &table).await;
+}
+
+#[tokio::test]
+async fn the_standing_of_an_asset_has_the_freeze_of_its_height() {
+    let register = Register::new();
+    let car = register.create(json!({"plate": "A"}));
+    let sold = register.commit(Draft::transfer(&register.office, car.id, car.output(0)));
+    let [frozen, _] = [1, 2].map(|number| {
+        let metadata = json!({"$cairn": {"freeze": {"class": "car", "number": number, "frozen": number == 1}}});
+        let statement = Draft { metadata, ..Draft::create(&register.office, json!({"reason": "stolen"})) };
+        register.commit(statement.with(|it| it.about = Some(Subject::Asset(car.id))))
+    });
+    let standing = format!("/v2/assets/{}/standing", car.id);
+    #[rustfmt::skip]
+    let table = [
+        (&*format!("{standing}?as_of=4"),                          "/frozen_by", json!(frozen.id)),
+        (&format!("{standing}?as_of=1"),                           "/code", json!("NOT_FOUND")),
+        (&standing,                                                "/frozen_by", json!(null)),
+        (&standing,                                                "/authority", json!({"keys": [public(1)], "may": ["freeze"]})),
+        (&format!("/v2/assets/{}/standing", sold.id),              "/code", json!("NOT_FOUND")),
+        (&format!("/v2/classes/car/freezes?asset_id={}", car.id),  "/number", json!(2)),
+        ("/v2/classes/car/freezes",                                "/code", json!("PARAM_INVALID")),
+    ];
+    expect(&register.world, &table).await;
+}
+
+#[tokio::test]
+async fn balances_can_be_limited_to_a_class() {
+    let mut register = Register::new();
+    register.world.set_timeout(Duration::from_secs(60));
+    let plain = register.commit(Draft::create(&register.office, json!({"city": "Ulm"})));
+    let car = register.create(json!({"city": "Bonn"}));
+    let all = format!("/v2/accounts/{}/balances", public(1));
+    #[rustfmt::skip]
+    let table = [
+        (&*all,                         "/items/*/asset_id", json!([plain.id, car.id])),
+        (&format!("{all}?class=Car"),   "/items/*/asset_id", json!([car.id])),
+        (&format!("{all}?class=truck"), "/code",             json!("PARAM_INVALID")),
+    ];
+    expect(&register.world, &table).await;
+}
