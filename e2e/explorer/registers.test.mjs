@@ -1,10 +1,11 @@
 // Passports, records and decimals. They need protocol 4, so these stories have a validator of their own.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
+import { summary } from '../../node/rules/verifier/js/summary.mjs'
 import { CAIRN, CAIRN_URL, DATA, PHONE, PICTURES, assertFitsAndIsAccessible, cairn, close, create, key, open } from './harness.mjs'
 
 const port = Number(new URL(CAIRN_URL).port) + 40
@@ -90,4 +91,20 @@ test('a record shows its changes, opens its sealed field, and frees its unique v
   await page.goto(`${root}/explorer/try?class=vehicle`)
   assert.match(await send(page.locator('#create'), { plate: 'b 1' }), /^Committed/)
   await close(page)
+})
+
+test("the verifier's page explains these transactions as the command does", async () => {
+  const vehicle = create('Rider', { plate: 'M 3' }, '--class', 'vehicle')
+  by('Police', `authority withdraw --asset ${vehicle} --from ${rider} --reason Scrapped`)
+  const get = async (path) => (await fetch(`${root}/api/v2/${path}`)).json()
+  const [line, names] = [['verify', 'receipt', '-', '--trust', join(DATA, 'registers/genesis.json')], new Set()]
+  for (const { id } of (await get('transactions?limit=100')).items) {
+    const receipt = await get(`transactions/${id}/receipt`)
+    const said = execFileSync(CAIRN, line, { input: JSON.stringify(receipt), encoding: 'utf8', stdio: 'pipe' })
+    for (const [name, text] of summary(receipt)) {
+      assert.ok(said.includes(`${name.padEnd(13)}${text}\n`), `${name}: ${text}\n${said}`)
+      names.add(name)
+    }
+  }
+  for (const it of ['frozen', 'handed over', 'reassigned', 'withdrawn', 'updated', 'deleted', 'its reason']) assert.ok(names.has(it), it)
 })

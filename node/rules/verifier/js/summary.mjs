@@ -10,7 +10,8 @@ export function summary(receipt) {
     const hidden = 'a class, or whether shares were paid, issued, retired, moved or put in escrow'
     return [['terms', `left out with the data: this receipt does not show ${hidden}`]]
   }
-  const rows = { CREATE: createdRows, TRANSFER: transferredRows }[transaction.operation]?.(transaction, terms) ?? []
+  const ofTransfer = terms.authority ? takenRows : terms.revision ? revisedRows : transferredRows
+  const rows = { CREATE: createdRows, TRANSFER: ofTransfer }[transaction.operation]?.(transaction, terms) ?? []
   const { parents = [], group, files = [] } = terms
   for (const parent of parents) rows.push(['made from', `asset ${parent}, of which the group retired shares`])
   if (group) rows.push(['group', `one of ${group.size} transactions that were committed together, as ${group.hash}`])
@@ -97,13 +98,54 @@ function createdRows({ id, asset, inputs, outputs }, terms) {
   const ofClass = named && ['class', `${named.name}, version ${named.version}; an issuer of this class signed`]
   if (about) {
     const subject = about.asset ? `asset ${about.asset}` : `key ${about.key}`
-    const statement = `by ${by} about ${subject}; a receipt does not show a later revocation`
-    return [['statement', statement], ...(named ? [ofClass] : [])]
+    const why = terms.freeze ? reasonRows(asset?.data) : []
+    return [statedRow(subject, by, terms), ...why, ...(named ? [ofClass] : [])]
   }
   return [
     issue ? ['issued', `more of asset ${issue}, by ${by}`] : ['created', `asset ${id}, by ${by}`],
     ofClass ?? ['class', 'no class: anybody can create an asset with the same data'],
     ...outputs.map((output, index) => givenRow(output, escrowOf(terms, index), '')),
+  ]
+}
+
+// Only its terms make a statement a freeze or a handover.
+function statedRow(subject, by, { freeze, custody }) {
+  const later = 'a receipt does not show a later'
+  if (freeze) {
+    const text = `${subject}, by ${by} as the authority of the class ${freeze.class}; ${later} change`
+    return [freeze.frozen ? 'frozen' : 'unfrozen', text]
+  }
+  if (custody) return ['handed over', `${subject} to the custodian ${custody.custodian}, by ${by}; ${later} handover`]
+  return ['statement', `by ${by} about ${subject}; ${later} revocation`]
+}
+
+// The inputs of a reassignment or a withdrawal list the keys of the authority that have signed.
+function takenRows({ asset, inputs, outputs, metadata }, { authority, retire, revision }) {
+  const [from, by] = [joined(authority.from), joined(inputs.flatMap((input) => input.owners_before))]
+  const row = ({ amount, condition, public_keys }, index) => {
+    if (retire === index) return ['withdrawn', `${amount} from ${from}`]
+    const to = requiredSigners(condition.details)
+    const isLeft = authority.act === 'withdraw' || joined(public_keys) === from
+    return isLeft ? ['left', `${amount} to ${to}`] : ['reassigned', `${amount} from ${from} to ${to}`]
+  }
+  return [
+    ['asset', asset.id],
+    ['authority', `${by} signed for the class, in place of the owner`],
+    ...outputs.map(row),
+    ...(revision ? [['deleted', `the record, as revision ${revision.number}`]] : []),
+    ...reasonRows(metadata),
+  ]
+}
+
+function revisedRows({ asset, inputs, outputs }, terms) {
+  const { number, class: named } = terms.revision
+  const from = joined(inputs.flatMap((input) => input.owners_before))
+  const by = inputs.every((input) => input.owners_before.length === 1) ? from : `some or all of ${from}`
+  const isDeleted = terms.retire !== undefined
+  return [
+    [isDeleted ? 'deleted' : 'updated', `record ${asset.id}, as revision ${number}, by ${by}`],
+    ['class', `${named.name}, version ${named.version}`],
+    ...(isDeleted ? [] : outputs.map((output, index) => givenRow(output, escrowOf(terms, index), ''))),
   ]
 }
 
@@ -153,6 +195,7 @@ function parsedOrNull(text) {
   }
 }
 
+const reasonRows = (of) => (typeof of?.reason === 'string' ? [['its reason', of.reason]] : [])
 const escrowOf = (terms, index) => terms.escrow?.find((escrow) => escrow.output === index)
 const joined = (keys) => [...new Set(keys)].sort().join(' and ')
 const utc = (ms) => new Date(Math.min(ms, 8.64e15)).toISOString().replace(/\.?0*Z$/, 'Z')
