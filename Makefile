@@ -300,7 +300,7 @@ test-clients: debug # the libraries for Python and TypeScript, built and install
 	clients/typescript/test.sh target/debug/cairn
 
 .PHONY: test-spec
-test-spec: debug s3-build # the same scenarios through all four clients, on four kinds of ledgers
+test-spec: debug s3-build # the same scenarios through all four clients, on each kind of ledger
 	clients/spec/test.sh target/debug/cairn
 
 .PHONY: test-installs
