@@ -156,7 +156,7 @@ fn eight_workers_that_each_add_one_to_a_record_end_at_eight() {
     market.run("class create counter --records");
     let made = market.run(r#"asset create --class counter --data {"n":0}"#);
     let id: TransactionId = text(&made, "asset_id").parse().unwrap();
-    let key = cairn_client::keys::load(&market.shell.home.join("a")).unwrap();
+    let key = cairn_client::keys::load(market.shell.home.join("a")).unwrap();
     let add_one = || {
         let client = Client::new([&market.shell.url]).unwrap();
         let done = client.transact(&[&key], |it| {

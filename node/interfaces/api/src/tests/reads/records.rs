@@ -1,6 +1,9 @@
 //! Reads on a chain with records, a freeze and decimal strings. A block's time is its height in seconds.
 
-use cairn_ledger::terms::{ClassReference, Declares, Subject};
+use cairn_ledger::{
+    signature::SigningKey,
+    terms::{ClassReference, Declares, Subject},
+};
 use cairn_store::testing::Draft;
 
 use super::*;
