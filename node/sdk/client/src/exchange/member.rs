@@ -28,7 +28,8 @@ pub(super) struct Member {
     pub(super) signers: Vec<Condition>,
     pub(super) outputs: Vec<Share>,
     pub(super) terms: Terms,
-    pub(super) has_idempotency_key: bool,
+    /// Whether it has any term but those that each member of a swap has.
+    pub(super) has_further_terms: bool,
     pub(super) metadata: String,
 }
 
@@ -63,9 +64,12 @@ impl Member {
                 .collect::<Option<_>>()?,
             outputs: value.get("outputs")?.as_array()?.iter().map(share).collect::<Option<_>>()?,
             terms,
-            has_idempotency_key: metadata
+            has_further_terms: (metadata
                 .get("$cairn")
-                .is_some_and(|it| it.get("idempotency").is_some()),
+                .and_then(Value::as_object)
+                .unwrap_or_default()
+                .iter())
+            .any(|(name, _)| !["chain", "until", "group", "salt"].contains(&&**name)),
             metadata: text_of(metadata),
         })
     }

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use cairn_base::clock;
-use cairn_ledger::terms::Terms;
 use cairn_seal::free_form;
 
 use super::{GroupState, Member, Party, Review, check_size};
@@ -127,7 +126,7 @@ impl Review {
         let is_key = |party: &Party| matches!(party.owners, Condition::Ed25519(_));
         let why = match &self.parties[..] {
             _ if !self.group.members.iter().all(is_plain_transfer) => {
-                "a member creates or retires, or has an escrow, a file or an idempotency key"
+                "a member creates or retires, or has an escrow, a file, a revision or an idempotency key"
             }
             parties if !parties.iter().all(is_key) => "it spends or makes a joint output",
             [a, b] if a.gives() != b.gets() || b.gives() != a.gets() => "its amounts do not add up",
@@ -172,8 +171,28 @@ fn without_terms(metadata: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// An idempotency key would be used up in the name of the party that accepts.
+/// An idempotency key would be used up in the name of the party that accepts, and a revision would change what it gets.
 fn is_plain_transfer(member: &Member) -> bool {
-    let others = Terms { chain: None, until: None, group: None, ..member.terms.clone() };
-    !member.spends.is_empty() && !member.has_idempotency_key && others == Terms::default()
+    !member.spends.is_empty() && !member.has_further_terms
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::transaction::build::{self, Spend};
+
+    use super::*;
+    use crate::{OutputReference, Share};
+
+    #[test]
+    fn a_transfer_that_also_updates_its_record_is_no_side_of_a_swap() {
+        let (key, asset) = (SigningKey::from_seed([1; 32]).public(), TransactionId([7; 32]));
+        let output = OutputReference { transaction: asset, index: 0 };
+        let spends = [Spend { output, condition: Condition::Ed25519(key), owners: vec![key] }];
+        let revision = r#""revision":{"class":{"name":"car","version":1},"number":2},"#;
+        for (term, is_plain) in [("", true), (revision, false)] {
+            let metadata = format!(r#"{{"$cairn":{{{term}"until":5}},"document":{{"km":1}}}}"#);
+            let prepared = build::prepare(asset, &metadata, &spends, &[Share::to(key, 1)]).unwrap();
+            assert_eq!(is_plain_transfer(&Member::read(0, prepared).unwrap()), is_plain, "{term}");
+        }
+    }
 }
