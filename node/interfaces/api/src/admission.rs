@@ -15,7 +15,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     ids::{Height, TransactionId},
-    refusal::{Refusal, Rule},
+    refusal::{Refusal, RegisterRule, Rule},
     transaction::{Admitted, RespelledNumber},
 };
 use tokio::{
@@ -52,7 +52,8 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy, a link, a vote, the target of an erasure, or a change of observers.
+    /// A class, an asset, a policy, a link, a vote, the target of an erasure, a change of observers, or a numbered entry
+    /// of a register.
     Entry,
 }
 
@@ -69,7 +70,16 @@ impl Missing {
             Rule::LinkQuorum,
             Rule::NoticeFalse,
         ];
+        const OF_REGISTERS: [RegisterRule; 6] = [
+            RegisterRule::Frozen,
+            RegisterRule::AuthoritySigner,
+            RegisterRule::AuthorityPower,
+            RegisterRule::RevisionConflict,
+            RegisterRule::CustodySigner,
+            RegisterRule::NumberTaken,
+        ];
         match refusal {
+            _ if OF_REGISTERS.iter().any(|it| *it as u16 == refusal.number()) => Some(Self::Entry),
             Refusal::InputUnknown(id) => Some(Self::Input(*id)),
             Refusal::Rule { rule, .. } if OF_POLICIES.contains(rule) => Some(Self::Entry),
             Refusal::Rule { rule, .. } if OF_ERASURES.contains(rule) => Some(Self::Entry),

@@ -107,4 +107,5 @@ fn assume_committed(view: &mut View, maker: &Admitted) {
             view.outputs.insert(*key, OutputState::Spent(*value));
         }
     }
+    view.outputs.extend(maker.revision_keys().into_iter().map(|key| (key, OutputState::Spent(id))));
 }

@@ -94,7 +94,7 @@ async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
         _ => {
             return Err(ApiError::Parameter {
                 name: "public_key",
-                text: "give either this or asset_id",
+                text: "must be given, or else `asset_id`, and not both",
             });
         }
     };

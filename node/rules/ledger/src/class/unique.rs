@@ -128,6 +128,7 @@ impl<'f> UniqueField<'f> {
             }
             let Some(form) = value.and_then(|it| self.form_of_part(it)) else {
                 let why = match self.compare {
+                    Some(_) if value.is_none() => "is required, because it is unique",
                     Some(Comparison::Looks) => {
                         "must be an integer, or a string of Unicode 17 that is not blank, because it is unique"
                     }

@@ -29,8 +29,12 @@ impl Register {
         register
     }
 
+    fn sign(&self, draft: Draft) -> Signed {
+        draft.with(|it| it.chain = Some(self.world.federation.genesis.chain())).sign()
+    }
+
     fn commit(&self, draft: Draft) -> Signed {
-        let signed = draft.with(|it| it.chain = Some(self.world.federation.genesis.chain())).sign();
+        let signed = self.sign(draft);
         let block = self.world.federation.commit(&*self.world.store, &[Arc::clone(&signed.bytes)]);
         assert_eq!(block.header.committed, 1, "{:?}", block.outcomes);
         signed
@@ -48,23 +52,30 @@ impl Register {
         )
     }
 
-    /// Without a document it deletes the record.
     fn revise(
+        &self,
+        of: (&Signed, &Signed),
+        numbers: (u32, u32),
+        document: Option<Value>,
+    ) -> Signed {
+        self.commit(self.revision(of, numbers, document))
+    }
+
+    /// Without a document it deletes the record.
+    fn revision(
         &self,
         (record, last): (&Signed, &Signed),
         (number, claim): (u32, u32),
         document: Option<Value>,
-    ) -> Signed {
+    ) -> Draft {
         let mut metadata = json!({"$cairn": {
             "register": {"records": true, "compare": "looks"}, "revision": {"number": number, "class": Self::class()},
             "claims": [claim], "salt": last.id,
         }});
         let retire = document.is_none().then_some(0);
         document.into_iter().for_each(|it| metadata["document"] = it);
-        self.commit(
-            Draft { metadata, ..Draft::transfer(&self.office, record.id, last.output(0)) }
-                .with(|it| it.retire = retire),
-        )
+        Draft { metadata, ..Draft::transfer(&self.office, record.id, last.output(0)) }
+            .with(|it| it.retire = retire)
     }
 }
 
@@ -176,4 +187,18 @@ async fn balances_can_be_limited_to_a_class() {
         (&format!("{all}?class=truck"), "/code",             json!("PARAM_INVALID")),
     ];
     expect(&register.world, &table).await;
+}
+
+#[tokio::test]
+async fn a_revision_can_follow_one_that_is_pending() {
+    let mut register = Register::new();
+    register.world.set_timeout(Duration::from_secs(60));
+    let car = register.create(json!({"plate": "BN-1"}));
+    let km = |km: u32| Some(json!({"plate": "BN-1", "km": km}));
+    let second = register.sign(register.revision((&car, &car), (2, 0), km(2)));
+    let third = register.sign(register.revision((&car, &second), (3, 0), km(3)));
+    let list = [second, third].map(|it| String::from_utf8_lossy(&it.bytes).into_owned()).join(",");
+    let path = "/api/v2/transactions?wait=accepted";
+    let answer = register.world.post(path, format!("[{list}]")).await.json().to_string();
+    assert_eq!(answer.matches(r#""pending""#).count(), 2, "{answer}");
 }

@@ -157,6 +157,16 @@ impl Reserved {
     }
 }
 
+impl Parsed {
+    /// The keys of the entries which say that it is a revision of its record, and which unique values it has.
+    pub fn revision_keys(&self) -> Vec<OutputReference> {
+        let number = self.register_terms().and_then(RegisterTerms::revision_number);
+        let Some((reserved, number)) = self.reserved().zip(number) else { return Vec::new() };
+        let holdings = reserved.claims().map(|(_, value, _)| holding_key(self.id, value));
+        holdings.chain([Series::Revisions(self.asset).key(number)]).collect()
+    }
+}
+
 fn check_reason(object: Field<'_>) -> Result<(), Refusal> {
     let reason = object.required(REASON)?;
     let is_given = reason.value.as_str().is_some_and(|it| !it.trim_ascii().is_empty());
