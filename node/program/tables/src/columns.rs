@@ -377,6 +377,8 @@ fn kind_name(kind: Kind, cells: &[(u64, &Cell)]) -> &'static str {
     match (kind, cells.first()) {
         (Kind::Number(Decimal::Comma), _) => "number with decimal comma",
         (Kind::Number(_), _) | (Kind::Own, Some((_, Cell::Typed(Json::Number(_))))) => "number",
+        (Kind::DecimalText(Decimal::Comma), _) => "decimal string from a decimal comma",
+        (Kind::DecimalText(_), _) => "decimal string",
         (Kind::Nested, _) => "JSON",
         (Kind::Boolean | Kind::YesOrNo, _) | (Kind::Own, Some((_, Cell::Typed(Json::Bool(_))))) => {
             "boolean"

@@ -10,6 +10,8 @@ use crate::{
 pub(super) enum FieldType {
     String,
     Number,
+    /// A string with `"format": "decimal"`, which keeps all its digits.
+    Decimal,
     Boolean,
     /// An array or an object.
     Nested,
@@ -53,6 +55,9 @@ pub(super) fn field_type(schema: &Json, path: &[String]) -> Option<FieldType> {
         listed => listed,
     });
     let names = field["type"].elements().iter().chain([&field["type"]]);
+    if field["format"] == "decimal" && names.clone().any(|it| *it == "string") {
+        return Some(FieldType::Decimal);
+    }
     let named = names.filter_map(|name| match name.as_str()? {
         "string" => Some(FieldType::String),
         "number" | "integer" => Some(FieldType::Number),

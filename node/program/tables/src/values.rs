@@ -36,6 +36,8 @@ pub(super) enum Kind {
     /// Of each value its own, which a workbook has.
     Own,
     Number(Decimal),
+    /// Numbers as decimal strings.
+    DecimalText(Decimal),
     Date(DateOrder),
     Boolean,
     /// Booleans that a schema asks for, which have more spellings.
@@ -83,10 +85,14 @@ impl Kind {
             (Self::Text, _) => None,
             (Self::YesOrNo, _) => yes_or_no(text).map(Json::Bool),
             (Self::Nested, _) => nested(text),
+            (Self::DecimalText(_), Cell::Typed(Json::Number(digits))) => {
+                Some(digits.as_str().into())
+            }
             (_, Cell::Typed(value)) => Some(value.clone()),
             (Self::Own, _) => None,
             (Self::Boolean, _) => Some(Json::Bool(text.eq_ignore_ascii_case("true"))),
             (Self::Number(decimal), _) => stated_number(text, decimal).map(Json::Number),
+            (Self::DecimalText(decimal), _) => stated_number(text, decimal).map(Json::String),
             (Self::Date(order), _) => date(text, order).map(Json::String),
         };
         Some(typed.unwrap_or_else(|| text.into()))
@@ -163,12 +169,13 @@ pub(super) fn kind_of_type(
             check_not_day_numbers(cells, hints)?;
             Ok(dates(&texts, hints)?.unwrap_or(Kind::Text))
         }
-        FieldType::Number => {
+        FieldType::Number | FieldType::Decimal => {
             let fits = |it: &Cell| {
                 matches!(it, Cell::Typed(Json::Number(_))) || is_stated_number(it.shown())
             };
             check_all(fits, "is no number, and this column needs numbers")?;
-            decimal_of(&texts, hints, stated_number).map(Kind::Number)
+            let kind = if wanted == FieldType::Number { Kind::Number } else { Kind::DecimalText };
+            decimal_of(&texts, hints, stated_number).map(kind)
         }
         FieldType::Boolean => {
             let what = "is neither true nor false, which the class asks for";

@@ -5,6 +5,7 @@ use super::{Case, check, plan};
 pub(super) const SCHEMA: &str = r#"{"properties": {
     "serial": {"type": "string"}, "found": {"type": "string", "title": "Date"}, "grade": {"enum": ["1", "2"]},
     "code": {"type": ["number", "null"]}, "isCut": {"type": "boolean"}, "tags": {"type": "array"},
+    "price": {"type": ["number", "string", "null"], "format": "decimal"},
     "either": {"type": ["string", "number"]}, "size": {"additionalProperties": {"type": "string"}}
 }}"#;
 
@@ -15,6 +16,7 @@ fn cells_get_the_types_of_the_schema() {
         ("serial;grade\n17;1\nA-1;2",       "--class x", Ok("{grade:'1',serial:'17'} {grade:'2',serial:'A-1'}")),
         ("SERIAL;Is cut\n1.10;Yes\n1.1;0",  "--class x", Ok("{isCut:true,serial:'1.10'} {isCut:false,serial:'1.1'}")),
         ("code;either\n007;5\n8,5;6",       "--class x", Ok("{code:7,either:5} {code:8.5,either:6}")),
+        ("serial;price\nA;1.234,50\nB;0,1234567890123456789", "--class x", Ok("{price:'1234.50',serial:'A'} {price:'0.1234567890123456789',serial:'B'}")),
         ("found;tags\n31.12.2026;[1]",      "--class x", Ok("{found:'2026-12-31',tags:[1]}")),
         ("a;b\n1;2",       "--class x --field a=size.a", Ok("{b:2,size:{a:'1'}}")),
         ("serial;found\nA;1/2/2026",        "--class x", Err("can mean two days")),
