@@ -294,6 +294,24 @@ def test_a_transaction_runs_again_if_a_record_that_it_has_only_read_changes(clie
     assert (asyncio.run(run()), seen) == ([{"n": 30}, {"rate": 3}], [2, 3])
 
 
+def test_a_transaction_reads_its_own_changes(client: Client) -> None:
+    id = note(client, n=1)
+
+    def work(transaction):
+        for change in ({"km": 5}, {"fuel": "diesel"}):
+            transaction.set(id, transaction.get(id)["data"] | change)
+
+    client.transact(work, alice)
+    assert client.record(id)["data"] == {"n": 1, "km": 5, "fuel": "diesel"}
+    with pytest.raises(PaymentError, match="is deleted"):
+        client.transact(lambda it: (it.delete(id), it.get(id)), alice)
+
+
+def test_fields_that_are_unique_together_need_compare(client: Client) -> None:
+    with pytest.raises(ValueError, match="need `compare`"):
+        client.declare_class({"name": "pair", "unique": ["plant+month"]}, alice)
+
+
 def test_a_revision_seals_what_the_class_and_the_caller_name(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -3,7 +3,7 @@ import type { Api } from './api.js'
 import type { Client } from './client.js'
 import { allOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { beyondProtocol3, checkFields, normalised } from './definitions.js'
+import { beyondProtocol3, checkFields, lacksCompare, normalised } from './definitions.js'
 import { InvalidAnswer, PaymentError, Rejected, unlessAbsent } from './errors.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
@@ -29,6 +29,9 @@ export async function prepareClass(client: Client, given: ClassDefinition, signe
     if (!current) throw error
     checkFields(definition, Object(current.definition))
   }
+  const unique = lacksCompare(definition)
+  if (unique && (await client.hasRegisters()))
+    throw new RangeError(`+ and ? in the unique field ${unique} need compare, or a schema with that name`)
   const later = beyondProtocol3(definition)
   if (later) await client.chainForRegisters(later)
   const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }

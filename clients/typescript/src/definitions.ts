@@ -66,6 +66,12 @@ export function checkFields(definition: ClassDefinition, current?: ClassDefiniti
   }
 }
 
+/** A unique field of a new class that has the syntax of `compare`, and that no schema lists by that name. */
+export function lacksCompare(definition: ClassDefinition): string | undefined {
+  if (definition.compare || (definition.version ?? 1) > 1) return undefined
+  return definition.unique?.find((it) => /\+|\?$/.test(it) && lookUp(definition, `data.${it}`).is === 'open')
+}
+
 /** What a definition has that needs protocol 4, if anything. */
 export function beyondProtocol3(definition: ClassDefinition): string | undefined {
   const rule = RULES.find((it) => it in definition)

@@ -27,7 +27,7 @@ type ChangeOptions = Pick<Deletion, 'metadata' | 'seal'>
 
 /** One attempt of `Wallet.transact`. A later change of a record replaces an earlier one. */
 export interface RecordTransaction {
-  /** A record as it was when this attempt began, without this attempt's changes. It throws `DELETED`. */
+  /** A record as it was when this attempt began, with the data that this attempt has set. It throws `DELETED`. */
   get<T = Record<string, unknown>>(id: string): Promise<Revision<T>>
   /** Replaces the whole data of a record. */
   set(id: string, data: object, options?: ChangeOptions): void
@@ -73,8 +73,9 @@ class Attempt implements RecordTransaction {
 
   async get<T>(id: string): Promise<Revision<T>> {
     this.#checkOpen()
-    const found = await this.#present(id)
-    return { ...found, data: structuredClone(found.data) as T }
+    const [found, change] = [await this.#present(id), this.#changes.get(id)]
+    if (change && !change.data) throw isDeleted(id)
+    return { ...found, data: structuredClone(change?.data ?? found.data) as T }
   }
 
   set(record: string, data: object, options: ChangeOptions = {}): void {

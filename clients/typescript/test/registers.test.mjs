@@ -113,6 +113,23 @@ test('eight workers each add one to a record', async () => {
   assert.deepEqual(counts, [0, 1, 2, 3, 4, 5, 6, 7, 8])
 })
 
+test('a transaction reads its own changes', async () => {
+  const { wallet, create } = await register({ records: true })
+  const id = await create({ n: 1 })
+  await wallet.transact(async (records) => {
+    for (const change of [{ km: 5 }, { fuel: 'diesel' }]) records.set(id, { ...(await records.get(id)).data, ...change })
+  })
+  assert.deepEqual((await client.record(id)).data, { n: 1, km: 5, fuel: 'diesel' })
+  await assert.rejects(
+    wallet.transact((records) => records.delete(id) ?? records.get(id)),
+    { code: 'DELETED' },
+  )
+})
+
+test('fields that are unique together need compare', async () => {
+  await assert.rejects(register({ unique: ['plant+month'] }), /need compare/)
+})
+
 test('a transaction runs again if a record that it has only read changes', async () => {
   const { wallet, name, create } = await register({ records: true, unique: ['id'], compare: 'exact' })
   const [rate, old] = [await create({ id: 'rate', value: 1 }), await create({ id: 'price' })]

@@ -12,7 +12,7 @@ from .addresses import public_key
 from .canonical import Json, copied_object, is_id
 from .claims import claims_of
 from .conditions import all_of
-from .definitions import check_fields, later_part, normalised
+from .definitions import check_fields, lacks_compare, later_part, normalised
 from .demands import confirmed_current
 from .effects import Flow, Sleep, call
 from .errors import NotFound, PaymentError, Pruned, Transient
@@ -105,6 +105,8 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
             check_fields(data, (yield from reads.listed_class(session, data["name"])))
         except NotFound:
             raise error from None
+    if (unique := lacks_compare(data)) and (yield from session.has_registers()):
+        raise ValueError(f"`+` and `?` in the unique field {unique} need `compare`, or a schema with that name")
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
     if part := later_part(data):

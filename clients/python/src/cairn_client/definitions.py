@@ -72,6 +72,13 @@ def check_fields(definition: Json, current: Json) -> None:
             )
 
 
+def lacks_compare(definition: Json) -> str | None:
+    """A unique field of a new class that has the syntax of `compare`, and that no schema lists by that name."""
+    fields = () if definition.get("compare") or definition["version"] > 1 else definition.get("unique") or ()
+    marked = (it for it in fields if re.search(r"\+|\?$", it))
+    return next((it for it in marked if _look_up(definition, f"data.{it}") is _Absent.OPEN), None)
+
+
 def later_part(definition: Json) -> str | None:
     """The name of a part that needs protocol 4."""
     if rules := rules_in(definition):

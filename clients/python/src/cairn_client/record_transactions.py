@@ -62,7 +62,7 @@ class RecordTransaction(_Changes):
         self._client, self._attempt = client, attempt
 
     def get(self, id: str) -> models.Record:
-        """A record as it was when this attempt began, without this attempt's changes."""
+        """A record as it was when this attempt began, with the data that this attempt has set."""
         return blocking(_get)(self._client, self._attempt, id)
 
 
@@ -109,13 +109,22 @@ def _transact(
 
 
 def _get(session: Session, attempt: _Attempt, id: str) -> Flow[models.Record]:
+    found = yield from _read(session, attempt, id)
+    if (change := attempt.changes.get(id)) is not None:
+        if change.data is None:
+            raise records.deleted(id)
+        found = {**found, "data": change.data}
+    return deepcopy(found)
+
+
+def _read(session: Session, attempt: _Attempt, id: str) -> Flow[models.Record]:
     if id not in attempt.read:
         _check_count(len(attempt.read) + 1)
         listed = yield from records.record(session, id, as_of=attempt.as_of)
         attempt.read[id] = yield from _proven(session, id, listed)
     if attempt.read[id]["deleted"]:
         raise records.deleted(id)
-    return deepcopy(attempt.read[id])
+    return attempt.read[id]
 
 
 def _proven(session: Session, id: str, listed: models.Record) -> Flow[models.Record]:
@@ -135,7 +144,7 @@ def _commit(session: Session, attempt: _Attempt, keys: Sequence[Signer]) -> Flow
     unchanged: list[Json] = [{"record": id, "revision": attempt.read[id]["revision"]} for id in only_read]
     members, owners = [], [it.public for it in keys]
     for id, change in sorted(attempt.changes.items()):
-        last = id, (yield from _get(session, attempt, id))["revision"]
+        last = id, (yield from _read(session, attempt, id))["revision"]
         members.append((yield from records.revision_of(session, last, change, owners, unchanged)))
         unchanged = []
     for record in attempt.inserts:

@@ -203,6 +203,11 @@ impl Client {
             class
                 .check_fields(Some(&self.current_class(&class.name).map_err(|_| error)?), rules)?;
         }
+        if let (Err(error), 1, None) = (class.check_without_compare(), class.version, rules.compare)
+            && self.has_registers()?
+        {
+            return Err(error);
+        }
         if Class::parse_by(data.as_bytes(), Protocol::V3).is_err() {
             self.chain_for_registers()?;
         }

@@ -242,6 +242,12 @@ impl Client {
         }
     }
 
+    /// Whether a creation makes a record.
+    pub(crate) fn makes_record(&self, asset: &Create) -> Result<bool> {
+        let class = self.class_of(asset)?.filter(|_| asset.terms.issue.is_none());
+        class.map_or(Ok(false), |it| Ok(self.listed_rules(&it)?.records))
+    }
+
     /// The current version of the class of a new asset, or of a further issue.
     fn class_of(&self, asset: &Create) -> Result<Option<Class>> {
         let Some(id) = asset.terms.issue else {

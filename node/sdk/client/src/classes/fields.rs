@@ -93,6 +93,20 @@ impl ClassDefinition {
         paths.try_for_each(|path| if current.is_none() { self.check_unique(path) } else { Ok(()) })
     }
 
+    /// Fails for a unique field that has the syntax of `compare`, unless a schema lists a field of that name.
+    pub(super) fn check_without_compare(&self) -> Result<()> {
+        let mut marked = self.unique.iter().filter(|it| it.contains('+') || it.ends_with('?'));
+        marked.find(|it| self.look_up(&format!("data.{it}")) == Lookup::Open).map_or(
+            Ok(()),
+            |field| {
+                invalid(
+                    field,
+                    "`+` and `?` in a unique field need `compare`, or a schema with that name",
+                )
+            },
+        )
+    }
+
     fn check_sealed(&self, name: &str, paths: &[String]) -> Result<()> {
         let found: Vec<_> = paths.iter().map(|path| self.look_up(path)).collect();
         let is_literal =

@@ -81,7 +81,7 @@ pub enum ShardError {
     NoCommonShard,
     /// This shard lacks the current version of this class.
     #[error(
-        "shard {0} has not got the current version of the class `{1}` yet: check its link to the first shard"
+        "shard {0} has not got the current version of the class `{1}` yet: check its link to the first shard, and that it has the protocol of that shard"
     )]
     ClassBehind(String, String),
     /// The destination of a move has another transaction with its idempotency key.

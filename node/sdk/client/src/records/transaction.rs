@@ -37,11 +37,20 @@ pub struct RecordTransaction<'c> {
 }
 
 impl RecordTransaction<'_> {
-    /// A record as it was when this attempt began, without this attempt's changes.
+    /// A record as it was when this attempt began, with the data that this attempt has set.
     ///
     /// # Errors
     /// [`TermsError::Deleted`], and [`TermsError::GroupSize`] for the 17th record.
     pub fn get(&mut self, id: &TransactionId) -> Result<Record> {
+        let mut record = self.read(id)?;
+        if let Some(change) = self.changes.get(id) {
+            let data = value_of("data", change.data.as_deref().ok_or(TermsError::Deleted(*id))?)?;
+            record.data = RawValue::from_string(text_of(&data)).ok();
+        }
+        Ok(record)
+    }
+
+    fn read(&mut self, id: &TransactionId) -> Result<Record> {
         if !self.read.contains_key(id) {
             if self.read.len() == GROUP_MEMBERS_MAX {
                 return Err(TermsError::GroupSize(GROUP_MEMBERS_MAX + 1).into());
@@ -54,14 +63,14 @@ impl RecordTransaction<'_> {
 
     /// Replaces the whole data of a record: a JSON object, as a `serde_json::Value` or as text.
     pub fn set(&mut self, id: &TransactionId, data: impl Display) -> Result<()> {
-        let revision = self.get(id)?.revision;
+        let revision = self.read(id)?.revision;
         self.update(Update::new(*id, revision, data));
         Ok(())
     }
 
     /// Deletes a record.
     pub fn delete(&mut self, id: &TransactionId) -> Result<()> {
-        let revision = self.get(id)?.revision;
+        let revision = self.read(id)?.revision;
         self.update(Update::deletion(*id, revision));
         Ok(())
     }
@@ -78,6 +87,13 @@ impl RecordTransaction<'_> {
 
     fn commit(self, keys: &[&SigningKey]) -> Result<Vec<Sent>> {
         let Self { client, mut read, changes, mut inserts, .. } = self;
+        for record in &inserts {
+            // Only a record can carry what the attempt has read.
+            if !client.makes_record(record)? {
+                let why = "a transaction inserts only records: name a class with `records`";
+                return Err(TermsError::ClassField("class".to_owned(), why.to_owned()).into());
+            }
+        }
         read.retain(|id, _| !changes.contains_key(id));
         let unchanged = read
             .into_iter()
