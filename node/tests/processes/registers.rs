@@ -91,6 +91,11 @@ fn an_authority_freezes_reassigns_and_withdraws() {
         let shown = market.run(&format!("authority show {target}"));
         assert_eq!(json!([shown["frozen"], shown["reason"]]), json!([true, "stolen"]));
         market.refuses(pay, "FROZEN");
+        let table = market.shell.run(&words("asset show kwh --output table")).stdout;
+        assert!(
+            String::from_utf8(table).unwrap().contains(r#"with the reason "stolen""#),
+            "{target}"
+        );
         market.run(&format!("authority unfreeze {target} --reason found --key c"));
         market.run(pay);
     }
@@ -131,6 +136,8 @@ fn a_record_changes_only_from_its_last_revision() {
     assert_eq!(market.run("record get car/B-1")["data"]["km"], 5);
     assert_eq!(market.run("record get car/W1 --revision 1")["data"]["km"], 0);
     market.refuses("record get car/W1 --revision 3", "is 2");
+    market.write("whole.json", &market.run("record get car/W1").to_string());
+    market.refuses("record update car/W1 --revision 2 --data @whole.json", "only its member");
     assert_eq!(
         market.run("record list --class car --filter asset.km=5 --since 2020-01-01")["id"],
         id
@@ -151,6 +158,17 @@ fn a_record_changes_only_from_its_last_revision() {
 }
 
 #[test]
+fn the_name_of_a_record_opens_its_last_revision() {
+    let market = Market::open(4, "registers-sealed");
+    market.run("reader publish");
+    market.run("class create patient --records --unique n --seal ill --for a");
+    let made = market.run(r#"asset create --class patient --data {"n":1,"ill":"flu"}"#);
+    market.run(r#"record update patient/1 --revision 1 --data {"n":1,"ill":"cold"}"#);
+    assert_eq!(market.run("open patient/1 --field ill")["fields"][0]["value"], "cold");
+    assert!(notes(&market, &format!("open {}", text(&made, "asset_id"))).contains("revision 1"));
+}
+
+#[test]
 fn eight_workers_that_each_add_one_to_a_record_end_at_eight() {
     let market = Market::open(4, "registers-workers");
     market.run("class create counter --records");
@@ -161,7 +179,10 @@ fn eight_workers_that_each_add_one_to_a_record_end_at_eight() {
         let client = Client::new([&market.shell.url]).unwrap();
         let done = client.transact(&[&key], |it| {
             let data: Value = serde_json::from_str(it.get(&id)?.data.unwrap().get()).unwrap();
-            it.set(&id, json!({"n": data["n"].as_u64().unwrap() + 1}))
+            let next = json!({"n": data["n"].as_u64().unwrap() + 1});
+            it.set(&id, &next)?;
+            assert_eq!(it.get(&id)?.data.unwrap().get(), next.to_string());
+            Ok(())
         });
         done.unwrap();
     };
@@ -170,6 +191,11 @@ fn eight_workers_that_each_add_one_to_a_record_end_at_eight() {
             scope.spawn(add_one);
         }
     });
+    let inserted = Client::new([&market.shell.url]).unwrap().transact(&[&key], |it| {
+        it.insert(cairn_client::Create::new(json!({"n": 1})));
+        Ok(())
+    });
+    assert!(inserted.unwrap_err().to_string().contains("inserts only records"));
     let last = market.run("record get counter");
     assert_eq!(json!([last["data"]["n"], last["revision"]]), json!([8, 9]));
 }

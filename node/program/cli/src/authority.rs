@@ -132,6 +132,9 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Reassign { to, taking } => take(taking, Some(*to), context),
         Command::Withdraw(taking) => take(taking, None, context),
         Command::Show { target, connection } => {
+            if target.asset.is_some() {
+                note!("an owner can be frozen too: cairn asset show names those that are");
+            }
             let rows =
                 Rows::new(context.output, &["frozen", "authority may", "statement", "reason"]);
             Ledgers::reading(connection, context)?.print_each(
@@ -204,7 +207,13 @@ fn set_frozen(
     let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
     let asset = target.asset.as_ref().map(|it| ledgers.resolve(it)).transpose()?;
     let (what, own) = (target.with(asset), Vec::from_iter(&keys));
-    let unchanged = if frozen { "it is frozen already" } else { "it is not frozen" };
+    let unchanged = match (frozen, asset) {
+        (true, _) => "it is frozen already",
+        (false, Some(_)) => {
+            "the asset is not frozen (the freeze of an owner ends with --class and --owner)"
+        }
+        (false, None) => "it is not frozen",
+    };
     if let (Some(shard), Some(_)) = (connection.shard(), context.profile.shards(connection)?) {
         note!("each shard has freezes of its own, and this concerns only {shard}");
     }

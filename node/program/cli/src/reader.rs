@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    PublicKey, PublishedKey, ReaderKeys, Seals, TransactionId,
+    Error, PublicKey, PublishedKey, ReaderKeys, Seals, TransactionId,
     seal::{Field, OpenError, Sealed},
 };
 use cairn_ledger::limits::GROUP_MEMBERS_MAX;
+use cairn_ledger::register::DOCUMENT;
 use cairn_tables::json::Json;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -65,7 +66,7 @@ pub(super) struct Own {
 
 #[derive(Debug, Args)]
 pub(super) struct Grant {
-    /// The id of a transaction, or an asset for its CREATE
+    /// The id of a transaction, or the name of an asset for its CREATE, or that of a record for its last revision
     transaction: AssetName,
     /// The fields [default: the only one that you can open]
     #[arg(long, value_delimiter = ',')]
@@ -84,7 +85,7 @@ pub(super) struct Grant {
     cairn open --file offer.json --key buyer.key    before you sign it\n\n\
     It fails if no field opens, if a --field does not, or if an envelope was changed or moved.")]
 pub(super) struct Open {
-    /// The id of a transaction, or an asset for its CREATE
+    /// The id of a transaction, or the name of an asset for its CREATE, or that of a record for its last revision
     #[arg(required_unless_present = "file")]
     transaction: Option<AssetName>,
     /// A file with a transaction or a group, signed or not; it needs no validator, and uses no grant
@@ -126,8 +127,8 @@ pub(super) fn open(
     let keys = own.keys(context)?;
     let (id, fields) = match (transaction, file) {
         (Some(name), _) => {
-            let (client, id) = own.find(name, context)?;
-            let names = Vec::from_iter(field.iter().map(|it| it.trim()));
+            let (client, id, field) = own.find(name, field, context)?;
+            let names = Vec::from_iter(field.iter().map(String::as_str));
             (Some(id), client.library().open(&id, &names, &keys).map_err(failure)?)
         }
         (None, Some(file)) => (None, fields_in(file, &keys)?),
@@ -153,15 +154,30 @@ pub(super) fn open(
 }
 
 impl Own {
-    /// The ledger with a transaction, and its id.
+    /// The ledger with a transaction, its id, and the names that these fields have in it.
     fn find(
         &self,
         name: &AssetName,
+        fields: &[String],
         context: &Context,
-    ) -> Result<(Client, TransactionId), Failure> {
+    ) -> Result<(Client, TransactionId, Vec<String>), Failure> {
         let ledgers = Ledgers::open(&self.connection, context)?;
-        let id = ledgers.resolve(name)?;
-        Ok((ledgers.having(&id)?, id))
+        let (id, fields) = (ledgers.resolve(name)?, fields.iter().map(|it| it.trim()));
+        let client = ledgers.having(&id)?;
+        let last = match client.library().standing(&id) {
+            Err(Error::NotFound(_)) => None,
+            standing => standing.map_err(failure)?.revision_id.filter(|it| *it != id),
+        };
+        match last {
+            Some(last) if !matches!(name.0, cairn_client::AssetName::Id(_)) => {
+                return Ok((client, last, fields.map(in_revision).collect()));
+            }
+            Some(last) => {
+                note!("this is revision 1 of a record, whose last revision is transaction {last}")
+            }
+            None => {}
+        }
+        Ok((client, id, fields.map(str::to_owned).collect()))
     }
 
     fn file(&self, context: &Context) -> Result<PathBuf, Failure> {
@@ -189,8 +205,7 @@ fn grant(
     context: &Context,
 ) -> Result<Printed, Failure> {
     let (keys, signer) = (own.keys(context)?, only_signer(&own.signer, context)?);
-    let (client, id) = own.find(transaction, context)?;
-    let mut fields = field.clone();
+    let (client, id, mut fields) = own.find(transaction, field, context)?;
     if fields.is_empty() {
         let all = client.library().open(&id, &[], &keys).map_err(failure)?;
         fields.extend(all.into_iter().filter(|it| it.value.is_ok()).map(|it| it.path));
@@ -204,8 +219,7 @@ fn grant(
             return Err(Failure::new(ExitCode::Usage, harmless(&why)));
         }
     }
-    let to =
-        fields.iter().fold(Seals::default(), |to, name| to.field(name.trim(), readers.clone()));
+    let to = fields.iter().fold(Seals::default(), |to, name| to.field(name, readers.clone()));
     let grants = client.library().grant(&id, &to, &keys, &signer).map_err(failure)?;
     let rows = grants.into_iter().map(|(field, reader, sent)| {
         let json = json!({ "field": field, "reader": reader, "statement": sent.id, "resubmitted": sent.resubmitted });
@@ -215,6 +229,15 @@ fn grant(
     let _ = Rows::new(context.output, &["field", "reader", "statement", "status"])
         .print(rows.collect())?;
     Ok(Printed::nothing())
+}
+
+/// A revision has the data of its record in the metadata.
+fn in_revision(name: &str) -> String {
+    let name = name.strip_prefix("asset.").unwrap_or(name);
+    match name.starts_with("metadata.") {
+        true => name.to_owned(),
+        false => format!("metadata.{DOCUMENT}.{}", name.strip_prefix("data.").unwrap_or(name)),
+    }
 }
 
 fn fields_in(file: &Path, keys: &ReaderKeys) -> Result<Vec<Field>, Failure> {

@@ -119,7 +119,15 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 
 /// A record never leaves the shard that has created it.
 fn at_home(ledgers: &Ledgers, record: &AssetName) -> Result<(Client, TransactionId), Failure> {
-    Ok((ledgers.home(record)?, ledgers.resolve(record)?))
+    let id = ledgers.resolve(record).map_err(|it| {
+        match it.message.starts_with("there is no asset") {
+            true => {
+                it.advise("a deleted record, and one with another value now, is found by its id")
+            }
+            false => it,
+        }
+    })?;
+    Ok((ledgers.home(record)?, id))
 }
 
 fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Printed, Failure> {
@@ -156,6 +164,12 @@ fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Pri
     let Change { record, revision, metadata, sealed, signing, connection } = change;
     let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
     let ((client, id), is_deletion) = (at_home(&ledgers, record)?, data.is_none());
+    let given = data.as_ref().and_then(|it| Json::parse(it.as_bytes()).ok()).unwrap_or_default();
+    if given["id"] == id.to_string().as_str() && !given["revision_id"].is_null() {
+        return Err(Failure::general(
+            "--data is a whole result of `cairn record get`: pass only its member `data`, as `jq .data` prints it",
+        ));
+    }
     let update = data
         .map_or_else(|| Update::deletion(id, *revision), |data| Update::new(id, *revision, data));
     let update = update.metadata(json_text("--metadata", metadata)?).seals(sealed.seals()?);

@@ -314,6 +314,11 @@ fn send(
         has_reader = rows.print(printed.into_iter().map(|(_, line)| line).collect())?;
     }
     progress.done();
+    if survey.class.is_some_and(|it| it.register.records) {
+        note!(
+            "an import changes no record: one that was there already may have been updated or deleted since"
+        );
+    }
     match bulk.counts.refused() {
         0 => Ok(Printed::nothing()),
         1 => Err(Failure::general(format!("one row was refused{advice}"))),

@@ -61,7 +61,11 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         // Each shard has freezes of its own.
         let on =
             part.shard.as_ref().map(|(name, _)| format!(" (shard {name})")).unwrap_or_default();
-        warnings.extend(here.warnings().into_iter().map(|(name, it)| (name, it + &on)));
+        let owners = found["holders"].elements().iter().flat_map(|it| it["public_keys"].elements());
+        let owners =
+            owners.filter(|_| !is_json).filter_map(|it| it.as_str()?.parse().ok()).collect();
+        let all = [here.warnings(), here.frozen_owners(&part.client, &owners)?].concat();
+        warnings.extend(all.into_iter().map(|(name, it)| (name, it + &on)));
         if asset.is_null() {
             (asset, caveats) = (found, here);
             // A validator that does not name the kind has neither classes nor statements.

@@ -1,7 +1,11 @@
 //! The standing of an asset in words, for whoever is about to accept it.
 
+use std::collections::BTreeSet;
+
 use cairn_base::{clock, exit::Failure};
-use cairn_client::{Authority, Decimals, TransactionId, api::registers::Standing};
+use cairn_client::{
+    Authority, Decimals, Power, PublicKey, Subject, TransactionId, api::registers::Standing,
+};
 use serde_json::{Value, json};
 
 use super::acts;
@@ -11,6 +15,9 @@ use crate::context::{
     names,
     scales::has_registers,
 };
+
+/// Each owner takes a request.
+const OWNERS_CHECKED_MAX: usize = 32;
 
 /// The standing of an asset on one ledger.
 #[derive(Default)]
@@ -38,10 +45,7 @@ impl Caveats {
     pub(crate) fn warnings(&self) -> Vec<(&'static str, String)> {
         let Standing { frozen_by, expires_ms, .. } = &self.standing;
         let frozen = frozen_by.map(|id| {
-            let why = self.reason.as_ref().map_or_else(
-                || "whose reason cannot be read here".to_owned(),
-                |reason| format!("with the reason {reason}"),
-            );
+            let why = because(self.reason.as_deref());
             ("FROZEN", format!("by statement {id}, {why}: its owners cannot spend it"))
         });
         let expiry = expires_ms.map(|ms| match self.standing.is_expired(clock::unix_ms()) {
@@ -49,6 +53,36 @@ impl Caveats {
             false => ("expires", format!("at {}: then it gets no other owner", utc(ms))),
         });
         frozen.into_iter().chain(expiry).collect()
+    }
+
+    /// The same for those of these owners that are frozen in its class.
+    pub(crate) fn frozen_owners(
+        &self,
+        client: &Client,
+        owners: &BTreeSet<PublicKey>,
+    ) -> Result<Vec<(&'static str, String)>, Failure> {
+        let Standing { class, authority, .. } = &self.standing;
+        let may_freeze = authority.as_ref().is_some_and(|it| it.may.contains(&Power::Freeze));
+        let Some(class) = class.as_ref().filter(|_| may_freeze) else { return Ok(Vec::new()) };
+        let mut rows = Vec::new();
+        for owner in owners.iter().take(OWNERS_CHECKED_MAX) {
+            let last =
+                client.library().freezes(&class.name, Subject::Key(*owner)).map_err(failure)?;
+            rows.extend(last.id.filter(|_| last.frozen).map(|id| {
+                let why = because(acts::reason(&acts::fetch(client, &id)).as_deref());
+                (
+                    "OWNER FROZEN",
+                    format!(
+                        "{}, by statement {id}, {why}: its shares cannot be spent",
+                        names::shown(owner)
+                    ),
+                )
+            }));
+        }
+        rows.extend((owners.len() > OWNERS_CHECKED_MAX).then(|| {
+            ("owners", format!("only {OWNERS_CHECKED_MAX} were checked for a freeze: cairn authority show --class {} --owner KEY checks one", class.name))
+        }));
+        Ok(rows)
     }
 
     /// Who has which powers over it.
@@ -74,4 +108,11 @@ impl Caveats {
     pub(crate) fn json(&self) -> Option<Value> {
         (!self.standing.rules.is_empty()).then(|| json!(self.standing))
     }
+}
+
+fn because(reason: Option<&str>) -> String {
+    reason.map_or_else(
+        || "whose reason cannot be read here".to_owned(),
+        |it| format!("with the reason {it}"),
+    )
 }

@@ -59,7 +59,10 @@ pub(super) async fn wait(ledgers: &[Ledger], running: &[&ValidatorHome]) -> Resu
                 match link.map(|link| (&link.state, link.awaits_classes && !home.is_observer)) {
                     Some((LinkState::Open, false)) => {}
                     Some((LinkState::Open, true)) => {
-                        missing.push(format!("{} lacks the classes of {other}", home.label()));
+                        missing.push(format!(
+                            "{} lacks the classes of {other}, whose protocol it needs too",
+                            home.label()
+                        ));
                     }
                     Some((state, _)) => {
                         not_open.insert(format!(

@@ -72,14 +72,16 @@ pub(super) fn plan(
         layout::require_protocol_3(directory, first, flag)?;
     }
     let step = layout::port_span(validators, first).next_multiple_of(PORT_STEP);
+    let founded = genesis::read(&layout::genesis_file(directory)).ok().map(|it| it.protocol());
     let ledger = |index: u16| {
         // A new shard with the default protocol would refuse the classes of a later one.
         let is_new = !directory_of(directory, index).exists();
-        let applies = |asked: &u16| index == 0 || is_new && *asked > Protocol::DEFAULT.number();
+        let later =
+            first.protocol.or(founded).filter(|it| is_new && *it > Protocol::DEFAULT.number());
         let plan = DevOptions {
             shard: shards.map(|_| index),
             validators: Some(validators),
-            protocol: first.protocol.filter(applies),
+            protocol: if index == 0 { first.protocol } else { later },
             base_port: first.base_port.saturating_add(step * index),
             ..*first
         };

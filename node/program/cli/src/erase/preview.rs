@@ -53,7 +53,7 @@ pub(super) fn text(plan: &ErasurePlan) -> String {
         (count,         "to erase",       transactions(count)),
         (count,         "ground",         listed(distinct(|it| it.ground.as_slice()), ", ")),
         (count,         "goes",           format!("all data and metadata: {}", listed(distinct(|it| &it.fields), ", "))),
-        (count,         "stays",          "ids, keys, amounts, times, statements about the assets, and the copies that others have made".to_owned()),
+        (count,         "stays",          "ids, keys, amounts, times, an expiry or a conserved value, statements about the assets, and the copies that others have made".to_owned()),
         (unique.len(),  "unique",         format!("{}: a hash stays, and confirms a correct guess of the value", listed(&unique, ", "))),
         (unsalted,      "no salt",        format!("{}: the id stays, and confirms a correct guess of the data", transactions(unsalted))),
         (erased,        "erased already", transactions(erased)),

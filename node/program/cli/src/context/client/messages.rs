@@ -150,7 +150,7 @@ fn remedy(code: &ErrorCode) -> &'static str {
         }
         ErrorCode::ClassRequired => "; add --class with one of cairn class list",
         ErrorCode::Frozen => {
-            "; cairn authority show prints the reason, and only the authority can end the freeze"
+            "; cairn asset show prints which freeze applies, and only the authority can end it"
         }
         ErrorCode::AssetExpired => "; cairn asset retire takes them out of circulation",
         ErrorCode::AuthoritySigner => {
