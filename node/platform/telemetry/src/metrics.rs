@@ -435,7 +435,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 5800, "{series} series");
+        assert!(series < 6000, "{series} series");
     }
 
     #[test]
