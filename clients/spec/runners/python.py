@@ -82,8 +82,9 @@ def swap(step: Step, paid: str) -> cairn.Swap:
 
 def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
     def exchange_data(records: cairn.RecordTransaction) -> None:
-        records.set(step["id"], records.get(step["with"])["data"] or {})
-        records.set(step["with"], records.get(step["id"])["data"] or {})
+        first, second = (records.get(step[it])["data"] or {} for it in ("id", "with"))
+        records.set(step["id"], second)
+        records.set(step["with"], first)
 
     match step["do"]:
         case "freeze" | "unfreeze" as name:

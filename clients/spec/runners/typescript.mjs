@@ -111,8 +111,9 @@ const writes = (wallet, local) => ({
   delete_record: ({ id, revision }) => ids(wallet.deleteRecord({ record: id, revision })),
   async exchange_data({ id, with: other }) {
     const { sent } = await local.transact(async (records) => {
-      records.set(id, (await records.get(other)).data)
-      records.set(other, (await records.get(id)).data)
+      const [first, second] = [await records.get(id), await records.get(other)]
+      records.set(id, second.data)
+      records.set(other, first.data)
     })
     return ids(sent)
   },
