@@ -106,7 +106,9 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
         except NotFound:
             raise error from None
     if (unique := lacks_compare(data)) and (yield from session.has_registers()):
-        raise ValueError(f"`+` and `?` in the unique field {unique} need `compare`, or a schema with that name")
+        raise ValueError(
+            f"`+` and `?` in the unique field {unique} need `compare`, or a schema with that name"
+        )
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
     if part := later_part(data):
