@@ -61,6 +61,14 @@ impl FileDisk {
     }
 }
 
+impl Drop for FileDisk {
+    /// A child process that is just being started, such as a signer, shares the descriptor. Closing would leave it the lock.
+    fn drop(&mut self) {
+        // Ignore errors: the lock then ends with the last descriptor.
+        let _ = flock(&self.file, FlockOperation::Unlock);
+    }
+}
+
 impl Disk for FileDisk {
     fn read_at(&self, at: u64, bytes: &mut [u8]) -> io::Result<()> {
         self.file.read_exact_at(bytes, at).map_err(in_file(&self.path))
@@ -211,5 +219,22 @@ impl Disk for SimulatedDisk {
     }
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.lock().cached.len() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_descriptor_that_a_child_has_inherited_keeps_no_lock() {
+        let path = std::env::temp_dir().join(format!("cairn-journal-lock-{}", std::process::id()));
+        let disk = FileDisk::create(&path).unwrap();
+        let _inherited = disk.file.try_clone().unwrap();
+        assert_eq!(FileDisk::open(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        drop(disk);
+        let opened = FileDisk::open(&path);
+        std::fs::remove_file(&path).unwrap();
+        opened.unwrap();
     }
 }
