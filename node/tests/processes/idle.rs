@@ -59,16 +59,16 @@ fn ten_thousand_idle_connections_cost_little_memory() {
     let config = fs::read_to_string(node.config()).unwrap();
     let patient = format!("{config}\n[api.limits]\nhead_timeout_s = 600\n");
     fs::write(node.config(), patient).unwrap();
-    node.start_and_serve();
-    node.commits();
     let request = "GET /api/v1/ HTTP/1.1\r\nHost: x\r\n\r\n";
-    // Whether freed memory has gone back to the system depends on the time, so all kinds are measured from here.
-    let before = resident_bytes(node);
     for (text, most, kind) in [
         ("", 8 * 1024, "said nothing"),
         ("GET /api/v1/ HT", 32 * 1024, "said half of a request"),
         (request, 32 * 1024, "had an answer"),
     ] {
+        // Each kind gets a new process: whether freed memory is reused or returned depends on the time.
+        node.start_and_serve();
+        node.commits();
+        let before = resident_bytes(node);
         let mut streams = connect(node, CLIENTS, text);
         until("all are counted", || (connections(node) >= CLIENTS).then_some(()));
         if text == request {
@@ -84,9 +84,9 @@ fn ten_thousand_idle_connections_cost_little_memory() {
         assert!(each <= most, "{each} bytes for each connection that {kind}");
         drop(streams);
         until("all are gone", || (connections(node) < 100).then_some(()));
+        node.commits();
+        assert!(node.stop().success());
     }
-    node.commits();
-    assert!(node.stop().success());
 }
 
 #[test]
