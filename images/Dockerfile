@@ -16,7 +16,7 @@ ENV REVISION=$REVISION SOURCE_DATE_EPOCH=$SECONDS
 RUN images/build.py --folder --out /images
 
 FROM scratch AS cairn
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Cairn" \
@@ -34,7 +34,7 @@ USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/cairn"]
 
 FROM scratch AS cairn-operator
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Cairn operator" \

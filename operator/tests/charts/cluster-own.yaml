@@ -6,7 +6,7 @@ metadata:
   name: mine
   namespace: charts
   labels:
-    helm.sh/chart: cairn-cluster-0.1.0
+    helm.sh/chart: cairn-cluster-0.2.0
 spec:
   validators:
   - name: alice
