@@ -147,7 +147,7 @@ success "a changed receipt is rejected"
 heading "The federation's APIs"
 for i in 0 1 2 3; do text "validator-$i  $(url "$i")/api/v1"; done
 if [ -t 1 ]; then
-  text "It runs until Ctrl-C, so that you can try it: docs/start.md has commands."
+  text "It runs until Ctrl-C, so that you can try it: docs/tutorials/first-steps.md has commands."
   trap 'exit 0' INT
   wait "$federation" || true
 fi

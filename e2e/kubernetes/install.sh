@@ -201,8 +201,8 @@ await_federation() {
 }
 
 how_to_use() {
-  local end="removes the federation, the operator and their charts" again="make cluster" guide=kubernetes.md
-  if [ "$backend" = tikv ]; then again+=" BACKEND=tikv" guide=kubernetes-tikv.md; fi
+  local end="removes the federation, the operator and their charts" again="make cluster" guide=guides/kubernetes.md
+  if [ "$backend" = tikv ]; then again+=" BACKEND=tikv" guide=tutorials/kubernetes.md; fi
   step "it is ready"
   kubectl get bcc
   echo
@@ -217,7 +217,7 @@ how_to_use() {
   hint "$again" "run again, updates what you changed"
   hint "make e2e" "runs the end-to-end scenarios on it"
   hint "make cluster-down" "$end"
-  printf '\nNext steps: docs/guides/%s\n' "$guide"
+  printf '\nNext steps: docs/%s\n' "$guide"
 }
 hint() { printf '  %-52s %s\n' "$1" "$2"; } # COMMAND WHAT-IT-DOES
 
@@ -229,7 +229,7 @@ remove() {
   fi
   if helm status bikes >/dev/null 2>&1; then
     helm uninstall bikes
-    echo "the volumes and member keys of bikes are kept; docs/guides/kubernetes-tikv.md says how to remove them"
+    echo "the volumes and member keys of bikes are kept; docs/tutorials/kubernetes.md says how to remove them"
   fi
   kubectl delete -f $federation --ignore-not-found
   helm uninstall cairn-operator --namespace cairn-system --ignore-not-found

@@ -20,7 +20,7 @@ const RELEASE: &str = "bikes";
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     three_nodes(scenario)?;
-    let mut guide = Guide::open(scenario, "docs/guides/kubernetes-tikv.md")?;
+    let mut guide = Guide::open(scenario, "docs/tutorials/kubernetes.md")?;
     guide.follow(scenario, "Install the operator")?;
     let validators = ["alice", "bob", "carol", "dave"].map(String::from).into();
     let federation = Federation { name: RELEASE.into(), validators };

@@ -12,7 +12,7 @@ annotations:
   artifacthub.io/category: database
   artifacthub.io/links: |
     - name: Documentation
-      url: https://github.com/cairndb/cairn/blob/main/docs/guides/kubernetes-tikv.md
+      url: https://github.com/cairndb/cairn/blob/main/docs/tutorials/kubernetes.md
   artifacthub.io/license: Apache-2.0
   artifacthub.io/images: |
     - name: pd
