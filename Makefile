@@ -82,6 +82,17 @@ crds: ## Writes the CRDs, and the copy in their chart, from the operator's types
 dashboards: ## Writes what is generated for those who watch: docs/reference/metrics.md, dashboards, rules
 	UPDATE_GOLDENFILES=1 $(TEST) --test boards --test metrics --test rules --test objects
 
+MDBOOK_VERSION := 0.5.2
+MDBOOK := $(TOOLS)/mdbook-$(MDBOOK_VERSION)/bin/mdbook
+
+.PHONY: docs
+docs: $(MDBOOK) ## Builds the manual as a site with search, in target/docs, and checks its links
+	@python3 -B packages/manual.py $(MDBOOK) $(TARGET)/docs
+
+$(MDBOOK):
+	@e2e/prebuilt.sh $(@D) mdbook=$(MDBOOK_VERSION) mdbook || \
+	  cargo install --quiet --debug --locked mdbook --version $(MDBOOK_VERSION) --root $(TOOLS)/mdbook-$(MDBOOK_VERSION)
+
 REGISTRY ?= ghcr.io/cairndb
 # release, or debug: which takes less time to make, and more to run.
 PROFILE ?= release
@@ -188,7 +199,7 @@ needs:
 	@.ci/needs
 
 # Each has ports of its own: three run at a time, since some wait and others compile. The longest first.
-SUITES := test-sinks test-spec test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup test-deb
+SUITES := test-sinks test-spec test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup docs test-deb
 
 .PHONY: test-rest
 test-rest: licences test-images test-nodes test-rust # all tests that `make test` leaves out
@@ -300,8 +311,8 @@ test-clients: debug # the libraries for Python and TypeScript, built and install
 	clients/typescript/test.sh target/debug/cairn
 
 .PHONY: test-spec
-test-spec: debug s3-build # the same scenarios through all four clients, on each kind of ledger
-	clients/spec/test.sh target/debug/cairn
+test-spec: debug s3-build tikv-build # the same scenarios through all four clients, on each kind of ledger
+	CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" clients/spec/test.sh target/debug/cairn
 
 .PHONY: test-installs
 test-installs: debug # the libraries from a git URL, with the programs of the last release
