@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 8fabcee74fa1e7f99086b6aa2185c852
+    cairndb.io/schema-hash: 6e6b03c93ada1bd3c6ee7219adfc60ae
   name: ledgerbackups.cairndb.io
 spec:
   group: cairndb.io
@@ -166,7 +166,7 @@ spec:
                     additionalProperties:
                       pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                       x-kubernetes-int-or-string: true
-                    description: The most that it may use, by resource. None by default.
+                    description: The most that the container may use, by resource. None by default.
                     maxProperties: 16
                     type: object
                   requests:
@@ -255,7 +255,7 @@ spec:
             description: The result of a backup.
             properties:
               blockId:
-                description: The id of that block.
+                description: The id of the last block of the backup.
                 type: string
               chainId:
                 description: The chain id.

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: fffd6bbdbcff1611e037a7cf57fcaea8
+    cairndb.io/schema-hash: 949c5de269f0252da92e4cb751537be4
   name: ledgerrestorerehearsals.cairndb.io
 spec:
   group: cairndb.io
@@ -220,7 +220,7 @@ spec:
                     additionalProperties:
                       pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                       x-kubernetes-int-or-string: true
-                    description: The most that it may use, by resource. None by default.
+                    description: The most that the container may use, by resource. None by default.
                     maxProperties: 16
                     type: object
                   requests:
@@ -353,7 +353,9 @@ spec:
                 description: The newest run that has ended.
                 properties:
                   blockTime:
-                    description: The time of that block. A real restore would have lost all later writes.
+                    description: >-
+                      The time of the last block that was restored. A real restore would have lost
+                      all later writes.
                     format: date-time
                     type: string
                   chainId:

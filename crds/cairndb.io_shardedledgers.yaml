@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: d6a11bc7f149bc44879bcf5d539e2dd1
+    cairndb.io/schema-hash: e5eabec9bd421e297bd35a826c344faf
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -48,8 +48,8 @@ spec:
             properties:
               backupSchedule:
                 description: >-
-                  The spec of a LedgerBackupSchedule for each shard, without backup.cluster. A
-                  url gets /shard-N, and a claimName -N. None by default.
+                  The spec of a LedgerBackupSchedule for each shard, without backup.cluster. For
+                  shard N, /shard-N is appended to a url, and -N to a claimName. None by default.
                 properties:
                   backup:
                     description: The spec of each LedgerBackup.
@@ -158,7 +158,7 @@ spec:
                             additionalProperties:
                               pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
-                            description: The most that it may use, by resource. None by default.
+                            description: The most that the container may use, by resource. None by default.
                             maxProperties: 16
                             type: object
                           requests:
@@ -248,7 +248,7 @@ spec:
                     description: Which LedgerBackups are kept. The newest completed one always is.
                     properties:
                       age:
-                        description: For how long, in m, h or d, such as 30d. No limit by default.
+                        description: How long a LedgerBackup is kept, in m, h or d, such as 30d. No limit by default.
                         maxLength: 8
                         type: string
                         x-kubernetes-validations:
@@ -256,7 +256,7 @@ spec:
                           rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                       count:
                         default: 24
-                        description: "How many at most: 1 to 1000. 24 by default."
+                        description: "How many LedgerBackups are kept at most: 1 to 1000. 24 by default."
                         maximum: 1000
                         minimum: 1
                         type: integer
@@ -294,7 +294,7 @@ spec:
                 - schedule
                 type: object
               externalUrls:
-                description: "The URLs of the shards from outside, with {shard} for the name: https://{shard}.ledger.example. Links are elected with them, so all organisations need the same. Those inside the Kubernetes cluster by default."
+                description: "The URLs at which the shards are reached from outside, with {shard} for the name: https://{shard}.ledger.example. The votes for the links between shards contain them, so all organisations must give the same URLs. The URLs inside the Kubernetes cluster by default."
                 items:
                   maxLength: 250
                   type: string
@@ -353,15 +353,16 @@ spec:
                   get the number of the shard, see docs/guides/kubernetes-shards.md.
                 properties:
                   admittedObservers:
-                    description: "Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole ledger. An entry that is removed is revoked. None by default."
+                    description: "Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read the whole ledger. Removing an entry revokes that observer. None by default."
                     items:
                       description: An observer that runs elsewhere.
                       properties:
                         allowWrites:
                           default: false
                           description: >-
-                            Whether the validators take the transactions that it forwards, without an API
-                            key. A change restarts them, one at a time. False by default.
+                            Whether the validators accept the transactions that this observer forwards,
+                            without an API key. A change restarts the validators, one at a time. False by
+                            default.
                           type: boolean
                         name:
                           description: "Its name on the ledger: a DNS label of at most 63 characters."
@@ -372,8 +373,8 @@ spec:
                             rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                         publicKey:
                           description: >-
-                            Its public key, in base58 or as an address. status.observers.publicKey of its
-                            own object shows it.
+                            The observer's public key, in base58 or as an address. The BlockchainCluster
+                            that runs the observer shows it in status.observers.publicKey.
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
@@ -621,7 +622,7 @@ spec:
                     properties:
                       antiAffinity:
                         default: Preferred
-                        description: "Whether validators may share a node, or what else topologyKey names: Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
+                        description: "Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
                         enum:
                         - Preferred
                         - Required
@@ -923,11 +924,11 @@ spec:
                         type: string
                       protocol:
                         description: >-
-                          Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
-                          earlier versions, and in 1 the validators never change. The rules of 4 can still
-                          change. For an existing chain, a later protocol than its own makes the validators
-                          approve the upgrade; without a value it stays as it is. A chain never returns to
-                          an earlier one.
+                          The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
+                          images of earlier versions, and in 1 the validators never change. The rules of 4
+                          can still change. On an existing chain, a higher number makes the validators
+                          approve the upgrade, and without a value the protocol stays as it is. A chain never
+                          returns to an earlier protocol.
                         maximum: 4
                         minimum: 1
                         type: integer
@@ -941,7 +942,9 @@ spec:
                     additionalProperties:
                       maxLength: 16384
                       type: string
-                    description: Annotations of all objects of this cluster, as commonLabels. None by default.
+                    description: >-
+                      Annotations of all objects of this cluster. They are applied like commonLabels.
+                      None by default.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -1242,7 +1245,9 @@ spec:
                               - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
                                 rule: self.matches('^[-._a-zA-Z0-9]+$')
                             cap:
-                              description: The most shares of each asset that may be across the link. No limit by default.
+                              description: >-
+                                The maximum number of shares of each asset that may be on the other side of the
+                                link. No limit by default.
                               format: int64
                               minimum: 1
                               type: integer
@@ -1256,8 +1261,8 @@ spec:
                             classes:
                               default: false
                               description: >-
-                                Whether classes and the policy come from the other ledger, which is the first
-                                shard. False by default.
+                                Whether the other ledger is the first shard, from which this ledger takes its
+                                classes and its policy. False by default.
                               type: boolean
                             cluster:
                               description: >-
@@ -1269,7 +1274,9 @@ spec:
                               - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                                 rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             connect:
-                              description: The URLs that the validators of this object connect to. urls by default.
+                              description: >-
+                                The URLs at which the validators of this object reach the other ledger, if they
+                                differ from the field urls. The field urls by default.
                               items:
                                 maxLength: 256
                                 type: string
@@ -1300,7 +1307,9 @@ spec:
                               x-kubernetes-list-type: atomic
                             shard:
                               default: false
-                              description: Whether both ledgers are shards of one. False by default.
+                              description: >-
+                                Whether this ledger and the other one are shards of the same sharded ledger.
+                                False by default.
                               type: boolean
                             urls:
                               description: "URLs of the other ledger's API: 1 to 32."
@@ -1349,7 +1358,9 @@ spec:
                         additionalProperties:
                           maxLength: 63
                           type: string
-                        description: Labels of both, which some Prometheus installations select by. None by default.
+                        description: >-
+                          Labels of the PodMonitor and the PrometheusRule, by which some Prometheus
+                          installations select them. None by default.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -1687,7 +1698,7 @@ spec:
                       default.
                     properties:
                       config:
-                        description: "Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config: `{\"observer\": {\"max_staleness_ms\": 5000}}`."
+                        description: "Further fields of the observers' `cairn.toml`: `{\"observer\": {\"max_staleness_ms\": 5000}}`. They are merged over the fields accounts, api, log and traces of spec.config."
                         properties:
                           api:
                             properties:
@@ -1783,9 +1794,9 @@ spec:
                           rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
                       egressPorts:
                         description: >-
-                          Further TCP ports that the NetworkPolicy lets observers connect to. Open
-                          already are the ports of the addresses in this spec, 9987, and with a sink for
-                          PostgreSQL 5432 and 6432. None by default.
+                          Further TCP ports that the NetworkPolicy lets observers connect to. It always
+                          allows 9987 and the ports of the addresses in this spec, and with a sink for
+                          PostgreSQL also 5432 and 6432. None by default.
                         items:
                           maximum: 65535
                           minimum: 1
@@ -1964,7 +1975,7 @@ spec:
                             additionalProperties:
                               pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                               x-kubernetes-int-or-string: true
-                            description: The most that it may use, by resource. None by default.
+                            description: The most that the container may use, by resource. None by default.
                             maxProperties: 16
                             type: object
                           requests:
@@ -1976,10 +1987,7 @@ spec:
                             type: object
                         type: object
                       restore:
-                        description: >-
-                          A backup from which each replica fills an empty volume. Without it or
-                          retention, a replica that starts after the validators have pruned gets no history, and
-                          does not become ready. None by default.
+                        description: "A backup from which each replica fills an empty volume. If the validators prune, set this field or observers.retention: otherwise a new replica gets no history, and does not become ready. None by default."
                         properties:
                           from:
                             description: The bucket with the backup. A port other than 443 has to be in egressPorts.
@@ -2052,7 +2060,9 @@ spec:
                         - message: "observers restore only from a bucket: set from.url"
                           rule: has(self.from.url)
                       retention:
-                        description: "Lets the observers drop old blocks, and read them from the backup. It needs history: Backup. They keep all blocks by default."
+                        description: >-
+                          Lets the observers drop old blocks, and read them from the backup. Its field
+                          history must be Backup. They keep all blocks by default.
                         properties:
                           age:
                             description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
@@ -2062,7 +2072,9 @@ spec:
                             - message: a period is a number with m, h or d, for example "36h" or "30d"
                               rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                           backup:
-                            description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                            description: >-
+                              The bucket from which dropped blocks are read, if history is Backup. A
+                              LedgerBackupSchedule of this ledger must write to it.
                             properties:
                               caConfigMap:
                                 description: >-
@@ -2314,7 +2326,7 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     include:
-                                      description: What events carry besides ids. Nothing by default.
+                                      description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2668,7 +2680,7 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     include:
-                                      description: What events carry besides ids. Nothing by default.
+                                      description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2704,7 +2716,7 @@ spec:
                                       type: boolean
                                   type: object
                                 from:
-                                  description: "Where a sink without a position begins: start, now, or a height in quotes. start by default."
+                                  description: "Where the sink begins on its first run: start, now, or a height in quotes. start by default."
                                   maxLength: 1024
                                   type: string
                                   x-kubernetes-validations:
@@ -2725,7 +2737,7 @@ spec:
                                         - message: the name of a header must be one word, for example "X-Api-Key"
                                           rule: self.matches('^[-A-Za-z0-9_.]+$')
                                       value:
-                                        description: A value that is no secret. None by default.
+                                        description: The value of the header, if it is not secret. None by default.
                                         maxLength: 4096
                                         minLength: 1
                                         type: string
@@ -2765,8 +2777,8 @@ spec:
                                   x-kubernetes-list-type: map
                                 name:
                                   description: >-
-                                    A DNS label of at most 63 characters. The position is kept under it, so a new
-                                    name begins anew.
+                                    A DNS label of at most 63 characters. The sink keeps its position under this
+                                    name, so a sink with a new name starts over.
                                   maxLength: 63
                                   type: string
                                   x-kubernetes-validations:
@@ -3075,7 +3087,7 @@ spec:
                         additionalProperties:
                           pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
-                        description: The most that it may use, by resource. None by default.
+                        description: The most that the container may use, by resource. None by default.
                         maxProperties: 16
                         type: object
                       requests:
@@ -3093,7 +3105,11 @@ spec:
                     maxLength: 64
                     type: string
                   retention:
-                    description: "Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep all. Without history: Backup they then keep no search index and no index of accounts. It does not apply to observers. See docs/guides/pruning.md. None by default."
+                    description: >-
+                      Lets the validators drop old blocks, once a verified LedgerBackup has them, or
+                      enough validators that keep all blocks do. Unless history is Backup, they then
+                      keep no search index and no index of accounts. It does not apply to observers. See
+                      docs/guides/pruning.md. None by default.
                     properties:
                       age:
                         description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
@@ -3103,7 +3119,9 @@ spec:
                         - message: a period is a number with m, h or d, for example "36h" or "30d"
                           rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                       backup:
-                        description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                        description: >-
+                          The bucket from which dropped blocks are read, if history is Backup. A
+                          LedgerBackupSchedule of this ledger must write to it.
                         properties:
                           caConfigMap:
                             description: >-
@@ -3456,7 +3474,7 @@ spec:
                         endpoint:
                           description: >-
                             Address of its mesh port for the validators of other organisations, as
-                            host:port. It is told to them when an election adds this validator. By default the load
+                            host:port. They learn it from the election that adds this validator. By default the load
                             balancer of meshService, or else its Service inside the Kubernetes cluster.
                           maxLength: 261
                           type: string
@@ -3599,7 +3617,7 @@ spec:
                                   additionalProperties:
                                     pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                     x-kubernetes-int-or-string: true
-                                  description: The most that it may use, by resource. None by default.
+                                  description: The most that the container may use, by resource. None by default.
                                   maxProperties: 16
                                   type: object
                                 requests:
@@ -3711,7 +3729,7 @@ spec:
                               additionalProperties:
                                 pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
-                              description: The most that it may use, by resource. None by default.
+                              description: The most that the container may use, by resource. None by default.
                               maxProperties: 16
                               type: object
                             requests:
@@ -3955,7 +3973,9 @@ spec:
                 minimum: 0
                 type: integer
               keyedShards:
-                description: keyed_shards of that list.
+                description: >-
+                  The value of keyed_shards in the list of shards that clients read; see
+                  spec.keyedShards.
                 minimum: 0
                 type: integer
               observedGeneration:
@@ -3966,7 +3986,7 @@ spec:
                 type: integer
               publishedShards:
                 default: 0
-                description: Number of shards in the list for clients.
+                description: Number of shards in the list of shards that clients read.
                 minimum: 0
                 type: integer
               shards:

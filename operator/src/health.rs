@@ -280,7 +280,7 @@ fn without_attempt_details(words: &str) -> String {
 /// The exit code of a process that was killed with SIGKILL.
 const SIGKILLED: i32 = 137;
 
-/// The reason for an exit code of `cairn node`. docs/reference/cli.md lists them.
+/// The reason for an exit code of `cairn node`. docs/reference/errors.md lists them.
 fn fault_of_exit(ended: &ContainerStateTerminated) -> Fault {
     let reason = match ended.exit_code {
         // 2: an invalid flag or environment variable. 10: an invalid cairn.toml.

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: e1d9c2c8d56c037e9cdcde69c1dc4608
+    cairndb.io/schema-hash: 360412f3925e1d035df325d6e9a04583
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -83,15 +83,16 @@ spec:
             description: "The spec of a ledger: the validators that this Kubernetes cluster runs of it."
             properties:
               admittedObservers:
-                description: "Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole ledger. An entry that is removed is revoked. None by default."
+                description: "Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read the whole ledger. Removing an entry revokes that observer. None by default."
                 items:
                   description: An observer that runs elsewhere.
                   properties:
                     allowWrites:
                       default: false
                       description: >-
-                        Whether the validators take the transactions that it forwards, without an API
-                        key. A change restarts them, one at a time. False by default.
+                        Whether the validators accept the transactions that this observer forwards,
+                        without an API key. A change restarts the validators, one at a time. False by
+                        default.
                       type: boolean
                     name:
                       description: "Its name on the ledger: a DNS label of at most 63 characters."
@@ -102,8 +103,8 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     publicKey:
                       description: >-
-                        Its public key, in base58 or as an address. status.observers.publicKey of its
-                        own object shows it.
+                        The observer's public key, in base58 or as an address. The BlockchainCluster
+                        that runs the observer shows it in status.observers.publicKey.
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
@@ -351,7 +352,7 @@ spec:
                 properties:
                   antiAffinity:
                     default: Preferred
-                    description: "Whether validators may share a node, or what else topologyKey names: Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
+                    description: "Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
                     enum:
                     - Preferred
                     - Required
@@ -653,11 +654,11 @@ spec:
                     type: string
                   protocol:
                     description: >-
-                      Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of
-                      earlier versions, and in 1 the validators never change. The rules of 4 can still
-                      change. For an existing chain, a later protocol than its own makes the validators
-                      approve the upgrade; without a value it stays as it is. A chain never returns to
-                      an earlier one.
+                      The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
+                      images of earlier versions, and in 1 the validators never change. The rules of 4
+                      can still change. On an existing chain, a higher number makes the validators
+                      approve the upgrade, and without a value the protocol stays as it is. A chain never
+                      returns to an earlier protocol.
                     maximum: 4
                     minimum: 1
                     type: integer
@@ -671,7 +672,9 @@ spec:
                 additionalProperties:
                   maxLength: 16384
                   type: string
-                description: Annotations of all objects of this cluster, as commonLabels. None by default.
+                description: >-
+                  Annotations of all objects of this cluster. They are applied like commonLabels.
+                  None by default.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
@@ -972,7 +975,9 @@ spec:
                           - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
                             rule: self.matches('^[-._a-zA-Z0-9]+$')
                         cap:
-                          description: The most shares of each asset that may be across the link. No limit by default.
+                          description: >-
+                            The maximum number of shares of each asset that may be on the other side of the
+                            link. No limit by default.
                           format: int64
                           minimum: 1
                           type: integer
@@ -986,8 +991,8 @@ spec:
                         classes:
                           default: false
                           description: >-
-                            Whether classes and the policy come from the other ledger, which is the first
-                            shard. False by default.
+                            Whether the other ledger is the first shard, from which this ledger takes its
+                            classes and its policy. False by default.
                           type: boolean
                         cluster:
                           description: >-
@@ -999,7 +1004,9 @@ spec:
                           - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                             rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                         connect:
-                          description: The URLs that the validators of this object connect to. urls by default.
+                          description: >-
+                            The URLs at which the validators of this object reach the other ledger, if they
+                            differ from the field urls. The field urls by default.
                           items:
                             maxLength: 256
                             type: string
@@ -1030,7 +1037,9 @@ spec:
                           x-kubernetes-list-type: atomic
                         shard:
                           default: false
-                          description: Whether both ledgers are shards of one. False by default.
+                          description: >-
+                            Whether this ledger and the other one are shards of the same sharded ledger.
+                            False by default.
                           type: boolean
                         urls:
                           description: "URLs of the other ledger's API: 1 to 32."
@@ -1079,7 +1088,9 @@ spec:
                     additionalProperties:
                       maxLength: 63
                       type: string
-                    description: Labels of both, which some Prometheus installations select by. None by default.
+                    description: >-
+                      Labels of the PodMonitor and the PrometheusRule, by which some Prometheus
+                      installations select them. None by default.
                     maxProperties: 32
                     type: object
                     x-kubernetes-validations:
@@ -1417,7 +1428,7 @@ spec:
                   default.
                 properties:
                   config:
-                    description: "Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config: `{\"observer\": {\"max_staleness_ms\": 5000}}`."
+                    description: "Further fields of the observers' `cairn.toml`: `{\"observer\": {\"max_staleness_ms\": 5000}}`. They are merged over the fields accounts, api, log and traces of spec.config."
                     properties:
                       api:
                         properties:
@@ -1513,9 +1524,9 @@ spec:
                       rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
                   egressPorts:
                     description: >-
-                      Further TCP ports that the NetworkPolicy lets observers connect to. Open
-                      already are the ports of the addresses in this spec, 9987, and with a sink for
-                      PostgreSQL 5432 and 6432. None by default.
+                      Further TCP ports that the NetworkPolicy lets observers connect to. It always
+                      allows 9987 and the ports of the addresses in this spec, and with a sink for
+                      PostgreSQL also 5432 and 6432. None by default.
                     items:
                       maximum: 65535
                       minimum: 1
@@ -1694,7 +1705,7 @@ spec:
                         additionalProperties:
                           pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
-                        description: The most that it may use, by resource. None by default.
+                        description: The most that the container may use, by resource. None by default.
                         maxProperties: 16
                         type: object
                       requests:
@@ -1706,10 +1717,7 @@ spec:
                         type: object
                     type: object
                   restore:
-                    description: >-
-                      A backup from which each replica fills an empty volume. Without it or
-                      retention, a replica that starts after the validators have pruned gets no history, and
-                      does not become ready. None by default.
+                    description: "A backup from which each replica fills an empty volume. If the validators prune, set this field or observers.retention: otherwise a new replica gets no history, and does not become ready. None by default."
                     properties:
                       from:
                         description: The bucket with the backup. A port other than 443 has to be in egressPorts.
@@ -1782,7 +1790,9 @@ spec:
                     - message: "observers restore only from a bucket: set from.url"
                       rule: has(self.from.url)
                   retention:
-                    description: "Lets the observers drop old blocks, and read them from the backup. It needs history: Backup. They keep all blocks by default."
+                    description: >-
+                      Lets the observers drop old blocks, and read them from the backup. Its field
+                      history must be Backup. They keep all blocks by default.
                     properties:
                       age:
                         description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
@@ -1792,7 +1802,9 @@ spec:
                         - message: a period is a number with m, h or d, for example "36h" or "30d"
                           rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                       backup:
-                        description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                        description: >-
+                          The bucket from which dropped blocks are read, if history is Backup. A
+                          LedgerBackupSchedule of this ledger must write to it.
                         properties:
                           caConfigMap:
                             description: >-
@@ -2044,7 +2056,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 include:
-                                  description: What events carry besides ids. Nothing by default.
+                                  description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -2398,7 +2410,7 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 include:
-                                  description: What events carry besides ids. Nothing by default.
+                                  description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
                                   items:
                                     maxLength: 1024
                                     type: string
@@ -2434,7 +2446,7 @@ spec:
                                   type: boolean
                               type: object
                             from:
-                              description: "Where a sink without a position begins: start, now, or a height in quotes. start by default."
+                              description: "Where the sink begins on its first run: start, now, or a height in quotes. start by default."
                               maxLength: 1024
                               type: string
                               x-kubernetes-validations:
@@ -2455,7 +2467,7 @@ spec:
                                     - message: the name of a header must be one word, for example "X-Api-Key"
                                       rule: self.matches('^[-A-Za-z0-9_.]+$')
                                   value:
-                                    description: A value that is no secret. None by default.
+                                    description: The value of the header, if it is not secret. None by default.
                                     maxLength: 4096
                                     minLength: 1
                                     type: string
@@ -2495,8 +2507,8 @@ spec:
                               x-kubernetes-list-type: map
                             name:
                               description: >-
-                                A DNS label of at most 63 characters. The position is kept under it, so a new
-                                name begins anew.
+                                A DNS label of at most 63 characters. The sink keeps its position under this
+                                name, so a sink with a new name starts over.
                               maxLength: 63
                               type: string
                               x-kubernetes-validations:
@@ -2805,7 +2817,7 @@ spec:
                     additionalProperties:
                       pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                       x-kubernetes-int-or-string: true
-                    description: The most that it may use, by resource. None by default.
+                    description: The most that the container may use, by resource. None by default.
                     maxProperties: 16
                     type: object
                   requests:
@@ -2823,7 +2835,11 @@ spec:
                 maxLength: 64
                 type: string
               retention:
-                description: "Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep all. Without history: Backup they then keep no search index and no index of accounts. It does not apply to observers. See docs/guides/pruning.md. None by default."
+                description: >-
+                  Lets the validators drop old blocks, once a verified LedgerBackup has them, or
+                  enough validators that keep all blocks do. Unless history is Backup, they then
+                  keep no search index and no index of accounts. It does not apply to observers. See
+                  docs/guides/pruning.md. None by default.
                 properties:
                   age:
                     description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
@@ -2833,7 +2849,9 @@ spec:
                     - message: a period is a number with m, h or d, for example "36h" or "30d"
                       rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                   backup:
-                    description: "The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes."
+                    description: >-
+                      The bucket from which dropped blocks are read, if history is Backup. A
+                      LedgerBackupSchedule of this ledger must write to it.
                     properties:
                       caConfigMap:
                         description: >-
@@ -3186,7 +3204,7 @@ spec:
                     endpoint:
                       description: >-
                         Address of its mesh port for the validators of other organisations, as
-                        host:port. It is told to them when an election adds this validator. By default the load
+                        host:port. They learn it from the election that adds this validator. By default the load
                         balancer of meshService, or else its Service inside the Kubernetes cluster.
                       maxLength: 261
                       type: string
@@ -3329,7 +3347,7 @@ spec:
                               additionalProperties:
                                 pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                                 x-kubernetes-int-or-string: true
-                              description: The most that it may use, by resource. None by default.
+                              description: The most that the container may use, by resource. None by default.
                               maxProperties: 16
                               type: object
                             requests:
@@ -3441,7 +3459,7 @@ spec:
                           additionalProperties:
                             pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                             x-kubernetes-int-or-string: true
-                          description: The most that it may use, by resource. None by default.
+                          description: The most that the container may use, by resource. None by default.
                           maxProperties: 16
                           type: object
                         requests:
@@ -3675,9 +3693,9 @@ spec:
                 type: string
               defaultImage:
                 description: >-
-                  The image that the operator was installed with when this object was created. It
-                  replaces missing fields of spec.image. It never changes, so that an upgrade of
-                  the operator restarts no validator.
+                  The operator's default image at the time when this object was created. It fills
+                  the fields that spec.image lacks. It never changes, so that an upgrade of the
+                  operator restarts no validator.
                 type: string
               image:
                 description: The image of validators that have none of their own.
@@ -3791,7 +3809,9 @@ spec:
                 description: The validator that is being changed. Only one is changed at a time.
                 properties:
                   approved:
-                    description: The generation whose approval was used.
+                    description: >-
+                      With update.strategy Supervised, the generation of the spec whose approval
+                      allowed this change.
                     format: int64
                     type: integer
                   replaces:
@@ -3828,7 +3848,9 @@ spec:
                 minimum: 0
                 type: integer
               quorum:
-                description: Voting power that votes now, and that is needed for a quorum, such as 4/3.
+                description: >-
+                  The voting power that votes now, and after a slash the power that a quorum
+                  needs, such as 4/3.
                 type: string
               readyValidators:
                 default: 0
@@ -3837,8 +3859,8 @@ spec:
                 type: integer
               recoveries:
                 description: >-
-                  With spec.links, the heights of the chain's recoveries, which a new link to it
-                  names.
+                  With spec.links, the heights of this chain's recoveries. Another ledger that
+                  links to this one lists them in the field recoveries of its link.
                 items:
                   minimum: 0
                   type: integer
@@ -3856,7 +3878,7 @@ spec:
                 description: How the voting power is distributed over organisations.
                 properties:
                   adminDomains:
-                    description: Number of organisations that run them.
+                    description: Number of organisations that run the validators.
                     minimum: 0
                     type: integer
                   byzantineEffective:
@@ -3869,7 +3891,9 @@ spec:
                     minimum: 0
                     type: integer
                   largestDomain:
-                    description: Voting power of the largest organisation and of all, such as 3/4.
+                    description: >-
+                      The voting power of the largest organisation, and after a slash the total
+                      power, such as 3/4.
                     type: string
                   validators:
                     description: Number of validators of the federation.

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: aae8f3d00392790a48ad5e12d736dec8
+    cairndb.io/schema-hash: cc2a40f4be1f5fbf32fd174255a3621f
   name: ledgerbackupschedules.cairndb.io
 spec:
   group: cairndb.io
@@ -162,7 +162,7 @@ spec:
                         additionalProperties:
                           pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
                           x-kubernetes-int-or-string: true
-                        description: The most that it may use, by resource. None by default.
+                        description: The most that the container may use, by resource. None by default.
                         maxProperties: 16
                         type: object
                       requests:
@@ -253,7 +253,7 @@ spec:
                 description: Which LedgerBackups are kept. The newest completed one always is.
                 properties:
                   age:
-                    description: For how long, in m, h or d, such as 30d. No limit by default.
+                    description: How long a LedgerBackup is kept, in m, h or d, such as 30d. No limit by default.
                     maxLength: 8
                     type: string
                     x-kubernetes-validations:
@@ -261,7 +261,7 @@ spec:
                       rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                   count:
                     default: 24
-                    description: "How many at most: 1 to 1000. 24 by default."
+                    description: "How many LedgerBackups are kept at most: 1 to 1000. 24 by default."
                     maximum: 1000
                     minimum: 1
                     type: integer
@@ -350,14 +350,14 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               height:
-                description: Its last block.
+                description: The last block of the newest LedgerBackup that completed.
                 minimum: 0
                 type: integer
               lastCompleted:
                 description: The name of the newest LedgerBackup that completed.
                 type: string
               lastCompletedAt:
-                description: When it completed.
+                description: When the newest LedgerBackup completed.
                 format: date-time
                 type: string
               verifiedHeight:

@@ -156,7 +156,7 @@ pub struct LedgerBackupStatus {
     /// The last block of the backup. Hashes and certificates are checked up to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
-    /// The id of that block.
+    /// The id of the last block of the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block_id: Option<String>,
     /// The last block up to which every transaction was executed again: a restore is proven up to it.
@@ -239,11 +239,11 @@ pub struct LedgerBackupScheduleSpec {
 /// old objects frees no space.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct KeepSpec {
-    /// How many at most: 1 to 1000. 24 by default.
+    /// How many LedgerBackups are kept at most: 1 to 1000. 24 by default.
     #[serde(default = "kept")]
     #[schemars(range(min = 1, max = 1000))]
     pub count: u32,
-    /// For how long, in m, h or d, such as 30d. No limit by default.
+    /// How long a LedgerBackup is kept, in m, h or d, such as 30d. No limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = period())]
@@ -263,10 +263,10 @@ pub struct LedgerBackupScheduleStatus {
     /// The name of the newest LedgerBackup that completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_completed: Option<String>,
-    /// When it completed.
+    /// When the newest LedgerBackup completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_completed_at: Option<Time>,
-    /// Its last block.
+    /// The last block of the newest LedgerBackup that completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
     /// The last block to which a restore is proven.

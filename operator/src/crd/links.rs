@@ -45,7 +45,8 @@ pub struct LinkSpec {
     #[schemars(length(min = 1, max = 32), inner(length(max = 256)))]
     #[x_kube(validation = http_urls())]
     pub urls: Vec<String>,
-    /// The URLs that the validators of this object connect to. urls by default.
+    /// The URLs at which the validators of this object reach the other ledger, if they differ from the field
+    /// urls. The field urls by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[x_kube(validation = http_urls())]
@@ -61,14 +62,16 @@ pub struct LinkSpec {
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::data_key())]
     pub api_key: Option<String>,
-    /// The most shares of each asset that may be across the link. No limit by default.
+    /// The maximum number of shares of each asset that may be on the other side of the link. No limit by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub cap: Option<i64>,
-    /// Whether both ledgers are shards of one. False by default.
+    /// Whether this ledger and the other one are shards of the same sharded ledger. False by default.
     #[serde(default)]
     pub shard: bool,
-    /// Whether classes and the policy come from the other ledger, which is the first shard. False by default.
+    /// Whether the other ledger is the first shard, from which this ledger takes its classes and its policy.
+    /// False by default.
     #[serde(default)]
     pub classes: bool,
     /// Heights of the recoveries that the other ledger had before the link is made. None by default.

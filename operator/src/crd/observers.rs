@@ -44,12 +44,13 @@ pub struct ObserversSpec {
     /// spec.storage.data by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<VolumeSpec>,
-    /// A backup from which each replica fills an empty volume. Without it or retention, a replica that starts
-    /// after the validators have pruned gets no history, and does not become ready. None by default.
+    /// A backup from which each replica fills an empty volume. If the validators prune, set this field or
+    /// observers.retention: otherwise a new replica gets no history, and does not become ready. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<ObserverRestore>,
-    /// Lets the observers drop old blocks, and read them from the backup. It needs history: Backup. They keep
-    /// all blocks by default.
+    /// Lets the observers drop old blocks, and read them from the backup. Its field history must be Backup.
+    /// They keep all blocks by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::BlockRetention>,
     /// CPU and memory of each replica. By default spec.resources, or else requests of 100m and 384Mi.
@@ -64,14 +65,14 @@ pub struct ObserversSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// Further TCP ports that the NetworkPolicy lets observers connect to. Open already are the ports of the
-    /// addresses in this spec, 9987, and with a sink for PostgreSQL 5432 and 6432. None by default.
+    /// Further TCP ports that the NetworkPolicy lets observers connect to. It always allows 9987 and the ports
+    /// of the addresses in this spec, and with a sink for PostgreSQL also 5432 and 6432. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(range(min = 1, max = 65_535)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub egress_ports: Vec<u16>,
-    /// Further fields of the observers' `cairn.toml`, over accounts, api, log and traces of spec.config:
-    /// `{"observer": {"max_staleness_ms": 5000}}`.
+    /// Further fields of the observers' `cairn.toml`: `{"observer": {"max_staleness_ms": 5000}}`. They are
+    /// merged over the fields accounts, api, log and traces of spec.config.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::config")]
     pub config: Option<serde_json::Value>,
@@ -121,13 +122,14 @@ pub struct AdmittedObserver {
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::label("auditor"))]
     pub name: String,
-    /// Its public key, in base58 or as an address. status.observers.publicKey of its own object shows it.
+    /// The observer's public key, in base58 or as an address. The BlockchainCluster that runs the observer
+    /// shows it in status.observers.publicKey.
     #[serde(deserialize_with = "crate::crd::keys::bare")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub public_key: String,
-    /// Whether the validators take the transactions that it forwards, without an API key. A change restarts
-    /// them, one at a time. False by default.
+    /// Whether the validators accept the transactions that this observer forwards, without an API key. A change
+    /// restarts the validators, one at a time. False by default.
     #[serde(default)]
     pub allow_writes: bool,
 }

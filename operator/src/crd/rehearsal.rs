@@ -114,7 +114,7 @@ pub struct RehearsalRun {
     /// The last block that was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
-    /// The time of that block. A real restore would have lost all later writes.
+    /// The time of the last block that was restored. A real restore would have lost all later writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block_time: Option<Time>,
     /// The number of committed transactions that were restored.

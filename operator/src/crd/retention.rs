@@ -31,7 +31,8 @@ pub struct BlockRetention {
     /// backup, keeps all indexes, and answers like a node with all blocks. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<BlockHistory>,
-    /// The bucket for history: Backup. It is the place to which a LedgerBackupSchedule of this ledger writes.
+    /// The bucket from which dropped blocks are read, if history is Backup. A LedgerBackupSchedule of this
+    /// ledger must write to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupPlace>,
     /// The ServiceAccount of the pods that read the bucket, for the workload identity of a cloud. A restore

@@ -68,8 +68,8 @@ pub struct AvailabilitySpec {
     /// Disabled creates no PodDisruptionBudget. Auto by default.
     #[serde(default)]
     pub pod_disruption_budget: DisruptionBudget,
-    /// Whether validators may share a node, or what else topologyKey names: Preferred (only if
-    /// there is no other place), Required (never) or None (yes). Preferred by default.
+    /// Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there
+    /// is no other place), Required (never) or None (yes). Preferred by default.
     #[serde(default)]
     pub anti_affinity: AntiAffinity,
     /// A label of nodes, such as topology.kubernetes.io/zone. kubernetes.io/hostname by default.
@@ -175,7 +175,8 @@ pub struct MonitoringSpec {
     /// Creates a PrometheusRule. False by default.
     #[serde(default)]
     pub rules: bool,
-    /// Labels of both, which some Prometheus installations select by. None by default.
+    /// Labels of the PodMonitor and the PrometheusRule, by which some Prometheus installations select them.
+    /// None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::labels")]
     pub labels: BTreeMap<String, String>,

@@ -88,7 +88,7 @@ pub(super) fn resources(_: &mut SchemaGenerator) -> Schema {
         "type": "object",
         "properties": {
             "requests": quantities("What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."),
-            "limits": quantities("The most that it may use, by resource. None by default."),
+            "limits": quantities("The most that the container may use, by resource. None by default."),
         },
     })
 }

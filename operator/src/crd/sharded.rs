@@ -47,14 +47,15 @@ pub struct ShardedLedgerSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["shard".into()]))]
     pub overrides: Vec<ShardOverride>,
-    /// The URLs of the shards from outside, with {shard} for the name: https://{shard}.ledger.example. Links
-    /// are elected with them, so all organisations need the same. Those inside the Kubernetes cluster by default.
+    /// The URLs at which the shards are reached from outside, with {shard} for the name:
+    /// https://{shard}.ledger.example. The votes for the links between shards contain them, so all
+    /// organisations must give the same URLs. The URLs inside the Kubernetes cluster by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 250)))]
     #[x_kube(validation = url_patterns())]
     pub external_urls: Vec<String>,
-    /// The spec of a LedgerBackupSchedule for each shard, without backup.cluster. A url gets /shard-N, and a
-    /// claimName -N. None by default.
+    /// The spec of a LedgerBackupSchedule for each shard, without backup.cluster. For shard N, /shard-N is
+    /// appended to a url, and -N to a claimName. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "backup_schedule")]
     pub backup_schedule: Option<Value>,
@@ -89,10 +90,10 @@ pub struct ShardedLedgerStatus {
     /// The number of shards that this object began with. Only they are restored from template.bootstrap.restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial_shards: Option<u32>,
-    /// Number of shards in the list for clients.
+    /// Number of shards in the list of shards that clients read.
     #[serde(default)]
     pub published_shards: u32,
-    /// keyed_shards of that list.
+    /// The value of keyed_shards in the list of shards that clients read; see spec.keyedShards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keyed_shards: Option<u32>,
     /// The shards, in their order.

@@ -82,7 +82,8 @@ pub struct PostgresSink {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WebhookSink {
-    /// A DNS label of at most 63 characters. The position is kept under it, so a new name begins anew.
+    /// A DNS label of at most 63 characters. The sink keeps its position under this name, so a sink with a new
+    /// name starts over.
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::label("shop"))]
     pub name: String,
@@ -106,7 +107,7 @@ pub struct WebhookSink {
     /// A Secret with the endpoint's certificate authorities, in PEM. The public ones by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKeyRef>,
-    /// Where a sink without a position begins: start, now, or a height in quotes. start by default.
+    /// Where the sink begins on its first run: start, now, or a height in quotes. start by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::first_block())]
     pub from: Option<String>,
@@ -124,7 +125,7 @@ pub struct WebhookHeader {
     #[schemars(length(max = 128))]
     #[x_kube(validation = rules::header_name())]
     pub name: String,
-    /// A value that is no secret. None by default.
+    /// The value of the header, if it is not secret. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4096))]
     pub value: Option<String>,
@@ -214,7 +215,7 @@ pub struct EventFilter {
     /// Kinds of events. Those of transactions by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,
-    /// What events carry besides ids. Nothing by default.
+    /// What to add to each event besides ids: transaction, asset, or both. Nothing by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub include: Option<Vec<String>>,
     /// Whether refused transactions have events, too. False by default.

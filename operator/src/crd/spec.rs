@@ -77,8 +77,8 @@ pub struct BlockchainClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observers: Option<ObserversSpec>,
 
-    /// Observers elsewhere that the validators of this object admit: at most 15. Each can read the whole
-    /// ledger. An entry that is removed is revoked. None by default.
+    /// Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read
+    /// the whole ledger. Removing an entry revokes that observer. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 15))]
@@ -127,9 +127,9 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub storage: StorageSpec,
 
-    /// Lets the validators drop old blocks that a verified LedgerBackup has, or enough validators that keep
-    /// all. Without history: Backup they then keep no search index and no index of accounts. It does not apply
-    /// to observers. See docs/guides/pruning.md. None by default.
+    /// Lets the validators drop old blocks, once a verified LedgerBackup has them, or enough validators that
+    /// keep all blocks do. Unless history is Backup, they then keep no search index and no index of accounts.
+    /// It does not apply to observers. See docs/guides/pruning.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::BlockRetention>,
 
@@ -173,7 +173,7 @@ pub struct BlockchainClusterSpec {
     #[schemars(schema_with = "schemas::labels")]
     pub common_labels: BTreeMap<String, String>,
 
-    /// Annotations of all objects of this cluster, as commonLabels. None by default.
+    /// Annotations of all objects of this cluster. They are applied like commonLabels. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::annotations")]
     pub common_annotations: BTreeMap<String, String>,
@@ -290,9 +290,9 @@ pub struct ValidatorSpec {
     /// with the public key and the socket, see docs/guides/signers.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_signer: Option<SignerSpec>,
-    /// Address of its mesh port for the validators of other organisations, as host:port. It is told to
-    /// them when an election adds this validator. By default the load balancer of meshService, or else its
-    /// Service inside the Kubernetes cluster.
+    /// Address of its mesh port for the validators of other organisations, as host:port. They learn it from the
+    /// election that adds this validator. By default the load balancer of meshService, or else its Service
+    /// inside the Kubernetes cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 261))]
     #[x_kube(validation = rules::host_port())]
@@ -443,10 +443,10 @@ pub struct ChainSpec {
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
-    /// Protocol of the chain. A new chain has 3 by default; 1 and 2 are for images of earlier versions, and
-    /// in 1 the validators never change. The rules of 4 can still change. For an existing chain, a later protocol than its own makes the
-    /// validators approve the upgrade; without a value it stays as it is. A chain never returns to an
-    /// earlier one.
+    /// The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for images of earlier
+    /// versions, and in 1 the validators never change. The rules of 4 can still change. On an existing chain, a
+    /// higher number makes the validators approve the upgrade, and without a value the protocol stays as it is.
+    /// A chain never returns to an earlier protocol.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 4))]
     pub protocol: Option<u8>,

@@ -33,16 +33,15 @@ pub struct BlockchainClusterStatus {
     /// The image of validators that have none of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// The image that the operator was installed with when this object was created. It replaces
-    /// missing fields of spec.image. It never changes, so that an upgrade of the operator restarts
-    /// no validator.
+    /// The operator's default image at the time when this object was created. It fills the fields that
+    /// spec.image lacks. It never changes, so that an upgrade of the operator restarts no validator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_image: Option<String>,
     /// The version that the validators run; several versions, separated by commas, during an
     /// update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_version: Option<String>,
-    /// Voting power that votes now, and that is needed for a quorum, such as 4/3.
+    /// The voting power that votes now, and after a slash the power that a quorum needs, such as 4/3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<String>,
     /// The protocol of the next block.
@@ -68,7 +67,8 @@ pub struct BlockchainClusterStatus {
     /// Names of the links of spec.links that are open and work.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open_links: Vec<String>,
-    /// With spec.links, the heights of the chain's recoveries, which a new link to it names.
+    /// With spec.links, the heights of this chain's recoveries. Another ledger that links to this one lists
+    /// them in the field recoveries of its link.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<u64>,
     /// The validator that leads the ordered log. Absent with the order Direct.
@@ -168,9 +168,9 @@ pub enum Lag {
 pub struct TrustStatus {
     /// Number of validators of the federation.
     pub validators: u32,
-    /// Number of organisations that run them.
+    /// Number of organisations that run the validators.
     pub admin_domains: u32,
-    /// Voting power of the largest organisation and of all, such as 3/4.
+    /// The voting power of the largest organisation, and after a slash the total power, such as 3/4.
     pub largest_domain: String,
     /// Voting power that may be faulty (f) while the federation still decides correctly.
     pub byzantine_tolerated: u32,
@@ -194,7 +194,7 @@ pub struct OperationStatus {
     /// The uid of the pod that it replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
-    /// The generation whose approval was used.
+    /// With update.strategy Supervised, the generation of the spec whose approval allowed this change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<i64>,
 }
