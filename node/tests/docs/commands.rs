@@ -3,13 +3,13 @@
 
 use clap::{Arg, Command};
 
-use crate::{markdown, root, sources};
+use crate::{markdown, sources};
 
 /// Text that may precede a command on a line.
 const BEFORE: [&str; 5] = ["| ", "; ", "$(", "& ", "-- "];
 
 /// The commands that begin with `cairn` in a shell line.
-fn in_shell(line: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn in_shell(line: &str) -> impl Iterator<Item = &str> {
     let first = line.trim_start().trim_start_matches("$ ");
     let later = BEFORE.iter().flat_map(move |before| line.split(before).skip(1));
     std::iter::once(first).chain(later).filter(|rest| rest.starts_with("cairn "))
@@ -33,7 +33,7 @@ fn in_page(text: &str) -> Vec<(String, bool)> {
 }
 
 /// The words of a command line. A quoted text is one word.
-fn words(line: &str) -> Vec<String> {
+pub(crate) fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quote = None;
     for c in line.chars() {
@@ -102,7 +102,7 @@ fn fault(program: &Command, line: &str, complete: bool) -> Option<String> {
     missing.map(|argument| format!("`{}` needs {argument}", command.get_name()))
 }
 
-fn program() -> Command {
+pub(crate) fn program() -> Command {
     let mut program = cairn_node::cli::command();
     program.build();
     program
@@ -121,19 +121,6 @@ fn the_program_accepts_the_commands_of_the_documentation() {
     }
     assert!(seen > 60, "only {seen} commands were found");
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
-}
-
-#[test]
-fn the_reference_lists_every_command() {
-    let page = std::fs::read_to_string(root().join("docs/reference/cli.md")).expect("it exists");
-    let program = program();
-    let mut open = vec![("cairn".to_owned(), &program)];
-    while let Some((name, command)) = open.pop() {
-        let below = command.get_subcommands().filter(|sub| sub.get_name() != "help");
-        open.extend(below.map(|sub| (format!("{name} {}", sub.get_name()), sub)));
-        let listed = command.has_subcommands() || page.contains(&format!("`{name}`"));
-        assert!(listed, "docs/reference/cli.md does not list `{name}`");
-    }
 }
 
 #[test]

@@ -1,7 +1,10 @@
-//! Compares the documentation with the repository: links, paths, commands, error codes and words.
+//! Compares the documentation with the repository: links, paths, commands, keys, error codes and words.
 
+mod cli;
 mod commands;
+mod configuration;
 mod errors;
+mod help;
 mod links;
 mod markdown;
 mod words;

@@ -64,6 +64,25 @@ impl Page<'_> {
     }
 }
 
+/// Markdown for a page of `docs/reference` from the text of a help: flags become code, and paths of pages links.
+pub(crate) fn from_help(text: &str) -> String {
+    let marked = |token: &str| {
+        let word =
+            token.trim_start_matches('(').trim_end_matches([' ', '\n', '.', ',', ';', ':', ')']);
+        let is_code = word.starts_with("--") || word.contains(['_', '*', '<', '\\', '$', '~', '[']);
+        match word.strip_prefix("docs/") {
+            Some(page) => token.replace(word, &format!("[{page}](../{page})")),
+            None if is_code => token.replace(word, &format!("`{word}`")),
+            None => token.to_owned(),
+        }
+    };
+    let parts = text.split('`').enumerate().map(|(at, part)| match at % 2 {
+        0 => part.split_inclusive([' ', '\n']).map(marked).collect(),
+        _ => format!("`{part}`"),
+    });
+    parts.collect()
+}
+
 fn heading(line: &str) -> Option<&str> {
     let text = line.trim_start_matches('#');
     let level = line.len() - text.len();

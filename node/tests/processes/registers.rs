@@ -123,6 +123,52 @@ fn an_authority_freezes_reassigns_and_withdraws() {
 }
 
 #[test]
+fn an_asset_lists_its_frozen_owners_in_json() {
+    let market = Market::open(4, "registers-frozen-owners");
+    market.run("class create kwh --authority c");
+    market.run("asset create --class kwh --data {} --to a:1 --to b:2");
+    let frozen = || {
+        let asset = market.run("asset show kwh");
+        json!([asset["frozen_owners"], asset["frozen_owners_complete"]])
+    };
+    assert_eq!(frozen(), json!([[], true]));
+    let freeze = market.run("authority freeze --class kwh --owner b --reason audit --key c");
+    let owner = cairn_client::keys::load(market.shell.home.join("b")).unwrap().public();
+    let statement = text(&freeze["transactions"][0], "transaction_id");
+    assert_eq!(frozen(), json!([[{"public_key": owner, "frozen_by": statement}], true]));
+}
+
+#[test]
+fn an_empty_list_of_records_says_why() {
+    let market = Market::open(4, "registers-no-records");
+    market.run("class create car --records");
+    market.run("class create stone");
+    market.run("asset create --class stone --data {}");
+    for (flags, why) in [
+        ("", "no records were found"),
+        (" --class car", "no records of the class car were found"),
+        (" --class stone", "declared without --records"),
+    ] {
+        let said = notes(&market, &format!("record list{flags}"));
+        assert!(said.contains(why), "{flags}: {said}");
+    }
+    market.run("asset create --class car --data {}");
+    assert_eq!(notes(&market, "record list --class car"), "");
+}
+
+#[test]
+fn creating_an_expired_asset_warns() {
+    let market = Market::open(4, "registers-expired");
+    market.run("class create ticket --expires-field until");
+    let create = |day: &str| {
+        notes(&market, &format!(r#"asset create --class ticket --data {{"until":"{day}"}}"#))
+    };
+    let said = create("2020-01-01");
+    assert!(said.contains("`until`, the asset has been expired since 2020-01-02"), "{said}");
+    assert_eq!(create("2999-01-01"), "");
+}
+
+#[test]
 fn a_record_changes_only_from_its_last_revision() {
     let market = Market::open(4, "registers-records");
     market.run("class create car --records --unique vin --unique-optional plate");

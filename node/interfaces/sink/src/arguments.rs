@@ -14,9 +14,6 @@ use crate::{
 #[expect(missing_docs, reason = "flattened fields have their help in their own types")]
 pub enum SinkCommand<C: Args> {
     /// Keep the ledger in PostgreSQL, and settle the outbox and prepared transactions there
-    #[command(after_help = "Examples:\n  \
-        cairn sink postgres --database postgresql://cairn@db.example/shop --genesis genesis.json\n  \
-        cairn sink postgres --database-file database.url --once")]
     Postgres {
         #[command(flatten)]
         settings: crate::sql::Settings,
@@ -27,15 +24,13 @@ pub enum SinkCommand<C: Args> {
         flags: RunFlags<C>,
     },
     /// Compare the tables in PostgreSQL with the ledger; exit code 1 if they differ
-    #[command(after_help = "Example:\n  cairn sink check --database-file database.url --repair")]
     Check {
         #[command(flatten)]
         settings: crate::sql::CheckSettings,
         #[command(flatten)]
         ledger: LedgerFlags<C>,
     },
-    /// Only settle the outbox and prepared transactions, by the tables of cairn sink postgres
-    #[command(after_help = "Example:\n  cairn sink resolve --database-file database.url")]
+    /// Only settle the outbox and prepared transactions, using the tables that cairn sink postgres fills
     Resolve {
         #[command(flatten)]
         settings: crate::sql::Settings,
@@ -43,8 +38,6 @@ pub enum SinkCommand<C: Args> {
         flags: RunFlags<C>,
     },
     /// Send signed events to an HTTP endpoint
-    #[command(after_help = "Example:\n  \
-        cairn sink webhook --endpoint https://shop.example/hook --secret-file hook.secret --state-dir hook")]
     Webhook {
         #[command(flatten)]
         settings: Box<webhook::Settings>,
@@ -52,14 +45,13 @@ pub enum SinkCommand<C: Args> {
         flags: RunFlags<C>,
     },
     /// Publish events in NATS JetStream
-    #[command(after_help = "Example:\n  cairn sink nats --server nats://127.0.0.1:4222")]
     Nats {
         #[command(flatten)]
         settings: Box<nats::Settings>,
         #[command(flatten)]
         flags: RunFlags<C>,
     },
-    /// List, resend or discard the events that a webhook has given up
+    /// List, resend or discard dead letters: events that a webhook's receiver has rejected
     #[command(subcommand)]
     DeadLetters(Box<webhook::DeadLetterCommand>),
 }
@@ -77,7 +69,7 @@ pub struct RunFlags<C: Args> {
     /// Serve /metrics, /status, /readyz and /livez at this address
     #[arg(long, value_name = "IP:PORT", value_parser = address)]
     pub(crate) listen: Option<SocketAddr>,
-    /// Its name in metrics and logs [default: that of the subcommand]
+    /// Name of the sink in metrics and logs [default: the name of the subcommand]
     #[arg(long, value_parser = checked_name)]
     pub(crate) name: Option<String>,
     #[command(flatten)]

@@ -39,9 +39,6 @@ const BALANCE_HEAD: [&str; 6] = ["asset", "own", "joint", "escrow_in", "escrow_o
 const HOLDERS_HEAD: [&str; 3] = ["amount", "held", "holder"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn balance --key buyer.key\n  \
-    cairn balance --owner buyer --asset KWH --at 2026-12-31 -o csv")]
 pub(super) struct BalanceArguments {
     #[command(flatten)]
     account: Account,
@@ -52,7 +49,7 @@ pub(super) struct BalanceArguments {
 /// The arguments of `cairn asset holders` and `cairn asset supply`.
 #[derive(Debug, Args)]
 pub(super) struct AssetArguments {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     asset: AssetName,
     #[command(flatten)]
     when: When,
@@ -62,7 +59,7 @@ pub(super) struct AssetArguments {
 
 #[derive(Debug, Args)]
 struct Account {
-    /// Public key or name of the owner [default: that of --key]
+    /// Public key or name of the owner [default: the public key of --key]
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     owner: Option<PublicKey>,
     /// Only this asset: its id, CLASS/VALUE, or a class with one asset

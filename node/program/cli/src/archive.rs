@@ -95,7 +95,8 @@ pub(super) fn read_trusted(path: &Path) -> Result<Trusted, Failure> {
 /// The flag of the commands that verify a ledger.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Unproven {
-    /// Accept that data is missing whose erasure would lie after the last block, or on an abandoned branch
+    /// Accept transactions whose data is missing although no verified block erases it; the erasure may be after
+    /// the last block, or on an abandoned branch
     #[arg(long)]
     accept_unproven_erasures: bool,
 }

@@ -54,73 +54,30 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Create an asset and wait until the federation has committed or refused it
-    #[command(after_help = "Examples:\n  \
-        cairn asset create --key alice.key --data '{\"bicycle\": {\"serial\": \"A-17\"}}'\n  \
-        cairn asset create --key alice.key --data @car.json --metadata '{\"km\": 0}'\n  \
-        cairn asset create --key mine-a.key --class diamond --data @stone.json --attach report.pdf\n  \
-        cairn asset create --key mint.key --data '{\"token\": \"T\"}' --to ALICE:70 --to BOB:30\n  \
-        cairn asset create --key alice.key --data '{}' --to ALICE+BOB    both must sign to spend it\n  \
-        cairn asset create --key alice.key --data '{}' --dry-run > signed.json; cairn tx send signed.json")]
     Create(create::Arguments),
     /// Create an asset from each row of a table
     Import(import::Arguments),
     /// Transfer an asset, or a part of it, to other keys
-    #[command(after_help = "Examples:\n  \
-        cairn asset transfer --key alice.key --asset ID --to BOB               all of it\n  \
-        cairn asset transfer --key alice.key --asset ID --to BOB:3 --to CAROL:2\n  \
-        cairn asset transfer --key alice.key --key bob.key --asset ID --to CAROL   owned by both\n  \
-        cairn asset transfer --key alice.key --asset ID --spend TX:0 --to BOB    exactly that output\n  \
-        cairn asset transfer --key alice.key --asset ID --to BOB:3 --idempotency-key invoice-17\n\n\
-        Each call pays once, also beside others. Only with --idempotency-key or --spend can it be repeated.\n\
-        The remainder goes back to the owners of the spent outputs.")]
     Transfer(transfer::Arguments),
     /// Move shares to a key on a linked ledger or another shard, and wait until they have arrived
-    #[command(after_help = "Examples:\n  \
-        cairn asset move diamond/A-17 --to-ledger south --to buyer --key seller.key\n  \
-        cairn asset move KWH 500 --to-ledger shard-2 --to buyer --idempotency-key order-17\n\n\
-        Shares that have not arrived by the deadline return. Each call moves once; with the same\n\
-        --idempotency-key it goes on with the first one. --shard names the shard that has the shares.")]
     Move(moving::Arguments),
     /// Issue more of an asset whose class is reissuable
-    #[command(after_help = "Example:\n  \
-        cairn asset issue KWH 5000 --to wind-park --key agency.key --idempotency-key meter-7-december\n\n\
-        Each call issues once. Only with --idempotency-key can it be repeated.")]
     Issue(circulation::Issue),
-    /// Take shares of yours out of circulation, for ever
-    #[command(after_help = "Example:\n  \
-        cairn asset retire KWH 1200 --key buyer.key\n\n\
-        Each call retires once. Only with --idempotency-key can it be repeated.")]
+    /// Take your own shares out of circulation, for ever
     Retire(circulation::Retire),
     /// Retire an asset and create others from it, all or nothing
-    #[command(after_help = "Example:\n  \
-        cairn asset split rough/R-1 --class diamond --part @a.json --part @b.json --key cutter.key\n\n\
-        If the owner is no issuer of the class, a second --key is that of an issuer.")]
     Split(split::Arguments),
-    /// Show an asset: class, issuers, data, owners, parents, children and statements about it
-    #[command(
-        after_help = "Examples:\n  cairn asset show ID\n  cairn asset show diamond/A-17 --statements-by lab"
-    )]
+    /// Show an asset: its class, issuers, data, owners, parents, children and attestations
     Show(show::Arguments),
     /// Show all transactions of an asset, oldest first
-    #[command(after_help = "Examples:\n  \
-        cairn asset history ID\n  \
-        cairn asset history ID --output json | jq .metadata")]
     History(history::Arguments),
     /// List the assets that a key owns, alone or with others
-    #[command(after_help = "Examples:\n  \
-        cairn asset list --key alice.key\n  \
-        cairn asset list --owner PUBLICKEY --output json")]
     List(list::Arguments),
-    /// List who has an asset, and how much
-    #[command(after_help = "Example:\n  cairn asset holders KWH --at 2026-12-31 -o csv")]
+    /// List the owners of an asset and their amounts
     Holders(crate::accounts::AssetArguments),
     /// Show how much of an asset is issued, retired and in circulation
-    #[command(after_help = "Example:\n  cairn asset supply KWH")]
     Supply(crate::accounts::AssetArguments),
     /// Fetch the receipt of a transaction, which proves the federation's decision to anyone
-    #[command(after_help = "Example:\n  \
-        cairn asset receipt ID > receipt.json\n  \
-        cairn verify receipt receipt.json --genesis genesis.json")]
     Receipt(ReceiptArguments),
 }
 
@@ -130,13 +87,14 @@ pub(super) struct ReceiptArguments {
     /// The transaction's id
     #[arg(value_parser = pasted::<TransactionId>, required_unless_present = "block")]
     id: Option<TransactionId>,
-    /// Instead of an id, the height of a block: for a duplicate, or for bytes without an id
+    /// Height of the transaction's block, in place of an id: for a duplicate, or for invalid bytes that have no
+    /// id
     #[arg(long, value_name = "HEIGHT", conflicts_with = "id", requires = "index")]
     block: Option<u64>,
-    /// The index in that block, from 0
+    /// With --block: the transaction's index in the block, from 0
     #[arg(long, conflicts_with = "id", requires = "block")]
     index: Option<u32>,
-    /// The height of the checkpoint in the trust file that will verify it; the receipt begins there
+    /// Height of the checkpoint in the verifier's trust file; the receipt's proof then begins there
     #[arg(long, value_name = "HEIGHT")]
     checkpoint: Option<u64>,
     /// Put a hash in place of the free-form data; without salt, data that can be guessed stays guessable

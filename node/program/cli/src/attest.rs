@@ -26,21 +26,16 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Make an attestation about an asset, such as a laboratory's certificate
-    #[command(after_help = "Example:\n  \
-        cairn attest asset diamond/A-17 --data '{\"clarity\": \"VS1\"}' --attach report.pdf --key lab.key")]
     Asset {
-        /// The asset: its id, CLASS/VALUE, or a class with one asset
+        /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
         asset: AssetName,
-        /// What you state: a JSON object, or @FILE
+        /// Your claim: a JSON object, or @FILE
         #[arg(long, value_name = "JSON", required_unless_present = "attach")]
         data: Option<String>,
         #[command(flatten)]
         attestation: Attestation,
     },
     /// Make an attestation about the holder of a key, such as a company's name
-    #[command(
-        after_help = "Example:\n  cairn attest key mine-a --name 'Mine A Ltd' --key registry.key"
-    )]
     Key {
         /// The public key
         #[arg(value_name = "KEY", value_parser = names::key)]
@@ -48,14 +43,13 @@ pub(super) enum Command {
         /// The name of its holder; short for --data '{"name": TEXT}'
         #[arg(long, value_name = "TEXT", conflicts_with = "data", value_parser = crate::asset::not_blank)]
         name: Option<String>,
-        /// What you state: a JSON object, or @FILE
+        /// Your claim: a JSON object, or @FILE
         #[arg(long, value_name = "JSON", required_unless_present_any = ["name", "attach"])]
         data: Option<String>,
         #[command(flatten)]
         attestation: Attestation,
     },
     /// Revoke an attestation of yours; it stays in the ledger, marked as revoked
-    #[command(after_help = "Example:\n  cairn attest revoke ID --key lab.key")]
     Revoke {
         /// The id of the attestation
         #[arg(value_parser = pasted::<TransactionId>)]
@@ -66,13 +60,12 @@ pub(super) enum Command {
         connection: Connection,
     },
     /// List attestations with their issuers, also revoked ones
-    #[command(after_help = "Example:\n  cairn attest list --asset diamond/A-17 --issuer lab")]
     List(List),
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Attestation {
-    /// Class of the attestation itself, which says who may make it and which shape it has
+    /// Class of the attestation itself, which defines who may make it and which data it has
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
     #[command(flatten)]
@@ -91,7 +84,7 @@ pub(super) struct List {
     /// Only attestations about this public key
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     about_key: Option<PublicKey>,
-    /// Only attestations that this key has signed; anybody can state anything
+    /// Only attestations that this key has signed
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     issuer: Option<PublicKey>,
     #[command(flatten)]

@@ -27,20 +27,11 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Stop an asset from being spent, or all that a key has of a class; repeating the command adds nothing
-    #[command(after_help = "Examples:\n  \
-        cairn authority freeze --asset diamond/A-17 --reason 'reported stolen' --key regulator.key\n  \
-        cairn authority freeze --class kwh --owner wind-park --reason 'under audit' --key regulator.key\n\n\
-        A frozen key still receives payments.")]
+    /// Stop the spending of an asset, or of all of a key's assets in a class
     Freeze(Freeze),
-    /// End a freeze; repeating the command adds nothing
-    #[command(after_help = "Example:\n  \
-        cairn authority unfreeze --asset diamond/A-17 --reason 'returned' --key regulator.key")]
+    /// End a freeze
     Unfreeze(Freeze),
     /// Give shares to another owner, without the signature of the present one
-    #[command(after_help = "Example:\n  \
-        cairn authority reassign --asset diamond/A-17 --from old --to new --reason 'lost key' --key regulator.key\n\n\
-        With --amount, each call takes that amount. Only with --idempotency-key can it be repeated.")]
     Reassign {
         /// The new owner
         #[arg(long, value_name = "KEY", value_parser = names::key)]
@@ -49,14 +40,8 @@ pub(super) enum Command {
         taking: Taking,
     },
     /// Take shares out of circulation for ever, without the signature of their owner
-    #[command(after_help = "Example:\n  \
-        cairn authority withdraw --asset KWH --from wind-park --amount 500 --reason 'wrong meter' --key regulator.key\n\n\
-        With --amount, each call takes that amount. Only with --idempotency-key can it be repeated.")]
     Withdraw(Taking),
     /// Show whether an asset or a key is frozen and why, and what the authority may do
-    #[command(after_help = "Examples:\n  \
-        cairn authority show --asset diamond/A-17\n  \
-        cairn authority show --class kwh --owner wind-park")]
     Show {
         #[command(flatten)]
         target: Target,
@@ -68,13 +53,13 @@ pub(super) enum Command {
 /// An asset, or a key within a class.
 #[derive(Debug, Args)]
 pub(super) struct Target {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     #[arg(long, required_unless_present = "class", conflicts_with_all = ["class", "owner"])]
     asset: Option<AssetName>,
-    /// In place of an asset: all assets of this class, as far as --owner has them
+    /// With --owner, in place of --asset: all of that owner's assets in this class
     #[arg(long, value_name = "NAME", value_parser = names::class, requires = "owner")]
     class: Option<String>,
-    /// With --class: the key
+    /// With --class: the owner's public key
     #[arg(long, value_name = "KEY", value_parser = names::key, requires = "class")]
     owner: Option<PublicKey>,
 }
@@ -90,13 +75,13 @@ pub(super) struct Freeze {
 /// The shares of a reassignment or a withdrawal.
 #[derive(Debug, Args)]
 pub(super) struct Taking {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     #[arg(long)]
     asset: AssetName,
     /// The present owner
-    #[arg(long, value_name = "KEY", value_parser = names::key)]
+    #[arg(long = "owner", alias = "from", value_name = "KEY", value_parser = names::key)]
     from: PublicKey,
-    /// How much is taken [default: all that this key owns alone]
+    /// The amount to take [default: all that --owner owns alone]
     #[arg(long, value_parser = amounts::amount)]
     amount: Option<Amount>,
     /// Take from exactly this output, which may have further owners or be in escrow
@@ -111,7 +96,7 @@ pub(super) struct Taking {
 /// The flags of each act.
 #[derive(Debug, Args)]
 struct Decision {
-    /// Why the authority acts; it stays in the history, where everybody reads it
+    /// The reason for the act; it stays in the history, where everybody can read it
     #[arg(long, value_name = "TEXT", value_parser = not_blank)]
     reason: String,
     #[command(flatten)]

@@ -27,36 +27,17 @@ use crate::{
     context::Context,
 };
 
-const PLACES: &str = "\
-PLACE is a directory or a URL: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. Credentials\n\
-come from the environment, as for the tools of the clouds: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_ENDPOINT_URL,\n\
-GOOGLE_APPLICATION_CREDENTIALS, AZURE_STORAGE_ACCOUNT_NAME and so on, or those of the machine or pod.";
-
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Copy what is new to a backup, from a running validator
-    #[command(after_help = format!("\
-        Each file is read back, and its hashes and certificates are checked. Earlier files that are missing,\n\
-        have another size, have failed a verification or have erased data are written again. After a stop the\n\
-        same command continues. Several validators may write to one place. Run it every hour, by cron for instance.\n\n{PLACES}\n\n\
-        Examples:\n  \
-        cairn backup create --to /mnt/backup/bikes\n  \
-        cairn backup create --to s3://backups/bikes --admin demo-alice:9986,demo-bob:9986 --rate 20"))]
+    /// Copy new blocks from a running validator to a backup
     Create(create::Arguments),
-    /// Show what a backup has, and which of its files are missing or damaged
-    #[command(
-        after_help = "The exit code is 1 if a file is damaged.\n\nExample:\n  cairn backup list s3://backups/bikes"
-    )]
+    /// Show the contents of a backup, and which of its files are missing or damaged
     List {
         /// The backup
         #[arg(value_name = "PLACE")]
         from: PathBuf,
     },
-    /// Read a backup whole, and verify every certificate, signature and rule
-    #[command(
-        after_help = "The backup then says up to which block that was done, or which file is damaged.\n\n\
-        Example:\n  cairn backup verify s3://backups/bikes --genesis genesis.json"
-    )]
+    /// Read a whole backup, and verify every certificate, signature and rule
     Verify {
         #[command(flatten)]
         source: Source,
@@ -66,19 +47,17 @@ pub(super) enum Command {
         report: ResultFile,
     },
     /// Create a validator's data directory from a backup
-    #[command(after_help = "\
-        Everything is verified as it is read. A failed restore leaves no files. A validator that starts on the\n\
-        directory fetches later blocks from its peers. With --to-height or --to-time the command lists what the\n\
-        later blocks of the backup have, such as erasures and revoked observers.\n\n\
-        Examples:\n  \
-        cairn backup restore s3://backups/bikes --genesis genesis.json --data ./data\n  \
-        cairn backup restore s3://backups/bikes --genesis genesis.json --config cairn.toml\n  \
-        cairn backup restore /mnt/backup/bikes --to-time 2026-12-20T18:00+01:00 --data ./data")]
     Restore {
         #[command(flatten)]
         source: Source,
-        /// The data directory to create; it must be missing or empty [default: that of --config]
-        #[arg(long, env = "CAIRN_DATA", value_name = "DIR", required_unless_present = "config")]
+        /// The data directory to create; it must be missing or empty [default: the directory in --config]
+        #[arg(
+            long = "data-dir",
+            alias = "data",
+            env = "CAIRN_DATA",
+            value_name = "DIR",
+            required_unless_present = "config"
+        )]
         data: Option<PathBuf>,
         /// Configuration file of the node, whose store is filled: embedded or TiKV [default: the embedded store]
         #[arg(long, value_name = "FILE")]
@@ -94,28 +73,12 @@ pub(super) enum Command {
         if_backup_exists: bool,
     },
     /// Try a restore, and measure how long it takes
-    #[command(after_help = "\
-        The backup is restored to a new directory, which is opened as a validator opens it, and then removed.\n\
-        No key is needed, and no validator is asked.\n\n\
-        Example:\n  cairn backup rehearse s3://backups/bikes --genesis genesis.json --scratch /var/tmp")]
     Rehearse(rehearse::Arguments),
     /// Send the transactions of a backup to another federation, to test with them
-    #[command(after_help = "\
-        Ids, signatures and owners stay as they are. The chain id is that of the other federation, so that no one\n\
-        mistakes it for the original.\n\n\
-        Example:\n  \
-        cairn dev --data ./test --base-port 20000 &\n  \
-        cairn backup copy s3://backups/bikes --url http://127.0.0.1:20000")]
     Copy(copy::Arguments),
-    /// Write a lost or damaged manifest again from the files, without a validator
-    #[command(after_help = "\
-        Every hash and certificate is checked, and no file is removed. The command stops if files disagree or\n\
-        blocks are missing, and names the files that it leaves out.\n\n\
-        Example:\n  cairn backup rebuild s3://backups/bikes --genesis genesis.json")]
+    /// Rebuild the lost or damaged manifest of a backup from its files, without a validator
     Rebuild(rebuild::Arguments),
     /// Remove a backup with all its files, or its newest blocks
-    #[command(after_help = "Stop the backups to the place first: they write the blocks again.\n\n\
-        Example:\n  cairn backup delete s3://backups/old --yes")]
     Delete(delete::Arguments),
 }
 
@@ -180,7 +143,7 @@ fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
         return Ok(printed);
     }
     out(&printed.text(context.output))?;
-    let remedy = format!("cairn backup create --to {place} repairs it from a validator");
+    let remedy = format!("cairn backup create --destination {place} repairs it from a validator");
     Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
 }
 

@@ -50,14 +50,6 @@ const GAP_PAUSE: Duration = Duration::from_millis(250);
 const GAP_DOUBLINGS: u32 = 16;
 
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The federation checks every transaction by its own rules. What they refuse is counted by reason, and
-listed with --refused. Elections and votes stay behind: they are about the validators of the old network.
-Sending a transaction again does no harm, so an import can be repeated, or continued with --from.
-
-Examples:
-  cairn import bigchaindb http://old.example:9984
-  cairn import bigchaindb http://old.example:9984 --from 12800 --refused refused.jsonl")]
 pub(super) struct Arguments {
     /// URL of the API of a BigchainDB 2.x node
     #[arg(value_name = "URL")]

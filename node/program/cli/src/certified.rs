@@ -29,10 +29,10 @@ pub(crate) struct ReadSource {
     /// With --certified: your trust file, or the genesis of the chain that you trust
     #[arg(long, visible_alias = "genesis", value_name = "FILE", requires = "certified")]
     trust: Option<PathBuf>,
-    /// With --certified: the greatest age of an answer [default: 60s]
+    /// With --certified: the maximum age of an answer [default: 60s]
     #[arg(long, value_name = "DURATION", value_parser = deadline::duration, requires = "certified")]
     max_age: Option<u64>,
-    /// With --certified: the least height of the latest block
+    /// With --certified: the minimum height of the latest block
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX), requires = "certified")]
     min_height: Option<u64>,
     #[command(flatten)]

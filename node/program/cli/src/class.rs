@@ -32,30 +32,12 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Declare a class; repeating the command adds nothing
-    #[command(after_help = "Examples:\n  \
-        cairn class create diamond --issuer mine-a --issuer mine-b --schema stone.json --unique serial --key registry.key\n  \
-        cairn class create sale --seal price --for regulator --erasable-by issuer --key registry.key\n  \
-        cairn class create kwh --reissuable --key agency.key\n  \
-        cairn class create kwh --decimals 3 --authority regulator --expires-field valid_until --unique plant+month --key agency.key\n  \
-        cairn class create vehicle --records --unique vin --unique plate --key office.key\n\n\
-        An authority, records, decimals and the other rules of a register need protocol 4.")]
     Create(Create),
     /// Declare the next version of a class; its assets keep the schemas of their version
-    #[command(after_help = "Examples:\n  \
-        cairn class update diamond --add-issuer mine-c --key registry.key\n  \
-        cairn class update diamond --remove-issuer mine-a --key registry.key --cosigner auditor > update.json\n  \
-        cairn tx sign update.json --key auditor.key > signed.json; cairn tx send signed.json")]
     Update(Update),
     /// Vote to close a class for ever, with the member key of a validator; it needs protocol 4
-    #[command(after_help = "\
-The class is closed when members with more than two thirds of the voting power have run this command. Its
-administrators cannot prevent that. A vote cannot be taken back. After an error, run the command again.
-
-Example:
-  cairn class close fake-diamond --yes --key member.key")]
     Close(close::Close),
     /// Show the issuers, administrators and schemas of a class, and who has declared them
-    #[command(after_help = "Example:\n  cairn class show diamond")]
     Show {
         /// The name of the class
         #[arg(value_parser = names::class)]
@@ -67,7 +49,6 @@ Example:
         connection: Connection,
     },
     /// List the classes
-    #[command(after_help = "Example:\n  cairn class list")]
     List {
         #[command(flatten)]
         connection: Connection,
@@ -76,7 +57,7 @@ Example:
 
 #[derive(Debug, Args)]
 pub(super) struct Create {
-    /// A key that may create and issue its assets; repeat it for each [default: the signers]
+    /// A key that may create and issue assets of the class; repeat it for each [default: the signers]
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     issuer: Vec<PublicKey>,
     #[command(flatten)]
@@ -90,10 +71,10 @@ pub(super) struct Create {
 
 #[derive(Debug, Args)]
 pub(super) struct Update {
-    /// A further key that may create and issue
+    /// Add a key that may create and issue assets of the class
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     add_issuer: Vec<PublicKey>,
-    /// A key that may no longer; its assets stay valid
+    /// Remove an issuer; the assets that it has created stay valid
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     remove_issuer: Vec<PublicKey>,
     #[command(flatten)]
@@ -122,7 +103,8 @@ struct Version {
     /// What the class is for
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// A key that signs the next version; repeat it to name all of them [default for a new class: the signers]
+    /// A key that may sign the next version of the class; repeat it to name all of them [default for a new
+    /// class: the signers]
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     administrator: Vec<PublicKey>,
     /// How many administrators must sign the next version [default for a new class: all]

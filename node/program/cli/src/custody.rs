@@ -19,18 +19,15 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Name the next custodian of an asset, as its owner or its present custodian; repeating the command adds nothing
-    #[command(after_help = "Example:\n  \
-        cairn custody hand-over --asset diamond/A-17 --to carrier --data '{\"seal\": \"S-9\"}' --key owner.key\n\n\
-        The class needs --custody. A custodian cannot spend the asset, and stays when it is sold.")]
+    /// Hand an asset over to its next custodian
     HandOver {
-        /// The asset: its id, CLASS/VALUE, or a class with one asset
+        /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
         #[arg(long)]
         asset: AssetName,
         /// The next custodian
         #[arg(long, value_name = "KEY", value_parser = names::key)]
         to: PublicKey,
-        /// What you state with it: a JSON object, or @FILE
+        /// Data about the handover: a JSON object, or @FILE
         #[arg(long, value_name = "JSON", default_value = "null")]
         data: String,
         #[command(flatten)]

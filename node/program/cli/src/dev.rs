@@ -37,26 +37,7 @@ use crate::console::{
 
 /// Run a federation on this machine, to try it out
 #[derive(Debug, Args)]
-#[command(
-    args_conflicts_with_subcommands = true,
-    after_help = "\
-Validator i, counted from 0, listens on 127.0.0.1: API on base+10*i, second WebSocket port on +1,
-admin on +2, mesh on +3. All data is in the directory; the next start continues the chain.
-Logs are in DIR/NAME/node.log. The first shard is DIR itself; shard k is DIR/shard-k, on ports that are
-100*k higher, or more if a shard needs more. DIR/shards.json lists them for clients.
-
-Examples:
-  cairn dev
-  cairn dev --validators 7 --data ./seven --base-port 20000
-  cairn dev stop                                             ends it, from another terminal
-  cairn dev --observers 2                                    two more that follow without a vote
-  cairn dev --shards 4                                       four linked ledgers; a later start can add more
-  cairn dev --order direct                                   no log: proposers order the batches
-  cairn dev --order tikv --store tikv                        log and state in TiKV
-  CAIRN_TRACES_ENDPOINT=http://127.0.0.1:4318 cairn dev      sends traces to OpenTelemetry
-  kill -9 $(cat DIR/validator-2/pid)                         kills one; the others continue
-  cairn node --config DIR/validator-2/cairn.toml             starts it again"
-)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Option<DevCommand>,
@@ -70,12 +51,12 @@ pub(crate) struct Arguments {
     /// [default: as many as DIR has]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=16))]
     shards: Option<u16>,
-    /// 4 for the newest rules; 1 or 2 for those of earlier programs; validators never change in 1
-    /// [default: 3, or the one that DIR was created with]
+    /// Protocol of the chain: 4 has the newest rules; 1 and 2 are for earlier versions of Cairn, and in 1 the
+    /// validators never change [default: 3, or the protocol that DIR was created with]
     #[arg(long, value_parser = genesis::protocol_number())]
     protocol: Option<u16>,
-    /// Directory for all data [default: cairn/dev in the user's data directory]
-    #[arg(long, env = "CAIRN_DEV_DATA", value_name = "DIR")]
+    /// Directory for all data [default: ~/.local/share/cairn/dev]
+    #[arg(long = "data-dir", alias = "data", env = "CAIRN_DEV_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     /// First port [default: 9984, or the one that DIR was last used with]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
@@ -86,7 +67,7 @@ pub(crate) struct Arguments {
     /// Store for blocks and state [default: embedded, or the one that DIR was created with]
     #[arg(long, value_enum)]
     store: Option<StoreKind>,
-    /// PD of a running TiKV cluster; without it, tikv starts PD and three stores
+    /// PD endpoint of a running TiKV cluster; without it, choosing tikv starts a PD and three stores
     #[arg(long, env = "CAIRN_DEV_PD", value_name = "HOST:PORT")]
     pd: Option<String>,
     /// Also start a PostgreSQL that has the ledger as tables, on port base+5
@@ -96,11 +77,10 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum DevCommand {
-    /// End the cairn dev that runs on a directory; the next start continues the chain
-    #[command(after_help = "Example:\n  cairn dev stop --data cairn-dev")]
+    /// Stop a cairn dev from another terminal; the next start continues the chain
     Stop {
-        /// Its directory [default: cairn/dev in the user's data directory]
-        #[arg(long, env = "CAIRN_DEV_DATA", value_name = "DIR")]
+        /// The directory of that cairn dev [default: ~/.local/share/cairn/dev]
+        #[arg(long = "data-dir", alias = "data", env = "CAIRN_DEV_DATA", value_name = "DIR")]
         data: Option<PathBuf>,
     },
 }
@@ -220,7 +200,7 @@ fn kinds(arguments: &Arguments, directory: &Path) -> Result<(OrderKind, StoreKin
     Err(Failure::new(
         ExitCode::DataDirectory,
         format!(
-            "the chain in {} was made with --order {order} --store {store}; leave them out, or name another place with --data",
+            "the chain in {} was made with --order {order} --store {store}; leave them out, or name another place with --data-dir",
             directory.display()
         ),
     ))
@@ -245,7 +225,7 @@ fn lock(directory: &Path) -> Result<File, Failure> {
     let path = lock_file(directory);
     let fail = |why: String| Failure::new(ExitCode::DataDirectory, why);
     std::fs::create_dir_all(directory).map_err(|error| {
-        fail(format!("cannot make {}: {error}; --data names another", directory.display()))
+        fail(format!("cannot make {}: {error}; --data-dir names another", directory.display()))
     })?;
     let mut file = File::options()
         .write(true)
@@ -255,7 +235,7 @@ fn lock(directory: &Path) -> Result<File, Failure> {
         .map_err(|error| fail(format!("cannot write in {}: {error}", directory.display())))?;
     file.try_lock().map_err(|_| {
         fail(format!(
-            "another cairn dev uses {}; end it, or choose another directory with --data",
+            "another cairn dev uses {}; end it, or choose another directory with --data-dir",
             directory.display()
         ))
     })?;

@@ -22,18 +22,6 @@ use crate::{
 
 /// Check everything that a validator keeps, which must not be running, and repair it
 #[derive(Debug, Args)]
-#[command(after_help = "\
-It reads all files and compares them with their checksums. Indexes and snapshots are made again from the
-blocks. Damaged blocks and logs are marked or set aside, and the next start fetches them from the other
-validators. A running validator does all of this by itself: /status says what it found.
-
-The exit code is 0 if the validator can start; otherwise it is that of the start. A full disk and a frozen
-link are listed, and do not prevent a start.
-
-It converts the data of an earlier version, which that version then refuses.
-
-Example:
-  cairn doctor --config /etc/cairn/cairn.toml")]
 pub(super) struct Arguments {
     /// Configuration file of the validator
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]

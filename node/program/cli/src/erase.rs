@@ -40,15 +40,7 @@ use crate::{
 };
 
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("what").required(true).multiple(true)), after_help = "\
-Data and metadata go; ids, keys, amounts and times stay. It cannot be undone. After an error, run the command
-again: it leaves out what is erased. With a list of shards, --asset erases on all of them. If data of the
-asset may be left on another ledger, the command says how to erase it there, and exits with 1.
-
-Examples:
-  cairn erase --asset ID --key shop.key --wait
-  cairn erase --file ids.txt --key shop.key --dry-run
-  cairn erase --file ids.txt --vote --key member.key")]
+#[command(group(ArgGroup::new("what").required(true).multiple(true)))]
 pub(super) struct Arguments {
     /// Ids of transactions
     #[arg(value_name = "TRANSACTION", value_parser = pasted::<TransactionId>, value_delimiter = ',', group = "what")]
@@ -59,22 +51,24 @@ pub(super) struct Arguments {
     /// A file with ids of transactions, one a line, or the output of an import; - is stdin
     #[arg(long, value_name = "FILE", group = "what")]
     file: Option<PathBuf>,
-    /// The transactions that lack their data because of an erasure that a restore has taken back
+    /// Erase again the transactions whose data is missing because a restore has undone their erasure
     #[arg(long, group = "what", conflicts_with_all = ["transactions", "asset", "file"])]
     unproven: bool,
-    /// Erase only on this ground [default: the first one of the class that holds]
+    /// Erase only in this role, or because of the retention period [default: the first ground that the class
+    /// allows and that applies]
     #[arg(long, ignore_case = true, value_parser = ["issuer", "owner", "administrator", "retention"])]
     ground: Option<String>,
     /// Vote for the erasure with a member key; the vote that completes a quorum erases
     #[arg(long, conflicts_with = "ground")]
     vote: bool,
-    /// Succeed although the asset may have data on other federations' ledgers, or with --shard or --url on other shards
+    /// Succeed even if data of the asset may remain on another federation's ledger or, with --shard or --url,
+    /// on other shards
     #[arg(long, requires = "asset")]
     only_here: bool,
-    /// Show what would go and what would stay, and send nothing
+    /// Show what would be erased and what would stay, and send nothing
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]

@@ -38,20 +38,10 @@ const ASK_EVERY: Duration = Duration::from_millis(400);
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Show which validators, observers, sinks and backups have carried out an erasure and all earlier ones
-    #[command(after_help = "\
-Each validator signs its answer now, and this command verifies the signatures. With --certified it also proves
-who the validators are. It exits with 0 if all validators and all places that you name are done. The table
-says what was not checked, and which flag checks it. With a list of shards it checks each of them.
-
-Examples:
-  cairn erasure status --wait
-  cairn erasure status ID --certified --trust genesis.json
-  cairn erasure status --observer https://audit.example:9984 --backup s3://backups/bikes --all")]
     Status(Box<status::Arguments>),
     /// List the erasures, the oldest first
-    #[command(after_help = "Example:\n  cairn erasure list")]
     List {
-        /// Only those in this block and later ones
+        /// Only erasures at this height or later
         #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX), default_value = "0")]
         from: u64,
         #[command(flatten)]
@@ -61,10 +51,10 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(super) struct Waiting {
-    /// Wait until every validator has confirmed, and all else that the exit code depends on is done
-    #[arg(long)]
+    /// Wait until every validator, and every other copy that the command checks, has confirmed the erasure
+    #[arg(long = "wait-confirmed", alias = "wait")]
     wait: bool,
-    /// How long --wait waits
+    /// How long --wait-confirmed waits
     #[arg(long, value_name = "DURATION", value_parser = deadline::duration, default_value = "300s", requires = "wait")]
     timeout: u64,
 }

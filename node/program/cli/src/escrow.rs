@@ -34,18 +34,12 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Put an amount in escrow for a receiver
-    #[command(
-        after_help = "Example:\n  cairn escrow create KWH 500 --to buyer --until 7d --key seller.key"
-    )]
     Create(Create),
-    /// Take an escrow as its receiver, before the deadline
-    #[command(after_help = "Example:\n  cairn escrow claim TX --key buyer.key")]
+    /// Claim an escrow as its receiver, before the deadline
     Claim(Take),
     /// Take an escrow back as its sender, from the deadline on
-    #[command(after_help = "Example:\n  cairn escrow refund TX --key seller.key")]
     Refund(Take),
     /// List the open escrows from and for a key
-    #[command(after_help = "Example:\n  cairn escrow list --owner buyer")]
     List(List),
 }
 
@@ -57,7 +51,7 @@ pub(super) struct Create {
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     to: PublicKey,
     /// Deadline for the receiver: a duration such as 7d, or a date
-    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
     until: u64,
     #[command(flatten)]
     signer: Signer,
@@ -93,7 +87,7 @@ pub(super) struct Take {
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// Public key of the sender or the receiver [default: that of --key]
+    /// Public key of the sender or the receiver [default: the public key of --key]
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     owner: Option<PublicKey>,
     /// Only escrows of this asset

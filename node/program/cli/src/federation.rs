@@ -14,7 +14,7 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{ChainId, PublicKey, TransactionId},
     protocol::Protocol,
-    upgrade::approval,
+    upgrade::approval_on,
 };
 use cairn_tables::json::Json;
 use clap::{Args, Subcommand};
@@ -36,29 +36,19 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Begin a federation on machines of several members
-    #[command(
-        after_help = "The file that it writes goes from member to member, by mail for instance. It has only \
-        public keys and addresses.\n\nExample:\n  \
-        cairn federation init bikes --as alice --address alice.example"
-    )]
+    /// Start founding a federation whose members run their validators on their own machines
     Init(machines::Init),
-    /// Take part in a federation, and configure the validator once all members are in the file
-    #[command(after_help = "Examples:\n  \
-        cairn federation join bikes.federation --as bob --address bob.example    adds Bob, who sends the file on\n  \
-        cairn federation join bikes.federation                                   when all are in it")]
+    /// Add your validator to the founding file, and configure it once the file has all members
     Join(machines::Join),
     /// Show the validators with their keys and voting power
-    #[command(after_help = "Example:\n  cairn federation members --at-height 1200")]
     Members {
-        /// The block on which they vote [default: the next one]
+        /// Show the validators that vote on this block [default: the next block]
         #[arg(long, value_name = "HEIGHT")]
         at_height: Option<u64>,
         #[command(flatten)]
         connection: Connection,
     },
     /// Show open elections and the votes for them
-    #[command(after_help = "Example:\n  cairn federation elections --output json")]
     Elections {
         #[command(flatten)]
         connection: Connection,
@@ -67,7 +57,6 @@ pub(super) enum Command {
     #[command(subcommand)]
     Propose(Propose),
     /// Show what an election changes, and vote for it
-    #[command(after_help = "Example:\n  cairn federation approve ELECTION --key member.key")]
     Approve {
         /// Id of the election
         #[arg(value_parser = pasted::<TransactionId>)]
@@ -75,43 +64,21 @@ pub(super) enum Command {
         #[command(flatten)]
         member: Signing,
     },
-    /// Approve a later protocol
-    #[command(
-        after_help = "The chain changes when members with more than two thirds of the voting power have approved, and all\n\
-        validators run a program that supports it. There is no way back. `cairn status` says what is missing.\n\n\
-        Example:\n  cairn federation upgrade --key member.key"
-    )]
+    /// Vote to upgrade the chain to a later protocol
     Upgrade {
-        /// The protocol to approve, with those before it
+        /// The protocol to approve; this also approves all earlier ones
         #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,
         #[command(flatten)]
         member: Signing,
     },
-    /// Continue after too many validators have lost their consensus keys for a quorum
-    #[command(
-        after_help = "Start every validator that is left, those that lost their volumes with an empty one. The document names\n\
-        the last block and the new consensus keys. Members with more than two thirds of the voting power sign it\n\
-        with their member keys, on one machine after the other or each a copy.\n\n\
-        Examples:\n  \
-        cairn federation recover --admin alice:9986,bob:9986,carol:9986,dave:9986\n  \
-        cairn federation recover sign recovery.json --key member.key\n  \
-        cairn federation recover apply recovery.json --admin alice:9986"
-    )]
+    /// Continue a chain that has no quorum because too many validators have lost their consensus keys
     Recover(recover::Recover),
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Propose {
     /// Add a validator, or change the keys or the address of one
-    #[command(
-        after_help = "The new validator prints its keys when it starts, and follows the chain from then on. It needs both\n\
-        keys and the address. For a validator that exists, whatever is left out stays as it is.\n\n\
-        Examples:\n  \
-        cairn federation propose add erin --consensus-key KEY --member-key KEY \\\n    \
-        --address erin.example:9987 --key member.key\n  \
-        cairn federation propose add erin --address new.example --key member.key"
-    )]
     Add {
         /// Name of the validator
         name: String,
@@ -121,7 +88,6 @@ pub(super) enum Propose {
         member: Signing,
     },
     /// Change the voting power of a validator
-    #[command(after_help = "Example:\n  cairn federation propose power erin 2 --key member.key")]
     Power {
         /// Name of the validator
         name: String,
@@ -132,7 +98,6 @@ pub(super) enum Propose {
         member: Signing,
     },
     /// Remove a validator
-    #[command(after_help = "Example:\n  cairn federation propose remove erin --key member.key")]
     Remove {
         /// Name of the validator
         name: String,
@@ -147,7 +112,7 @@ pub(super) struct Signing {
     /// `--key` is the member key of a validator.
     #[command(flatten)]
     signer: Signer,
-    /// Cast the last vote even if the validators that run are no quorum after the change
+    /// Cast the deciding vote even if the running validators would be too few for a quorum after the change
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -263,7 +228,8 @@ fn upgrade(to: Protocol, member: &Signing, context: &Context) -> Result<Printed,
         return Err(Failure::general(format!("{key} is not the member key of a validator")));
     }
     let approve = |next: &Protocol| {
-        let approval = key.sign_with(|key| approval(chain.chain_id, next.number(), key))?;
+        let approval =
+            key.sign_with(|key| approval_on(protocol, chain.chain_id, next.number(), key))?;
         send(&client, &approval, &member.sending)
     };
     let earlier = earlier.iter().map(|next| Ok(approve(next)?.table));

@@ -29,27 +29,19 @@ const REMEDY: &str = "prepare its members again, and bind a new group";
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Bind 2 to 16 prepared transactions into a group, and print it
-    #[command(after_help = "Example:\n  \
-        cairn tx prepare --owner seller --asset diamond/A-17 --to buyer > stone.json\n  \
-        cairn tx prepare --owner buyer --asset EUR --to seller:8900 --to broker:100 > price.json\n  \
-        cairn group bind stone.json price.json --until 1h > group.json")]
     Bind {
-        /// What cairn tx prepare, or a command with --prepare, has printed
+        /// Files with the output of cairn tx prepare, or of a command with --prepare
         #[arg(required = true)]
         files: Vec<PathBuf>,
         /// Deadline of the group: a duration, or a date
-        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
+        #[arg(long = "deadline", alias = "until", value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
         until: u64,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Show the members of a group, who gives and gets what, and who still has to sign
-    #[command(after_help = "Example:\n  cairn group show group.json")]
+    /// Show the transactions of a group, what each party gives and gets, and who still has to sign
     Show(GroupFile),
     /// Show a group on stderr, and print it with your signatures
-    #[command(
-        after_help = "Example:\n  cairn group sign group.json --key seller.key > seller.json"
-    )]
     Sign {
         #[command(flatten)]
         signer: Signer,
@@ -57,7 +49,6 @@ pub(super) enum Command {
         file: GroupFile,
     },
     /// Combine the signatures of a group and send it; sending it twice is harmless
-    #[command(after_help = "Example:\n  cairn group send seller.json buyer.json")]
     Send {
         /// The signed copies of one group
         #[arg(required = true)]

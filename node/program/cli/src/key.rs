@@ -16,14 +16,12 @@ use crate::console::{Output, print::Printed};
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Generate a key pair; without --out, both keys are printed and nothing is stored
-    #[command(after_help = "Example:\n  cairn key new --out alice.key")]
     New {
         /// File to write, readable only by its owner; an existing file is not overwritten
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
     /// Show the public key, and on stderr its address
-    #[command(after_help = "Example:\n  cairn key show alice.key")]
     Show {
         /// Key file or signer file
         file: PathBuf,
@@ -32,13 +30,11 @@ pub(super) enum Command {
         private: bool,
     },
     /// Check that the KMS or HSM of a signer file signs with its key; this runs the command in the file
-    #[command(after_help = "Example:\n  cairn key check member.key")]
     Check {
         /// Signer file or key file
         file: PathBuf,
     },
     /// Generate an API key: the key for the client, and the line for the server's file of keys
-    #[command(after_help = "Example:\n  cairn key api --name alice --output json")]
     Api {
         /// Name of the client: letters, digits, - and _
         #[arg(long)]

@@ -28,19 +28,6 @@ use crate::{
 
 /// Write the ledger of a validator, which must not be running, into a file
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The command verifies every certificate. FILE is identical on every validator up to the same height, byte
-for byte. FILE.certificates differs, because each validator keeps the first quorum of votes that it
-received; each version proves the chain. A stream (--out -) contains both. A failed export leaves no files.
-
-An embedded store of an earlier version is not converted. One in TiKV is converted, and the earlier version
-then refuses it.
-
-Examples:
-  cairn export --config validator-0/cairn.toml --out ledger.cairn
-  cairn verify ledger ledger.cairn --genesis genesis.json
-  cairn export --config validator-0/cairn.toml --out - | zstd > ledger.zst
-  zstd -dc ledger.zst | cairn import - --genesis genesis.json --data ./data")]
 pub(super) struct Export {
     /// Configuration file of the validator
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]
@@ -55,32 +42,27 @@ pub(super) struct Export {
 
 /// Create a validator's data directory from an exported ledger
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The command verifies every certificate, signature and rule. With a trust file the ledger must pass through
-its checkpoint and have only the recoveries that it names; with a genesis, recoveries are shown. The
-directory is created only when the import is complete; a failed import leaves no files.
-
-A ledger contains no keys. A validator that starts on an imported directory follows the chain and serves
-it. It does not sign, because it is unknown what its key has signed before: a new key must be registered.
-
-Examples:
-  cairn import ledger.cairn --genesis genesis.json --data ./data
-  cairn import ledger.cairn --genesis genesis.json --config cairn.toml
-  zstd -dc ledger.zst | cairn import - --genesis genesis.json --data ./data")]
 pub(super) struct Import {
     /// The exported ledger, with FILE.certificates beside it, or a stream; - is stdin
     file: PathBuf,
     /// Your trust file, or the genesis of the chain that you trust
     #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: PathBuf,
-    /// The data directory to create; it must be missing or empty [default: that of --config]
-    #[arg(long, env = "CAIRN_DATA", value_name = "DIR", required_unless_present = "config")]
+    /// The data directory to create; it must be missing or empty [default: the directory in --config]
+    #[arg(
+        long = "data-dir",
+        alias = "data",
+        env = "CAIRN_DATA",
+        value_name = "DIR",
+        required_unless_present = "config"
+    )]
     data: Option<PathBuf>,
     /// Configuration file of the node, whose store is filled: embedded or TiKV [default: the embedded store]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     // clap does not fill an optional struct that flattens another.
-    /// Accept that data is missing whose erasure would lie after the last block
+    /// Accept transactions whose data is missing although no verified block erases it; the erasure may be after
+    /// the last block
     #[arg(long)]
     accept_unproven_erasures: bool,
 }

@@ -5,6 +5,7 @@
 //!
 //! * `console` prints results and progress, handles Ctrl-C, and parses numbers as people type them.
 //! * `context` has the profile, the client with its error messages, and names and dates in flags.
+//! * `help` has the groups of `cairn --help`, and the notes and examples of each command.
 //! * `signing` has the flags of a transaction whose keys may be on several machines.
 //! * `admin_port` sends requests to a node's admin port.
 //! * `validator_config` reads a validator's configuration.
@@ -31,6 +32,7 @@ mod erasure;
 mod escrow;
 mod federation;
 mod group;
+pub mod help;
 mod key;
 mod ledger;
 mod link;
@@ -58,7 +60,7 @@ mod watch;
 use std::{io::Write, path::PathBuf};
 
 use cairn_base::exit::{ExitCode, Failure};
-use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -69,22 +71,9 @@ use crate::{
     dev::{genesis, logs},
 };
 
-const EXAMPLES: &str = "\
-Try it:
-  cairn dev                                     four validators on this machine, until Ctrl-C
-  cairn key new --out alice.key                 a key pair for Alice
-  cairn asset create --key alice.key --data '{\"bicycle\": {\"serial\": \"A-17\"}}'
-  cairn asset transfer --key alice.key --asset ID --to PUBLICKEY
-  cairn verify receipt receipt.json --genesis genesis.json
-
-Exit codes: 0 success, 1 failure, 2 invalid command line, 3 a node needs a person, 10 configuration or profile,
-11 genesis, 12 data directory in use or of another chain, 13 port in use, 14 disk full, 15 corrupt record,
-16 data of a later version, 17 storage failed, 18 key, 19 signing state in use, 20 safety violated,
-130 Ctrl-C.";
-
 /// A blockchain database that several organisations run together.
 #[derive(Debug, Parser)]
-#[command(name = "cairn", version, after_help = EXAMPLES, propagate_version = true)]
+#[command(name = "cairn", version, propagate_version = true)]
 struct Cli {
     /// Format of results [default: table]
     #[arg(
@@ -97,7 +86,7 @@ struct Cli {
         hide_env = true
     )]
     output: Option<Format>,
-    /// File with default settings; see cairn profile
+    /// File with default settings; see cairn profile --help
     #[arg(long, global = true, value_name = "FILE", env = "CAIRN_PROFILE", hide_env = true)]
     profile: Option<PathBuf>,
     #[command(subcommand)]
@@ -117,7 +106,7 @@ enum Format {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run one validator
+    /// Run one validator or observer
     Node(node::Arguments),
     /// Run a federation on this machine, to try it out
     Dev(dev::Arguments),
@@ -127,7 +116,7 @@ enum Command {
     /// Create, transfer and show assets
     #[command(subcommand)]
     Asset(asset::Command),
-    /// Declare classes: who may create assets of a kind, and which shape they have
+    /// Declare classes: who may issue a kind of asset, and which data it has
     #[command(subcommand)]
     Class(class::Command),
     /// Read, update and delete records: assets whose data changes
@@ -136,7 +125,7 @@ enum Command {
     /// Freeze, reassign and withdraw assets, as the authority of their class
     #[command(subcommand)]
     Authority(authority::Command),
-    /// Name who keeps an asset, apart from its owner
+    /// Record who has physical custody of an asset
     #[command(subcommand)]
     Custody(custody::Command),
     /// Exchange assets with another key, all or nothing
@@ -145,13 +134,13 @@ enum Command {
     /// Set an amount aside that its receiver can claim until a deadline
     #[command(subcommand)]
     Escrow(escrow::Command),
-    /// Make, revoke and list statements about assets and keys
+    /// Make, revoke and list attestations: signed claims about an asset or a key
     #[command(subcommand)]
     Attest(attest::Command),
-    /// Publish and rotate the key that opens sealed fields, and add readers
+    /// Manage the keys that decrypt sealed fields, and add readers
     #[command(subcommand)]
     Reader(reader::Command),
-    /// Show the sealed fields of a transaction in clear
+    /// Decrypt the sealed fields of a transaction
     Open(reader::Open),
     /// Remove the data of transactions from all validators, for ever
     Erase(erase::Arguments),
@@ -161,17 +150,17 @@ enum Command {
     /// Commit several transactions together, all or none
     #[command(subcommand)]
     Group(group::Command),
-    /// Show what a key has of each asset, now or at a date
+    /// Show a key's balance of each asset, now or at a date
     Balance(accounts::BalanceArguments),
     /// Show the movements of a key between two dates, with opening and closing balance
     Statement(accounts::statement::Arguments),
-    /// Send transactions and show their state
+    /// Send, co-sign and look up transactions, and fetch their receipts
     #[command(name = "tx", subcommand)]
     Transactions(transactions::Command),
     /// Find assets and outputs by their fields or words
     #[command(subcommand)]
     Query(query::Command),
-    /// Follow what the federation decides
+    /// Print transactions and blocks as they are decided
     Watch(watch::Arguments),
     /// Copy the ledger into PostgreSQL, or send its events to a webhook or NATS
     #[command(subcommand)]
@@ -186,44 +175,43 @@ enum Command {
     Support(support::Arguments),
     /// Check and repair the files of a stopped validator
     Doctor(doctor::Arguments),
-    /// List the keys of a ledger in TiKV, and delete those that no node needs
+    /// List a ledger's data in TiKV, and delete data that no node needs
     #[command(subcommand)]
     Tikv(tikv::Command),
     /// Write the ledger of a stopped validator into a file
     Export(ledger::Export),
-    /// Create a validator's data directory from an exported ledger, or move a BigchainDB network
+    /// Create a data directory from an exported ledger, or import a BigchainDB network
     Import(ImportCommand),
     /// Back up the blocks of a running validator, and restore them
     #[command(subcommand)]
     Backup(backup::Command),
-    /// Create, show and check the genesis of a chain
+    /// Create, show and check the genesis, the document that founds a chain
     #[command(subcommand)]
     Genesis(genesis::Command),
-    /// Show the validators of a chain, and change them
+    /// Found a federation, change its validators, upgrade or recover it
     #[command(subcommand)]
     Federation(federation::Command),
     /// Admit and set up observers, which follow the chain without a vote
     #[command(subcommand)]
     Observer(observer::ObserverCommand),
-    /// Show and elect who may create assets and classes
+    /// Show or vote on who may create assets and classes
     #[command(subcommand)]
     Policy(policy::Command),
     /// Link this ledger with others, so that assets can move between them
     #[command(subcommand)]
     Link(link::LinkCommand),
-    /// Show moves between ledgers; cairn asset move makes one
+    /// Show moves between ledgers; cairn asset move starts one
     #[command(subcommand)]
     Move(link::moves::MoveCommand),
-    /// Make and check a trust file: the recoveries and the checkpoint that you have confirmed
+    /// Make and check a trust file, against which proofs are verified
     #[command(subcommand)]
     Trust(trust::Command),
-    /// Print a short text that binds all blocks so far
+    /// Print a digest: a fingerprint of all blocks so far
     Digest(verify::digest::DigestArguments),
     /// Verify receipts, digests, certified reads, attached files and exported ledgers
     #[command(subcommand)]
     Verify(verify::Command),
     /// Print the OpenAPI document of API v2
-    #[command(after_help = "Example:\n  cairn openapi > openapi.json")]
     Openapi,
     /// Show or store default settings: URLs, key, output format
     #[command(subcommand)]
@@ -252,9 +240,9 @@ enum ImportSource {
     Bigchaindb(bigchaindb::Arguments),
 }
 
-/// The clap definition of all commands and flags.
+/// The clap definition of all commands and flags, with their help.
 pub fn command() -> clap::Command {
-    Cli::command()
+    help::attach(Cli::command())
 }
 
 /// Makes writes beyond the limit on the size of a file fail, as on a full disk. By default the signal
@@ -270,7 +258,11 @@ fn outlive_file_size_limit() -> std::io::Result<()> {
 pub fn main() -> ExitCode {
     // Without the handler everything else works.
     let _ = outlive_file_size_limit();
-    let cli = match Cli::try_parse() {
+    let mut program = command();
+    let parsed = program.try_get_matches_from_mut(std::env::args_os()).and_then(|mut matches| {
+        Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))
+    });
+    let cli = match parsed {
         Ok(cli) => cli,
         Err(error) => {
             // clap returns `--help` and `--version` as errors too; their exit code is 0.
@@ -398,7 +390,7 @@ mod tests {
 
     #[test]
     fn the_clap_definition_is_valid() {
-        Cli::command().debug_assert();
+        command().debug_assert();
     }
 
     /// A command line, whether it is valid, and why.

@@ -28,41 +28,21 @@ pub(crate) type ReadTrust = fn(&Path) -> Result<Trust, Failure>;
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinkCommand {
-    /// Vote for a new link, or for other URLs or another cap, with the member key of a validator
-    #[command(after_help = "\
-The link comes into force when members with more than two thirds of the voting power have run the same command.
-The other ledger needs a link to this one too. A vote cannot be taken back. After an error, run the command again.
-
-Examples:
-  cairn link vote south --trust south.json --other-url https://south.example:9984 --cap 10000 --key member.key
-  cairn link vote south --no-cap --key member.key")]
+    /// Vote for a new link, or to change the URLs or the cap of a link; --key is a member key
     Vote(elect::LinkVote),
     /// List the links and their state
-    #[command(after_help = "Example:\n  cairn link list")]
     List(Connection),
     /// Show a link, and how much of an asset has crossed it
-    #[command(after_help = "Example:\n  cairn link show south --asset KWH")]
     Show(show::ShowLink),
     /// Compare the links and all moves of both ledgers; exit code 1 if they differ
-    #[command(after_help = "Example:\n  cairn link check south")]
     Check(check::CheckLink),
-    /// Carry the open moves in both directions, in place of the validators
-    #[command(
-        after_help = "It needs no key. Over a closed link it refunds the moves that are past their deadline.\n\n\
-        Example:\n  cairn link carry south"
-    )]
+    /// Deliver the open moves in both directions yourself, in place of the validators
     Carry(carry::Carry),
     /// Vote to stop all moves over a link until it is reopened
-    #[command(after_help = "Example:\n  cairn link freeze south --key member.key")]
     Freeze(elect::Freeze),
     /// Vote to open a frozen link again
-    #[command(
-        after_help = "Run cairn link check first. The trust file must name each recovery of the other ledger.\n\n\
-        Example:\n  cairn link reopen south --trust south.json --key member.key"
-    )]
     Reopen(elect::Reopen),
     /// Vote to close a link for ever, so that its open moves can be refunded
-    #[command(after_help = "Example:\n  cairn link close south --yes --key member.key")]
     Close(elect::Close),
 }
 

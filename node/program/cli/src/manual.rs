@@ -3,18 +3,14 @@
 use std::{fs, path::PathBuf};
 
 use cairn_base::exit::Failure;
-use clap::{Args, CommandFactory};
+use clap::Args;
 use clap_complete::Shell;
 use serde_json::json;
 
-use crate::{Cli, console::print::Printed};
+use crate::console::print::Printed;
 
 /// Print the completions for a shell
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn completions bash > ~/.local/share/bash-completion/completions/cairn\n  \
-    cairn completions zsh > ~/.zfunc/_cairn          with fpath+=~/.zfunc before compinit\n  \
-    cairn completions fish > ~/.config/fish/completions/cairn.fish")]
 pub(super) struct Completions {
     /// The shell
     shell: Shell,
@@ -22,8 +18,6 @@ pub(super) struct Completions {
 
 /// Write the manual pages into a directory, one for each command
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  \
-    cairn man ~/.local/share/man/man1 && man cairn-asset-create")]
 pub(super) struct Man {
     /// The directory; created if it is missing
     directory: PathBuf,
@@ -31,7 +25,7 @@ pub(super) struct Man {
 
 pub(super) fn completions(arguments: &Completions) -> Printed {
     let mut script = Vec::new();
-    clap_complete::generate(arguments.shell, &mut Cli::command(), "cairn", &mut script);
+    clap_complete::generate(arguments.shell, &mut crate::command(), "cairn", &mut script);
     Printed { table: String::from_utf8_lossy(&script).into_owned(), json: None }
 }
 
@@ -41,7 +35,7 @@ pub(super) fn man(arguments: &Man) -> Result<Printed, Failure> {
         Failure::general(format!("{} cannot be written: {error}", directory.display()))
     };
     fs::create_dir_all(directory).map_err(fail)?;
-    clap_mangen::generate_to(Cli::command(), directory).map_err(fail)?;
+    clap_mangen::generate_to(crate::command(), directory).map_err(fail)?;
     let shown = directory.display().to_string();
     Ok(Printed::fields(&[("manual pages", shown)], json!({ "directory": directory })))
 }
@@ -64,7 +58,7 @@ mod tests {
 
     fn all() -> Vec<Vec<String>> {
         let mut found = Vec::new();
-        commands(&Cli::command(), &[], &mut found);
+        commands(&crate::command(), &[], &mut found);
         assert!(found.len() > 25, "{found:?}");
         found
     }
@@ -90,23 +84,6 @@ mod tests {
             for word in all().iter().flatten() {
                 assert!(script.contains(word), "{shell} does not know {word}");
             }
-        }
-    }
-
-    #[test]
-    fn every_command_has_an_example() {
-        let command = Cli::command();
-        for words in all() {
-            let of = words.iter().fold(&command, |above, word| {
-                above.find_subcommand(word).expect("it was found before")
-            });
-            // Commands without arguments, and groups of commands, need no example.
-            let flat = of.get_subcommands().next().is_none();
-            let taught =
-                of.get_after_help().is_some_and(|help| help.to_string().contains("cairn "));
-            let plain =
-                ["genesis show", "genesis verify", "version"].contains(&words.join(" ").as_str());
-            assert!(!flat || taught || plain, "cairn {} has no example", words.join(" "));
         }
     }
 }

@@ -11,9 +11,6 @@ use crate::{console::print::Printed, validator_config};
 
 /// Run one validator until SIGTERM or Ctrl-C.
 #[derive(Debug, Args)]
-#[command(after_help = "Flags override CAIRN_* variables, which override the file.\n\
-    docs/reference/configuration.md lists every field of the file.\n\n\
-    Example:\n  cairn node --config /etc/cairn/cairn.toml --log debug")]
 pub(super) struct Arguments {
     /// Configuration file
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]

@@ -27,32 +27,26 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum ObserverCommand {
     /// Make the key, the genesis and the configuration of an observer
-    #[command(after_help = "Examples:\n  \
-        cairn observer init auditor --url https://alice.example:9984\n  \
-        cairn observer init auditor --genesis genesis.json --peer alice.example:9987")]
     Init(init::Arguments),
-    /// Let a key read the whole chain from all validators; one member is enough
-    #[command(after_help = "Example:\n  cairn observer admit auditor PUBLICKEY --key member.key")]
+    /// Admit an observer, which can then read the whole chain from all validators; one member's key is enough
     Admit {
-        /// A name for it, of a-z, 0-9 and '-'
+        /// A name for the observer, of a-z, 0-9 and -
         #[arg(value_parser = name)]
         name: String,
-        /// Its public key
+        /// Public key of the observer
         #[arg(value_parser = names::key)]
         public_key: PublicKey,
         #[command(flatten)]
         member: SigningMember,
     },
-    /// Take back this member's enrolment of an observer, and those of removed members
-    #[command(after_help = "Example:\n  cairn observer revoke auditor --key member.key")]
+    /// Revoke an observer that you have admitted, or that a removed member has admitted
     Revoke {
-        /// Its name or its public key
+        /// Name or public key of the observer
         observer: String,
         #[command(flatten)]
         member: SigningMember,
     },
     /// Show the observers, and who has admitted them
-    #[command(after_help = "Example:\n  cairn observer list --output json")]
     List {
         #[command(flatten)]
         connection: Connection,

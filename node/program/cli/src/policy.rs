@@ -21,19 +21,11 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Show the policy in force, and the votes for the next one
-    #[command(after_help = "Example:\n  cairn policy show")]
     Show {
         #[command(flatten)]
         connection: Connection,
     },
     /// Vote for a policy, with the member key of a validator
-    #[command(after_help = "\
-What no flag names stays as it is. The policy comes into force when members with more than two thirds of the
-voting power have voted for the same one. A vote cannot be taken back. After an error, run the command again.
-
-Examples:
-  cairn policy vote --assets classes-only --class-maker registry --key member.key
-  cairn policy vote --assets any --anybody-makes-classes --key member.key")]
     Vote(Vote),
 }
 
@@ -65,7 +57,7 @@ pub(super) struct Vote {
 enum NewAssets {
     /// With or without a class
     Any,
-    /// Only those of a class
+    /// Only assets that have a class
     ClassesOnly,
 }
 

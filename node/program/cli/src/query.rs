@@ -30,36 +30,15 @@ use crate::{
     },
 };
 
-const FILTERS: &str = "\
-Filters compare fields of the asset's data (asset.…) and of the metadata (metadata.…):
-  =  !=  <  <=  >  >=  ^= (begins with)  exists PATH    joined by and, or, not, ( )
-Put strings in double quotes, and the whole filter in single quotes.";
-
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Find assets by their fields
-    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
-        cairn query assets --filter 'asset.kind = \"car\" and metadata.km < 1000' --sort -asset.price\n  \
-        cairn query assets --all --output json > assets.ndjson\n  \
-        cairn query assets --class diamond --issuer mine-a --count\n  \
-        cairn query assets --since 2026-12-01    created in December or later\n  \
-        cairn query assets --as-of 1042          the state at this height"))]
     Assets(Assets),
     /// Find committed transactions by their fields, class, issuer, date, group or file
-    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
-        cairn query transactions --class diamond --since 2026-12-01 --until 2026-12-31\n  \
-        cairn query transactions --sha256 HASH    those that attach a file"))]
     Transactions(Transactions),
     /// Find outputs by their fields, owner or asset
-    #[command(after_help = format!("{FILTERS}\n\nExamples:\n  \
-        cairn query outputs --public-key PUBLICKEY --unspent\n  \
-        cairn query outputs --asset ID --unspent --all --output json | jq -r .amount"))]
     Outputs(Outputs),
     /// Find assets or metadata by words, best matches first
-    #[command(after_help = "Words match in any inflected form, regardless of case and accents; \
-        results contain every \"quoted phrase\" and no -word.\n\nExamples:\n  \
-        cairn query text assets 'red bicycle'\n  \
-        cairn query text metadata '\"spare part\" -used' --limit 5")]
     Text(TextQuery),
 }
 
@@ -78,7 +57,7 @@ pub(super) struct Selection {
     /// Sort by this field, or by height; a - before it reverses the order
     #[arg(long, value_name = "FIELD", allow_hyphen_values = true)]
     sort: Option<String>,
-    /// Most rows; with shards, of each
+    /// Maximum number of rows; with shards, for each shard
     #[arg(long, default_value_t = 100, value_parser = number::within(1, u64::MAX))]
     limit: u64,
     /// All rows
@@ -87,13 +66,13 @@ pub(super) struct Selection {
     /// The state at this height
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     as_of: Option<u64>,
-    /// Only what was created on this day or later, newest first
+    /// Only rows that were created on this day or later, newest first
     #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with_all = ["sort", "cursor"])]
     since: Option<Moment>,
     /// The state at the end of this day, or at this time
     #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
     until: Option<Moment>,
-    /// Continue after the last page of another query with the same options
+    /// Continue an earlier query that had the same options, from the cursor that it printed
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<String>,
     /// Print on stderr which index served the query
@@ -155,7 +134,7 @@ pub(super) struct TextQuery {
     collection: TextCollection,
     /// The words to search for
     words: String,
-    /// Most results
+    /// Maximum number of results
     #[arg(long, value_parser = number::within(1, u64::MAX))]
     limit: Option<u64>,
     #[command(flatten)]
@@ -278,15 +257,25 @@ impl Selection {
         self.source.connection()
     }
 
-    /// Prints the rows of a list that has no further parameters.
+    /// The value of `--class`.
+    pub(super) fn class(&self) -> Option<&str> {
+        self.class.as_deref()
+    }
+
+    /// Prints the rows of a list that has no further parameters. Returns whether there were any.
     pub(super) fn print(
         &self,
         path: &str,
         context: &Context,
         rows: Rows,
         show: RowFormat,
-    ) -> Result<Printed, Failure> {
-        select(&Listing { path, pairs: Vec::new(), asset: ("", None) }, self, context, (rows, show))
+    ) -> Result<bool, Failure> {
+        print_rows(
+            &Listing { path, pairs: Vec::new(), asset: ("", None) },
+            self,
+            context,
+            (rows, show),
+        )
     }
 
     fn ledgers(&self, context: &Context) -> Result<Ledgers, Failure> {
@@ -319,8 +308,18 @@ fn select(
     listing: &Listing<'_>,
     selection: &Selection,
     context: &Context,
-    (rows, show): (Rows, RowFormat),
+    format: (Rows, RowFormat),
 ) -> Result<Printed, Failure> {
+    print_rows(listing, selection, context, format).map(|_| Printed::nothing())
+}
+
+/// Returns whether there were any rows.
+fn print_rows(
+    listing: &Listing<'_>,
+    selection: &Selection,
+    context: &Context,
+    (rows, show): (Rows, RowFormat),
+) -> Result<bool, Failure> {
     let ledgers = selection.ledgers(context)?;
     if ledgers.shards().is_some()
         && !["/api/v2/assets", "/api/v2/records"].contains(&listing.path)
@@ -330,9 +329,13 @@ fn select(
             "only the home of an asset has its issuer and its data, so these match no row on another shard"
         );
     }
+    let mut has_rows = false;
     ledgers.print_each(listing.asset.1, rows, |part, rows| {
-        select_on(part, listing, selection, (rows, show))
-    })
+        select_on(part, listing, selection, (rows, show))?;
+        has_rows = rows.has_printed_any();
+        Ok(())
+    })?;
+    Ok(has_rows)
 }
 
 fn select_on(

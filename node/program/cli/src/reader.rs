@@ -28,16 +28,12 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Make and publish your reader key, so that others can seal for you; repeating it adds nothing
-    #[command(
-        after_help = "Example:\n  cairn reader publish --key buyer.key    keeps the secret in buyer.reader"
-    )]
+    /// Create and publish your reader key, so that others can seal fields for you; repeating the command adds
+    /// nothing
     Publish(Own),
-    /// Publish a new reader key; the file keeps the earlier ones for what was sealed before
-    #[command(after_help = "Example:\n  cairn reader rotate --key buyer.key")]
+    /// Publish a new reader key; the key file keeps the earlier keys, which open older fields
     Rotate(Own),
     /// Show the current reader key of a public key
-    #[command(after_help = "Example:\n  cairn reader show buyer")]
     Show {
         /// A public key, or its name in the profile
         #[arg(value_parser = names::key)]
@@ -46,16 +42,13 @@ pub(super) enum Command {
         connection: Connection,
     },
     /// Let further readers open a field that you can open; this cannot be taken back
-    #[command(
-        after_help = "Example:\n  cairn reader grant TX --field price --for auditor --key buyer.key"
-    )]
     Grant(Grant),
 }
 
 /// The keys of the reader who runs the command.
 #[derive(Debug, Args)]
 pub(super) struct Own {
-    /// File with your reader keys [default: that of --key, with the ending .reader]
+    /// File with your reader keys [default: the file of --key, with the ending .reader]
     #[arg(long, env = "CAIRN_READER_KEY", value_name = "FILE")]
     reader_key: Option<PathBuf>,
     #[command(flatten)]
@@ -66,7 +59,8 @@ pub(super) struct Own {
 
 #[derive(Debug, Args)]
 pub(super) struct Grant {
-    /// The id of a transaction, or the name of an asset for its CREATE, or that of a record for its last revision
+    /// The id of a transaction; or the name of an asset, for its CREATE; or the name of a record, for its last
+    /// revision
     transaction: AssetName,
     /// The fields [default: the only one that you can open]
     #[arg(long, value_delimiter = ',')]
@@ -79,16 +73,13 @@ pub(super) struct Grant {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn open diamond/A-17 --key buyer.key\n  \
-    cairn open TX --field price --reader-key regulator.reader --output json\n  \
-    cairn open --file offer.json --key buyer.key    before you sign it\n\n\
-    It fails if no field opens, if a --field does not, or if an envelope was changed or moved.")]
 pub(super) struct Open {
-    /// The id of a transaction, or the name of an asset for its CREATE, or that of a record for its last revision
+    /// The id of a transaction; or the name of an asset, for its CREATE; or the name of a record, for its last
+    /// revision
     #[arg(required_unless_present = "file")]
     transaction: Option<AssetName>,
-    /// A file with a transaction or a group, signed or not; it needs no validator, and uses no grant
+    /// Read a transaction or a group, signed or not, from this file. No validator is asked, so access granted
+    /// later is not used
     #[arg(long, conflicts_with_all = ["transaction", "field"])]
     file: Option<PathBuf>,
     /// Only these fields

@@ -27,9 +27,6 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Show the present data of a record, or an earlier revision
-    #[command(after_help = "Examples:\n  \
-        cairn record get vehicle/WVW1\n  \
-        cairn record get ID --revision 1 --output json | jq .data")]
     Get {
         /// The record: its id, or CLASS/VALUE of a unique field
         record: AssetName,
@@ -40,9 +37,6 @@ pub(super) enum Command {
         connection: Connection,
     },
     /// Replace the whole data of a record, unless it has changed since you read it
-    #[command(after_help = "Example:\n  \
-        cairn record update vehicle/WVW1 --revision 1 --data @car.json --key office.key\n\n\
-        The owner signs. Of two updates of one revision, the second fails with REVISION_CONFLICT.")]
     Update {
         /// The whole new data: a JSON object, or @FILE
         #[arg(long, value_name = "JSON")]
@@ -51,14 +45,8 @@ pub(super) enum Command {
         change: Change,
     },
     /// Delete a record; its history stays, and its unique values are free again
-    #[command(
-        after_help = "Example:\n  cairn record delete vehicle/WVW1 --revision 2 --key office.key"
-    )]
     Delete(Change),
     /// Show the revisions of a record, oldest first
-    #[command(
-        after_help = "Example:\n  cairn record history vehicle/WVW1 --since 2026-12-01 --until 2026-12-31"
-    )]
     History {
         /// The record: its id, or CLASS/VALUE of a unique field
         record: AssetName,
@@ -72,11 +60,6 @@ pub(super) enum Command {
         connection: Connection,
     },
     /// Find records by their present data
-    #[command(after_help = "\
-In a filter and in --sort, asset.… is the data of the last revision. --since applies to the time of that revision.
-
-Example:
-  cairn record list --class vehicle --filter 'asset.city = \"Bonn\"'")]
     List(query::Selection),
 }
 
@@ -222,9 +205,25 @@ fn list(selection: &query::Selection, context: &Context) -> Result<Printed, Fail
         return Err(failure(Error::from(TermsError::NoRegisters(protocol))));
     }
     let rows = Rows::new(context.output, &["record", "class", "revision", "time", "data"]);
-    selection.print("/api/v2/records", context, rows, |it| {
+    let has_rows = selection.print("/api/v2/records", context, rows, |it| {
         let time = cells::time(&it["decided"]["time_ms"]);
         vec![vec![text(&it["id"]), cells::class(it), cell(&it["revision"]), time, clip(&data(it))]]
+    })?;
+    if !has_rows {
+        note!("{}", why_empty(&client, selection.class())?);
+    }
+    Ok(Printed::nothing())
+}
+
+fn why_empty(client: &Client, class: Option<&str>) -> Result<String, Failure> {
+    let Some(name) = class else { return Ok("no records were found".to_owned()) };
+    let rules =
+        client.library().class(name).map_err(failure)?.and_then(|it| it.register_rules().ok());
+    Ok(match rules {
+        Some(rules) if !rules.records => format!(
+            "the class {name} has no records, because it was declared without --records: cairn query assets --class {name} lists its assets"
+        ),
+        _ => format!("no records of the class {name} were found"),
     })
 }
 

@@ -13,7 +13,8 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Cosigning {
-    /// A key that signs later with cairn tx sign; the command prints the transaction and sends nothing
+    /// A public key whose owner signs later with cairn tx sign; the command then prints the transaction and
+    /// sends nothing
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     cosigner: Vec<PublicKey>,
     /// Print the signed transaction instead of sending it

@@ -20,19 +20,6 @@ use crate::{
 
 /// Show height and readiness of validators; exit code 1 if one is not ready, 3 if one needs a person.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn status\n  \
-    cairn status --url http://127.0.0.1:9984 --url http://127.0.0.1:9994\n  \
-    cairn status --output json | jq .height        one JSON value a line, one for each URL\n\n\
-    All URLs of the profile are asked when no flag names any.\n\n\
-    The exit code is 1 if a node is not ready, and otherwise 3 if one needs a person.\n\
-    A node needs a person for history at risk, a full disk, a frozen link, a stopped sink, a failing signer\n\
-    and, in protocol 4, erased data whose erasure the chain lacks.\n\
-    After a recovery, a note says if a node cannot list such data yet.\n\
-    In JSON, needs_attention lists these.\n\n\
-    lag: how many blocks its peers have more; a + means that it is disconnected, and may lack more.\n\
-    spare: how many voting validators may fail before the quorum is lost.\n\
-    clock: how far its clock is ahead of those of its peers.")]
 pub(super) struct Arguments {
     #[command(flatten)]
     connection: Connection,

@@ -37,14 +37,6 @@ const SECRETS: [&str; 5] = ["key", "secret", "token", "password", "headers"];
 const SINK_URLS: [&str; 3] = ["database", "endpoint", "server"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The file has the answers of the admin ports (status, identity, readiness, genesis, metrics), the
-configurations without secrets, the ends of the logs beside them, and facts about this machine. It has no
-private keys, no API keys and no transactions. Look into it before you send it: tar -tzf FILE
-
-Examples:
-  cairn support cairn-support.tar.gz
-  cairn support cairn-support.tar.gz --config /var/lib/cairn/cairn.toml")]
 pub(super) struct Arguments {
     /// The file to write; never overwritten
     out: PathBuf,

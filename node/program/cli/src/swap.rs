@@ -28,17 +28,10 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Sign your side of a swap, and print the offer for the other party
-    #[command(after_help = "Example:\n  \
-        cairn swap offer --give diamond/A-17 --get EUR:9000 --with buyer --until 1h > offer.json\n\n\
-        An offer reserves nothing. To withdraw it, transfer all of an offered asset to yourself.")]
     Offer(Offer),
     /// Show who gives what in an offer, and whether it is still open
-    #[command(after_help = "Example:\n  cairn swap show offer.json")]
     Show(GroupFile),
     /// Show what you give and get, then sign and send the swap; accepting twice is harmless
-    #[command(after_help = "Examples:\n  \
-        cairn swap accept offer.json                                      asks first, on a terminal\n  \
-        cairn swap accept offer.json --give EUR:9000 --get diamond/A-17   for scripts: refuses any other offer")]
     Accept(Accept),
 }
 
@@ -53,10 +46,10 @@ pub(super) struct Offer {
     /// Public key of the other party
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     with: PublicKey,
-    /// Deadline for accepting it: a duration, or a date
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
+    /// Deadline for accepting the offer: a duration, or a date
+    #[arg(long = "deadline", alias = "until", value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
     until: u64,
-    /// Metadata of all transfers, or of that of one asset: a JSON object, or @FILE
+    /// Metadata of all transfers, or with ASSET= of one asset's transfer: a JSON object, or @FILE
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
     #[command(flatten)]
@@ -75,10 +68,10 @@ pub(super) struct Accept {
     /// Accept only if you get exactly this
     #[arg(long, value_name = "ASSET[:AMOUNT]", requires = "give")]
     get: Vec<Quantity>,
-    /// Accept only if all transfers, or that of one asset, have exactly this metadata
+    /// Accept only if all transfers, or with ASSET= one asset's transfer, have exactly this metadata
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
-    /// Do not ask, also on a terminal
+    /// Do not ask for confirmation, even on a terminal
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]

@@ -17,9 +17,6 @@ use crate::console::print::{self, Printed};
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Show the log and the stores below a prefix, and when a node last used each
-    #[command(
-        after_help = "Examples:\n  cairn tikv list --config cairn.toml\n  cairn tikv list gold --pd pd:2379"
-    )]
     List {
         /// A prefix, or a path below it [default: the prefix of --config; with --pd, the names of all prefixes]
         path: Option<KeyPath>,
@@ -27,13 +24,6 @@ pub(super) enum Command {
         cluster: Cluster,
     },
     /// Delete the store of a volume, all stores of a node, the log, or a whole prefix
-    #[command(after_help = "\
-It refuses keys that a node has used in the last two minutes, and the store of the node of --config.
-It cannot know whether a stopped node will start again.
-
-Examples:
-  cairn tikv delete gold/v-alice/1f2e3d4c/ --config cairn.toml --yes
-  cairn tikv delete old-ledger --pd pd:2379 --yes")]
     Delete {
         /// PREFIX, PREFIX/log, PREFIX/v-NAME or PREFIX/v-NAME/VOLUME
         path: KeyPath,
@@ -46,10 +36,7 @@ Examples:
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Delete a damaged slot of the log, which the status names
-    #[command(
-        after_help = "Example, for \"TiKV key log/s 812 was changed\":\n  cairn tikv delete-slot gold 812 --config cairn.toml"
-    )]
+    /// Delete a damaged entry (slot) of the ordered log; the validator's status names it
     DeleteSlot {
         /// The prefix of the ledger
         prefix: KeyPath,
@@ -66,8 +53,8 @@ pub(super) struct Cluster {
     /// Configuration file of a node, with [tikv]
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE", required_unless_present = "pd")]
     config: Option<PathBuf>,
-    /// Data directory of that node, if the file names another
-    #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
+    /// Data directory of that node, if it differs from the one in --config
+    #[arg(long = "data-dir", alias = "data", env = "CAIRN_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     /// Endpoints of PD, in place of [tikv]
     #[arg(long, value_name = "HOST:PORT,…", value_delimiter = ',')]
@@ -199,7 +186,7 @@ fn spare_store_of(node: &Config, ranges: &[KeyRange]) -> Result<(), Failure> {
     if !TikvStore::is_in(&node.data) && !Embedded::is_in(&node.data) {
         let why = format!("{} has no readable store, so nothing was deleted", node.data.display());
         return Err(Failure::general(why).advise(
-            "name the node's data directory with --data, or give --pd in place of --config",
+            "name the node's data directory with --data-dir, or give --pd in place of --config",
         ));
     }
     let own = TikvStore::path_in_tikv(&node.data, &node.name).map_err(store_failure)?;

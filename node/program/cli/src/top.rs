@@ -27,27 +27,6 @@ const INTERVAL_MAX: f64 = 3600.0;
 
 /// Monitor a federation on one screen: votes, throughput and problems.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Validators are polled at their admin ports, which need no key. A validator that does not respond within
-2 s is shown as not answering. Rates, latencies and missed votes cover the last ten polls.
-
-Keys: q, Esc or Ctrl-C end it, p pauses, j k and the arrows scroll, ? explains the columns.
-NO_COLOR disables colours.
-
-On Kubernetes, forward the admin ports with kubectl, one process for each validator:
-  kubectl port-forward pod/demo-alice-0 10001:9986 &
-  kubectl port-forward pod/demo-bob-0 10002:9986 &
-  cairn top --admin 127.0.0.1:10001,127.0.0.1:10002
-
-Examples:
-  cairn top                                          a cairn dev of four
-  cairn top --admin 127.0.0.1:9986 --admin 127.0.0.1:9996 --interval 5
-  cairn top --once                                   two polls, then a table
-  cairn top --once --output json | jq .federation.committed_per_second
-
-With --once, the exit code is 0 if more than two thirds of the voting power respond, or if only some
-validators are polled and all of these see a quorum. Otherwise it is 1. With a quorum it is 3 if a
-node needs a person.")]
 pub(super) struct Arguments {
     /// A validator's admin port; repeated, or separated by commas [default: those of a cairn dev of
     /// four: 127.0.0.1:9986, 9996, 10006, 10016]

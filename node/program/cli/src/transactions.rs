@@ -35,57 +35,24 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Show the state and content of a transaction
-    #[command(after_help = "Examples:\n  \
-        cairn tx show ID\n  \
-        cairn tx show ID --raw > transaction.json      byte for byte as it was sent")]
     Show(Show),
     /// Send signed transactions in batches; sending one twice is harmless
-    #[command(
-        after_help = "Prints one result a line, in the order sent. The exit code is 1 if any transaction was refused.\n\n\
-        Examples:\n  \
-        cairn tx send signed.json                        a file with one or several\n  \
-        generate | cairn tx send - --wait accepted       any number, in batches of 1000\n  \
-        cairn tx send many.ndjson --output json | jq -r 'select(.status == \"refused\") | .id'"
-    )]
     Send(send::Arguments),
     /// Prepare a transfer that its owners sign on different machines
-    #[command(after_help = "Examples:\n  \
-        cairn tx prepare --owner ALICE --owner BOB --asset ID --to CAROL > transfer.json\n  \
-        cairn tx sign transfer.json --key alice.key > alice.json         Alice, on her machine\n  \
-        cairn tx sign transfer.json --key bob.key > bob.json             Bob, on his\n  \
-        cairn tx combine alice.json bob.json > signed.json\n  \
-        cairn tx send signed.json")]
     Prepare(Box<cosign::Prepare>),
     /// Sign a prepared transaction, offline; the last signature makes it ready to send
-    #[command(
-        after_help = "It asks no node for the class, so it shows whole shares: with 3 decimals, 12500 is 12.500.\n\n\
-        Example:\n  cairn tx sign transfer.json --key alice.key > alice.json"
-    )]
     Sign(cosign::Sign),
     /// Combine the signatures of several people for one transaction
-    #[command(after_help = "Example:\n  cairn tx combine alice.json bob.json > signed.json")]
     Combine {
-        /// What each of them has signed
+        /// The signed copies of the transaction
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
     /// Fetch the receipt of a transaction, which proves the federation's decision to anyone
-    #[command(after_help = "Example:\n  \
-        cairn tx receipt ID > receipt.json\n  \
-        cairn verify receipt receipt.json --genesis genesis.json")]
     Receipt(ReceiptArguments),
-    /// Get a receipt that a signed transaction has expired for good, or that it was committed
-    #[command(
-        after_help = "The exit code is 0 with either receipt. Before its deadline a transaction is not submitted.\n\n\
-        Example:\n  \
-        cairn tx certify offer.json --trust trust.json > receipt.json\n  \
-        cairn verify receipt receipt.json --trust trust.json"
-    )]
+    /// Get a receipt that proves that a signed transaction has expired for good, or that it was committed
     Certify(certify::Arguments),
     /// List the transactions of an asset, oldest first
-    #[command(after_help = "Examples:\n  \
-        cairn tx list --asset ID\n  \
-        cairn tx list --asset ID --operation transfer --last")]
     List(List),
 }
 
@@ -103,7 +70,7 @@ pub(super) struct Show {
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     #[arg(long)]
     asset: AssetName,
     /// Only transactions with this operation

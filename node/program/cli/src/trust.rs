@@ -27,7 +27,6 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Make a trust file from a genesis
-    #[command(after_help = "Example:\n  cairn trust new trust.json --genesis genesis.json")]
     New {
         /// The file to create
         file: PathBuf,
@@ -35,45 +34,33 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE")]
         genesis: PathBuf,
     },
-    /// Name a recovery that the members have confirmed to you
-    #[command(after_help = "\
-        Member keys alone can sign a recovery. Before you add one, ask several members for its height and\n\
-        block id, not the sender of a receipt.\n\n\
-        Example:\n  cairn trust add trust.json --recovery 76:5f0c…")]
+    /// Add a recovery that the members have confirmed to you
     Add {
         /// The trust file
         file: PathBuf,
-        /// The height and the id of its block; repeat it for several
+        /// Height and id of the recovery's block; repeat it for several
         #[arg(long, required = true, value_name = "HEIGHT:ID", value_parser = pasted::<BlockReference>)]
         recovery: Vec<BlockReference>,
     },
-    /// Set a checkpoint, so that the keys of earlier validators prove nothing
-    #[command(after_help = "\
-        Every validator of --url is asked, and all must agree with each other and with the file.\n\n\
-        Examples:\n  \
-        cairn trust checkpoint trust.json --url https://alice.example,https://bob.example\n  \
-        cairn trust checkpoint trust.json --own --height 1200")]
+    /// Set a checkpoint, so that the keys of former validators cannot forge proofs
     Checkpoint {
         /// The trust file
         file: PathBuf,
-        /// The height of its block [default: the last one that all have]
+        /// Height of the checkpoint [default: the last block that all validators in --url have]
         #[arg(long, value_parser = number::within(1, u64::MAX))]
         height: Option<u64>,
-        /// Believe a single validator, because it is your own
+        /// Accept the answer of a single validator, because you run it yourself
         #[arg(long)]
         own: bool,
         #[command(flatten)]
         connection: Connection,
     },
     /// Show a trust file and its fingerprint, to compare it with the members
-    #[command(after_help = "Example:\n  cairn trust show trust.json")]
     Show {
         /// The trust file, or a genesis
         file: PathBuf,
     },
     /// Ask validators whether their chain has exactly the recoveries and the checkpoint of a trust file
-    #[command(after_help = "The exit code is 0 if every validator of --url agrees, else 1.\n\n\
-        Example:\n  cairn trust check trust.json --url https://alice.example,https://bob.example")]
     Check {
         /// The trust file, or a genesis
         file: PathBuf,

@@ -36,18 +36,7 @@ const YEAR_9999_MS: u64 = 253_402_300_799_000;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Verify receipts: did the federation with this genesis decide these transactions?
-    #[command(
-        after_help = "The exit code is 0 if all receipts are valid, else 1. A receipt behind a recovery\n\
-        needs a trust file that names it: see cairn trust. A receipt lacks the decimals of a class, so its\n\
-        amounts are whole shares.\n\n\
-        Examples:\n  \
-        curl -s http://127.0.0.1:9984/api/v2/transactions/ID/receipt > receipt.json\n  \
-        cairn verify receipt receipt.json --genesis genesis.json\n  \
-        cairn asset receipt ID | cairn verify receipt - --genesis genesis.json\n  \
-        cairn verify receipt receipts/*.json --trust trust.json --output json\n  \
-        cairn verify receipt receipt.json --digest digest.txt --url URL"
-    )]
+    /// Verify receipts, which prove that the federation committed or refused a transaction
     Receipt {
         /// Receipt files; `-` reads one from stdin
         #[arg(required = true, value_name = "FILE")]
@@ -60,7 +49,7 @@ pub(super) enum Command {
             required_unless_present = "digest"
         )]
         genesis: Option<PathBuf>,
-        /// A digest that you have kept, or a file with it: the block of the receipt must lie under it
+        /// A digest that you have kept, or a file with it; the digest must cover the block of the receipt
         #[arg(long, value_parser = digest::parse)]
         digest: Option<Digest>,
         #[command(flatten)]
@@ -69,24 +58,10 @@ pub(super) enum Command {
     /// Verify that the chain still begins with the blocks of a digest
     Digest(Box<digest::ExtensionArguments>),
     /// Verify that a committed transaction has attached this file, byte for byte
-    #[command(
-        after_help = "The exit code is 0 if a valid receipt proves it, else 1. Online, a revoked statement does not count.\n\n\
-        Examples:\n  \
-        cairn verify file deed.pdf --trust trust.json --receipt receipt.json     offline\n  \
-        cairn verify file deed.pdf --trust trust.json --asset ID\n  \
-        cairn verify file deed.pdf --trust trust.json                            finds it by its hash"
-    )]
     File(Box<file::Arguments>),
-    /// Verify a certified read: did validators sign this answer, and is it recent enough?
+    /// Verify that validators have signed an answer of the API, and that it is recent enough
     Read(Box<read::Arguments>),
     /// Verify an exported ledger: every certificate, signature and rule
-    #[command(
-        after_help = "The ledger must pass through the checkpoint of the trust file, and have no recovery\n\
-        that the file does not name.\n\n\
-        Example:\n  \
-        cairn export --config validator-0/cairn.toml --out ledger.cairn\n  \
-        cairn verify ledger ledger.cairn --genesis genesis.json"
-    )]
     Ledger {
         /// Exported ledger
         file: PathBuf,

@@ -25,19 +25,6 @@ use crate::{
 
 /// Follow what the federation decides, one event a line, until Ctrl-C
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The id of an event is its position in the chain: HEIGHT:INDEX for a transaction, HEIGHT for a block. If the
-connection fails, the command reconnects, to another validator if several URLs are given, and continues
-after the last event that was printed, so that no event is missed.
-
-Ctrl-C ends the command with exit code 130.
-
-Examples:
-  cairn watch                                     starts with the next event
-  cairn watch --from 1 --events transaction       all transactions, then new ones
-  cairn watch --asset ID --output json | jq .id
-  cairn watch --class diamond --include transaction --output json
-  cairn watch --from 1042:7                       starts after that event")]
 pub(super) struct Arguments {
     /// Start at this height, or after this event [default: with the next event]
     #[arg(long, value_name = "HEIGHT[:INDEX]")]
@@ -51,7 +38,7 @@ pub(super) struct Arguments {
     /// Only committed transactions of assets that this key has issued; repeat it for several
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key, conflicts_with = "refused")]
     issuer: Vec<PublicKey>,
-    /// Further fields of the events in JSON: the class and issuers of the asset, or the whole transaction
+    /// Add to each JSON event the class and issuers of the asset, or the whole transaction
     #[arg(long, value_name = "FIELD", value_delimiter = ',', value_parser = ["asset", "transaction"])]
     include: Vec<String>,
     /// Only transactions with this operation, as in CREATE
@@ -63,7 +50,7 @@ pub(super) struct Arguments {
     /// Only these events
     #[arg(long, value_enum)]
     events: Option<EventKind>,
-    /// Refused transactions too
+    /// Also show refused transactions
     #[arg(long)]
     refused: bool,
     #[command(flatten)]

@@ -155,8 +155,8 @@ pub struct Config {
 /// Flags and environment variables that take precedence over the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub struct Overrides {
-    /// Directory for keys, journal, blocks and log
-    #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
+    /// Directory for the consensus key, the signing state, blocks and log
+    #[arg(long = "data-dir", alias = "data", env = "CAIRN_DATA", value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Genesis file
     #[arg(long, env = "CAIRN_GENESIS", value_name = "FILE")]
@@ -170,7 +170,7 @@ pub struct Overrides {
     /// Where the second WebSocket port listens
     #[arg(long, env = "CAIRN_API_EVENTS", value_name = "IP:PORT")]
     pub api_events: Option<String>,
-    /// Where health and metrics listen
+    /// Where the admin port listens: health, metrics and status
     #[arg(long, env = "CAIRN_ADMIN", value_name = "IP:PORT")]
     pub admin: Option<String>,
     /// Where the other validators connect
@@ -179,10 +179,10 @@ pub struct Overrides {
     /// Which log orders the transactions
     #[arg(long, env = "CAIRN_ORDER", ignore_case = true)]
     pub order: Option<OrderKind>,
-    /// How long a proposer waits for that log to order a batch: 1 to 500 [default: 50]
+    /// How long a proposer waits for the ordered log: 1 to 500 [default: 50]
     #[arg(long, env = "CAIRN_LOG_WAIT_MS", value_name = "MS")]
     pub log_wait_ms: Option<u64>,
-    /// Where blocks and the state after them are
+    /// Where blocks and state are stored
     #[arg(long, env = "CAIRN_STORE", ignore_case = true)]
     pub store: Option<StoreKind>,
     /// Whether this node keeps the search index [default: true]
@@ -192,13 +192,13 @@ pub struct Overrides {
     /// Only the nodes of these names keep the search index
     #[arg(long, env = "CAIRN_SEARCH_ON", value_name = "NAME,…")]
     pub search_on: Option<String>,
-    /// The API that a node without the search index names to its clients
+    /// URL of a node with the search index, to which a node without it refers its clients
     #[arg(long, env = "CAIRN_SEARCH_URL", value_name = "URL")]
     pub search_url: Option<String>,
     /// What is logged: error, warn, info, debug, trace, or directives like "info,cairn_node=debug"
     #[arg(long, env = "CAIRN_LOG", value_name = "LEVEL")]
     pub log: Option<String>,
-    /// What a line of the log looks like
+    /// Format of log lines
     #[arg(long, env = "CAIRN_LOG_FORMAT", ignore_case = true)]
     pub log_format: Option<LogFormat>,
     /// Collector that traces go to, as OTLP over HTTP; empty for none
@@ -207,10 +207,10 @@ pub struct Overrides {
     /// Share of the transactions that are traced: 0 to 1
     #[arg(long, env = "CAIRN_TRACES_SAMPLE", value_name = "SHARE")]
     pub traces_sample: Option<String>,
-    /// Headers for the collector; others see flags, so the variable is the better place
+    /// Headers for the collector; prefer the variable, because other users can see flags
     #[arg(long, env = "CAIRN_TRACES_HEADERS", hide_env_values = true, value_name = "NAME=VALUE,…")]
     pub traces_headers: Option<String>,
-    /// Before the chain is founded: make the keys that are missing, and wait for the genesis file
+    /// Before the chain is founded: generate the missing keys, and wait for the genesis file
     #[arg(
         long,
         env = "CAIRN_CREATE_KEYS",
@@ -223,27 +223,43 @@ pub struct Overrides {
     pub create_keys: Option<bool>,
 }
 
+/// The file as it is written. The tables of docs/reference/configuration.md are generated from the doc comments of its
+/// fields and sections; a comment ends with the default.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ConfigFile {
+    /// Name of this node in the federation: 1 to 63 of `a-z`, `0-9` and `-`.
     name: String,
+    /// Directory for the consensus key, the signing state, blocks and log. It must not be lost.
     data: PathBuf,
+    /// The genesis file.
     genesis: PathBuf,
+    /// File with the member's private key, or a signer file for a KMS or HSM.
     #[serde(alias = "key")]
     member_key: PathBuf,
+    /// `"validator"`, or `"observer"` for a node that follows the chain without a vote. [default:
+    /// `"validator"`]
     role: Option<String>,
     observer: Option<observer::ObserverSection>,
     #[serde(default)]
     listen: WrittenListen,
     #[serde(default)]
     api: api::ApiSection,
+    /// The mesh address of each other validator, as `NAME = "host:port"`. The host is resolved at each attempt
+    /// to connect, so a validator can move. If an election has given it another address, both are tried in
+    /// turn, the elected address first.
     #[serde(default)]
     peers: BTreeMap<String, toml::Value>,
     #[serde(default)]
     federation: FederationSection,
+    /// The ordered log: `"raft"`, `"tikv"`, `"direct"` for none (needs protocol 3), or `"memory"` for a chain
+    /// of one validator. [default: `"raft"`]
     #[serde(default)]
     order: Option<OrderKind>,
+    /// How long a proposer waits for the ordered log, in protocol 3: 1 to 500. [default: `50`]
     log_wait_ms: Option<u64>,
+    /// Where blocks and state are stored: `"embedded"` on the node's volume, or `"tikv"`. [default:
+    /// `"embedded"`]
     #[serde(default)]
     store: Option<StoreKind>,
     #[serde(default)]
@@ -258,19 +274,29 @@ struct ConfigFile {
     #[serde(default)]
     accounts: WrittenAccounts,
     retention: Option<cairn_pruning::RetentionSection>,
+    /// Whether this node keeps the search index. [default: `true`]
     search: Option<bool>,
+    /// Names of the nodes that keep the search index, for a file that several nodes share. `search` takes
+    /// precedence. [default: all nodes]
     search_on: Option<Vec<String>>,
+    /// URL of an API with the search index, to which a node without the index refers its clients.
     search_url: Option<String>,
     #[serde(default)]
     join: WrittenJoin,
+    /// The sinks that run in this node: PostgreSQL, webhooks and NATS. docs/reference/sinks.md lists their
+    /// keys.
     #[serde(default)]
     sinks: cairn_sink::SinkSections,
     #[serde(default)]
     traces: traces::TracesSection,
+    /// A log level, or directives such as `"info,cairn::requests=debug"`. [default: `"info"`]
     #[serde(default)]
     log: Option<String>,
+    /// `"text"`, or `"json"` for one object a line. Logs go to stderr. The last line of a node that fails is
+    /// always plain text, and begins with `cairn:`. [default: `"text"`]
     #[serde(default)]
     log_format: Option<LogFormat>,
+    /// Whether the node generates its missing keys and waits for the genesis file. [default: `false`]
     #[serde(default)]
     create_keys: bool,
 }
@@ -278,13 +304,28 @@ struct ConfigFile {
 #[derive(Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FederationSection {
+    /// File with the validators that this organisation wants. Without it, the member votes by command. A file
+    /// `addresses.toml` beside it may have further addresses of validators.
     members: Option<PathBuf>,
+    /// File with a table `[observers]` of `NAME = "PUBLICKEY"`, read every second. The validator admits these
+    /// observers, and revokes a key whose entry is removed. [default: `observers.toml` beside
+    /// `federation.members`, while it exists]
     observers: Option<PathBuf>,
+    /// File with the links to other ledgers, read every second. [default: `links.toml` beside
+    /// `federation.members`, while it exists]
     links: Option<PathBuf>,
+    /// Who votes for the validators in `federation.members`: `"automatic"` for the validator itself, or
+    /// `"manual"` for the member, by a command. [default: `"automatic"`]
     approve: Option<Approval>,
+    /// Who approves a recovery after the loss of a quorum: `"manual"` for the member, by a command, or
+    /// `"automatic"` for the validator itself, once all validators are connected. [default: `"manual"`]
     recover: Option<Approval>,
+    /// The observers whose forwarded transactions this validator accepts without an API key: public keys, names
+    /// of observers that this member has admitted, or `"*"` for all of those. [default: `[]`]
     #[serde(default)]
     observer_writes: Vec<String>,
+    /// The rate at which this validator sends blocks to the observers of one member; at least 1. [default:
+    /// `32`]
     observer_mib_per_second: Option<u32>,
 }
 
@@ -301,31 +342,44 @@ enum Approval {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenListen {
+    /// The HTTP API and its event streams. [default: `"127.0.0.1:9984"`]
     api: Option<String>,
+    /// The second port for event streams, which BigchainDB clients use. [default: `"127.0.0.1:9985"`]
     api_events: Option<String>,
+    /// The admin port: health, metrics, status, blocks and recovery. Keep it private. [default:
+    /// `"127.0.0.1:9986"`]
     admin: Option<String>,
+    /// The mesh port, to which other validators connect. [default: `"127.0.0.1:9987"`]
     mesh: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenMempool {
+    /// Capacity of the mempool in transactions. Clients with few waiting transactions can use a quarter more.
+    /// [default: `50000`]
     transactions: Option<usize>,
+    /// Capacity of the mempool in bytes; at least 65,536. [default: `67108864` (64 MiB)]
     bytes: Option<usize>,
+    /// How long a transaction may wait for a decision, or for the other transactions of its group: 1 to 86,400.
+    /// [default: `120`]
     timeout_s: Option<u64>,
-    /// The name of `timeout_s` in earlier versions.
+    /// The name of `timeout_s` in earlier versions. A file that gives the two different values is refused.
     patience_s: Option<u64>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenStreams {
+    /// Maximum number of open event streams: 1 to 100,000. [default: `2048`]
     most: Option<usize>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenAccounts {
+    /// Whether the index of accounts follows the chain all the time. Otherwise it does so for a minute after
+    /// each request, and a later request waits until the index has caught up. [default: `false`]
     #[serde(default)]
     always_current: bool,
 }
@@ -333,14 +387,20 @@ struct WrittenAccounts {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenScrub {
+    /// The period in which the node reads all of its files once, to find and repair damage: 1 to 31,536,000. It
+    /// reads at most 16 MiB a second, so a large ledger takes longer. [default: `86400`]
     every_s: Option<u64>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenJoin {
+    /// Whether a node that lacks most of a large ledger joins from a snapshot. With `false` it executes all
+    /// blocks. [default: `true`]
     snapshot: Option<bool>,
+    /// The number of outputs, spent or not, from which a ledger counts as large. [default: `100000`]
     min_outputs: Option<u64>,
+    /// A trust file. The node refuses a chain that does not pass through its checkpoint and recoveries.
     trust: Option<PathBuf>,
 }
 

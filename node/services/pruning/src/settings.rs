@@ -49,11 +49,21 @@ pub enum BackupSource {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table, as in retention.age = \"30d\"")]
 pub struct RetentionSection {
+    /// The node drops blocks that are older than this, such as `"36h"` or `"30d"`.
     age: Option<String>,
+    /// The node drops its oldest blocks while all blocks together are larger than this, such as `"500MB"` or
+    /// `"20GiB"`.
     size: Option<String>,
+    /// Directory or URL of a backup. The node may drop blocks that are verified there.
     backup: Option<String>,
+    /// In place of `backup`: the file that `cairn backup verify --result` writes.
     backup_result: Option<PathBuf>,
+    /// With `"none"`, requests for dropped blocks fail with `PRUNED`, and the node keeps no search index and no
+    /// index of accounts. With `"backup"` it keeps both, and reads dropped blocks from `retention.backup`.
+    /// [default: `"none"`]
     history: Option<String>,
+    /// URL of an API with all blocks, to which the node refers clients that ask for pruned history. It is also
+    /// the default of `search_url`.
     history_url: Option<String>,
 }
 

@@ -22,7 +22,8 @@ pub struct Selection {
     /// Only these operations, such as CREATE
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub operation: Option<Vec<String>>,
-    /// Only transactions with one of these keys in an input or an output, and acts of an authority, freezes and handovers that name one
+    /// Only transactions with one of these keys in an input or an output; also acts of an authority, freezes
+    /// and handovers that name one of the keys
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub public_key: Option<Vec<String>>,
     /// Only assets of these classes

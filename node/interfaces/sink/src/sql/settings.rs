@@ -22,16 +22,16 @@ pub struct Settings {
     /// The database, as psql takes it: a URL, or key=value pairs [default: CAIRN_DATABASE, or PGHOST and the like]
     #[arg(long, value_name = "URL")]
     pub database: Option<Secret>,
-    /// A file with that text
+    /// File with the value of --database
     #[arg(long, value_name = "FILE", conflicts_with = "database")]
     pub database_file: Option<PathBuf>,
     /// The schema of the tables
     #[arg(long, value_name = "NAME", default_value = "cairn")]
     pub schema: Schema,
-    /// A further schema, with views over all shards whose sinks name it
+    /// A second schema, with views that merge all shards whose sinks name the same schema
     #[arg(long, value_name = "NAME")]
     pub merge_into: Option<Schema>,
-    /// The file with a reader's keys: the fields that are sealed for it are stored in clear
+    /// File with a reader's keys; fields that are sealed for this reader are stored in clear
     #[arg(long, value_name = "FILE")]
     pub reader_key: Option<PathBuf>,
 }

@@ -34,9 +34,6 @@ const TABLE_HEAD: [&str; 8] =
     ["time", "kind", "asset", "amount", "balance", "counterparties", "transaction", "metadata"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn statement --key buyer.key\n  \
-    cairn statement --owner buyer --asset KWH --since 2026-12-01 --until 2026-12-31 -o csv")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     account: Account,

@@ -132,7 +132,9 @@ fn of_ledger(fault: &LedgerFault) -> String {
 
 fn of_backup(fault: &BackupFault, place: &str) -> String {
     match fault {
-        BackupFault::Missing => format!("{fault}: cairn backup create --to {place} makes one"),
+        BackupFault::Missing => {
+            format!("{fault}: cairn backup create --destination {place} makes one")
+        }
         BackupFault::BeginsLater { first_ms } => {
             format!("{fault}: its first is of {}", dates::utc(*first_ms))
         }
@@ -192,7 +194,7 @@ fn of_diagnosis(diagnosis: &Diagnosis, place: &str) -> String {
             let earlier = earlier.map(|it| format!(", and --to-height {it} does without it"));
             let (first, earlier) = (first.unwrap_or_default(), earlier.unwrap_or_default());
             format!(
-                "{first}cairn backup create --to {place} writes the file again from a validator{earlier}"
+                "{first}cairn backup create --destination {place} writes the file again from a validator{earlier}"
             )
         }
     }

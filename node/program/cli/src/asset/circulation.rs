@@ -20,12 +20,12 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Issue {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     asset: AssetName,
-    /// The new amount, in the decimals of its class
+    /// The amount to issue, in the decimals of the class
     #[arg(value_parser = amounts::amount)]
     amount: Amount,
-    /// Their owner: a public key, or several joined by + [default: the issuer]
+    /// Owner of the new shares: a public key, or several joined by + [default: the issuer]
     #[arg(long, value_name = "KEY[+KEY]", value_parser = Recipient::without_amount)]
     to: Option<Recipient>,
     #[command(flatten)]

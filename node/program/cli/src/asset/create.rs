@@ -1,6 +1,6 @@
 //! `cairn asset create`.
 
-use cairn_base::exit::Failure;
+use cairn_base::{clock, exit::Failure};
 use cairn_client::Create;
 use clap::Args;
 
@@ -10,6 +10,7 @@ use crate::{
     context::{
         Context,
         amounts::{self, Amount},
+        dates::utc,
         ledgers::Ledgers,
         names::{self, AssetName},
         profile::{Connection, Signer},
@@ -20,16 +21,17 @@ use crate::{
 pub(crate) struct Arguments {
     #[command(flatten)]
     signer: Signer,
-    /// What the asset is: a JSON object, or @FILE
+    /// Data of the asset: a JSON object, or @FILE
     #[arg(long, value_name = "JSON")]
     data: String,
-    /// Its class, of which the key must be an issuer
+    /// Class of the asset; --key must be one of its issuers
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
-    /// An asset from which it is made, and of which its group retires shares; repeat it for several
+    /// An asset from which the new one is made; a transaction of the same group must retire shares of it.
+    /// Repeat it for several
     #[arg(long, value_name = "ASSET", requires = "prepare")]
     parent: Vec<AssetName>,
-    /// Amount for each --to that names none, in the decimals of the class
+    /// Amount for each --to without its own :AMOUNT, in the decimals of the class
     #[arg(long, default_value = "1", value_parser = amounts::amount)]
     amount: Amount,
     /// Owner of an output: a public key, or several joined by + that own it together, with an
@@ -60,7 +62,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let asset = parent
         .iter()
         .try_fold(asset, |asset, it| ledgers.resolve(it).map(|id| asset.parent(id)))?;
-    let decimals = ledgers.class_decimals(class.as_deref())?;
+    let rules = ledgers.class_rules(class.as_deref())?;
+    let decimals = rules.decimals;
     let asset = match &to[..] {
         [] => asset.to(issuer.public(), amount.shares(decimals)?),
         to => to
@@ -68,5 +71,21 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             .try_fold(asset, |asset, to| to.share_or(amount, decimals).map(|it| asset.share(it)))?,
     };
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
-    delivery.create(&ledgers, asset, issuer)
+    let printed = delivery.create(&ledgers, asset, issuer)?;
+    if let Some(field) = &rules.expires_field
+        && let Some(since_ms) = expired_since(&ledgers, &printed)
+    {
+        note!(
+            "warning: by its field `{field}`, the asset has been expired since {}, so it can get no other owner",
+            utc(since_ms)
+        );
+    }
+    Ok(printed)
+}
+
+/// When the asset that was just committed has expired, if it has. An error must not hide that it was created.
+fn expired_since(ledgers: &Ledgers, created: &Printed) -> Option<u64> {
+    let created = created.json.as_ref().filter(|it| it["outcome"] == "committed")?;
+    let standing = ledgers.standing(&created["asset_id"].as_str()?.parse().ok()?).ok()?;
+    standing.expires_ms.filter(|_| standing.is_expired(clock::unix_ms()))
 }

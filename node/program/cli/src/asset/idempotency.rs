@@ -4,8 +4,8 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct Idempotency {
-    /// A name for this transaction, such as the number of an invoice. The ledger commits one transaction for
-    /// each payer and name, so the command can be repeated. The payer is the first --key or --owner
+    /// A name for this transaction, such as an invoice number, that makes the command safe to repeat: the
+    /// ledger commits only one transaction for each payer and name. The payer is the first --key or --owner
     #[arg(long, value_name = "TEXT", value_parser = not_blank)]
     pub(crate) idempotency_key: Option<String>,
 }

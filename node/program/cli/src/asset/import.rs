@@ -50,32 +50,15 @@ const WINDOW: usize = 1000;
 const HEAD: [&str; 5] = ["row", "asset", "status", "block", "reason"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The file may be CSV with any separator, an Excel or OpenDocument sheet, or JSON: an array, or one object a
-line. The first complete row has the names of the columns, which become the fields of the asset. Numbers
-become JSON numbers if the whole column has them, and dates become 2026-12-31; empty cells are left out.
-Where a column or a row can mean two things, nothing is sent, and the message has the flags that decide it.
-
-The same row makes the same asset each time. So after a stop the same command continues, and a longer file
-adds only what is new. Data that was erased is not written again.
-
-With --class, cells get the types of its schema, and all rows are checked first. If the class has a unique field,
-an edited row makes no second asset: the command names what differs, writes nothing, and fails.
-
-Examples:
-  cairn asset import bikes.csv --key shop.key --dry-run
-  cairn asset import bikes.xlsx --key shop.key --field 'Serial no=bicycle.serial' --field 'Remarks=' > ids.txt
-  cairn asset import tickets.csv --key shop.key --text Gate --to alice
-  cairn asset import stones.csv --key mine.key --class diamond --owner-column Owner")]
 pub(crate) struct Arguments {
-    /// The table
+    /// The file with the table
     file: PathBuf,
     #[command(flatten)]
     signer: Signer,
     /// The class of the assets
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
-    /// Import the new rows, also if others differ from the assets that have their unique values
+    /// Import the new rows even if other rows were edited since they were imported
     #[arg(long, requires = "class")]
     skip_changed: bool,
     #[command(flatten)]
@@ -83,7 +66,7 @@ pub(crate) struct Arguments {
     /// Owner of the assets, as for `cairn asset create` [default: the issuer]
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", conflicts_with = "owner_column")]
     to: Vec<Recipient>,
-    /// Amount for each --to that names none
+    /// Amount for each --to without its own :AMOUNT
     #[arg(long, default_value = "1", value_parser = amounts::amount, conflicts_with = "amount_column")]
     amount: Amount,
     /// Metadata of each transaction: a JSON object, or @FILE
@@ -97,7 +80,7 @@ pub(crate) struct Arguments {
     /// With --dry-run: show every row
     #[arg(long, requires = "dry_run")]
     all: bool,
-    /// With --dry-run: ask the ledger, and show only the rows that it does not have
+    /// With --dry-run: ask the ledger, and show only the rows that are not imported yet
     #[arg(long, requires = "dry_run")]
     new: bool,
     #[command(flatten)]

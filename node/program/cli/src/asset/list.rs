@@ -28,7 +28,7 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Public key of the owner [default: that of --key]
+    /// Public key of the owner [default: the public key of --key]
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     owner: Option<PublicKey>,
     /// Only holdings of this class; `cairn query assets --class NAME` lists the assets of all owners

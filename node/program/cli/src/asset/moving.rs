@@ -26,30 +26,30 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The asset: the id that it has at its home, CLASS/VALUE, or a class with one asset
+    /// The asset: its id on its home ledger, CLASS/VALUE of a unique field, or a CLASS with one asset
     asset: AssetName,
     /// The amount, in the decimals of its class [default: all]
     #[arg(value_name = "AMOUNT", value_parser = amounts::amount)]
     shares: Option<Amount>,
-    /// The same as a flag
+    /// Another way to give AMOUNT
     #[arg(long, value_parser = amounts::amount, conflicts_with = "shares")]
     amount: Option<Amount>,
-    /// The name of a link or a shard
+    /// The destination: the name of a link or a shard
     #[arg(long, value_name = "NAME", value_parser = crate::link::link_name)]
     to_ledger: String,
-    /// The owner there: a public key, several joined by +, or '2 of KEY,KEY,KEY'
+    /// The owner on that ledger: a public key, several joined by +, or '2 of KEY,KEY,KEY'
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]")]
     to: Recipient,
     /// Deadline for the arrival, at most a day ahead: a duration, or a date [default: 15m]
-    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
     until: Option<u64>,
     /// How long to wait for the outcome; the move goes on afterwards
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
     timeout: u64,
-    /// End when the shares are locked for that ledger
+    /// Return as soon as the shares are locked on this ledger
     #[arg(long)]
     no_wait: bool,
-    /// Metadata of the lock, which does not travel: a JSON object, or @FILE
+    /// Metadata of the transaction that locks the shares, which stays on this ledger: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
     #[command(flatten)]

@@ -15,7 +15,7 @@ use crate::context::{
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Quantity {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     asset: AssetName,
     /// The amount, in the decimals of its class; an asset of one share needs none
     #[arg(value_parser = amounts::amount)]

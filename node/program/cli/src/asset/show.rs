@@ -33,7 +33,7 @@ type Fields = Vec<(&'static str, String)>;
 pub(crate) struct Arguments {
     /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     asset: AssetName,
-    /// Only the statements that this key has signed
+    /// Only the attestations that this key has signed
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     statements_by: Option<PublicKey>,
     #[command(flatten)]
@@ -62,9 +62,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let on =
             part.shard.as_ref().map(|(name, _)| format!(" (shard {name})")).unwrap_or_default();
         let owners = found["holders"].elements().iter().flat_map(|it| it["public_keys"].elements());
-        let owners =
-            owners.filter(|_| !is_json).filter_map(|it| it.as_str()?.parse().ok()).collect();
-        let all = [here.warnings(), here.frozen_owners(&part.client, &owners)?].concat();
+        let owners = owners.filter_map(|it| it.as_str()?.parse().ok()).collect();
+        let frozen = here.frozen_owners(&part.client, &owners)?;
+        let mut all = here.warnings();
+        all.extend(frozen.iter().filter(|_| !is_json).flat_map(|it| it.warnings(&part.client)));
         warnings.extend(all.into_iter().map(|(name, it)| (name, it + &on)));
         if asset.is_null() {
             (asset, caveats) = (found, here);
@@ -73,6 +74,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                 relations::add(&part.client, &id, &mut asset, arguments.statements_by.as_ref())?;
             }
         }
+        let shard = part.shard.as_ref().map(|(name, _)| name.as_str());
+        frozen.iter().for_each(|it| it.add_to(&mut asset, shard));
     }
     if let Some(home) = heights.first() {
         asset.set("shard", home["shard"].clone());

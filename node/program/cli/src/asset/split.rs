@@ -24,7 +24,7 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The asset that is retired; one of several shares needs the amount
+    /// The asset to retire; give an amount if it has more than one share
     #[arg(value_name = "ASSET[:AMOUNT]")]
     parent: Quantity,
     /// Data of a new asset: a JSON object, or @FILE; repeat it for up to 15

@@ -6,6 +6,7 @@ use cairn_base::{clock, exit::Failure};
 use cairn_client::{
     Authority, Decimals, Power, PublicKey, Subject, TransactionId, api::registers::Standing,
 };
+use cairn_tables::json::Json;
 use serde_json::{Value, json};
 
 use super::acts;
@@ -25,6 +26,15 @@ pub(crate) struct Caveats {
     pub(crate) standing: Standing,
     /// Why it is frozen, in quotes, unless that is erased or pruned.
     reason: Option<String>,
+}
+
+/// The owners of an asset on one ledger that are frozen in its class.
+pub(crate) struct FrozenOwners {
+    class: String,
+    /// Each with the statement that froze it.
+    frozen: Vec<(PublicKey, TransactionId)>,
+    /// Whether all owners were checked.
+    is_complete: bool,
 }
 
 impl Caveats {
@@ -55,34 +65,23 @@ impl Caveats {
         frozen.into_iter().chain(expiry).collect()
     }
 
-    /// The same for those of these owners that are frozen in its class.
+    /// Which of these owners are frozen in its class; `None` if the authority cannot freeze.
     pub(crate) fn frozen_owners(
         &self,
         client: &Client,
         owners: &BTreeSet<PublicKey>,
-    ) -> Result<Vec<(&'static str, String)>, Failure> {
+    ) -> Result<Option<FrozenOwners>, Failure> {
         let Standing { class, authority, .. } = &self.standing;
         let may_freeze = authority.as_ref().is_some_and(|it| it.may.contains(&Power::Freeze));
-        let Some(class) = class.as_ref().filter(|_| may_freeze) else { return Ok(Vec::new()) };
-        let mut rows = Vec::new();
+        let Some(class) = class.as_ref().filter(|_| may_freeze) else { return Ok(None) };
+        let mut frozen = Vec::new();
         for owner in owners.iter().take(OWNERS_CHECKED_MAX) {
             let last =
                 client.library().freezes(&class.name, Subject::Key(*owner)).map_err(failure)?;
-            rows.extend(last.id.filter(|_| last.frozen).map(|id| {
-                let why = because(acts::reason(&acts::fetch(client, &id)).as_deref());
-                (
-                    "OWNER FROZEN",
-                    format!(
-                        "{}, by statement {id}, {why}: its shares cannot be spent",
-                        names::shown(owner)
-                    ),
-                )
-            }));
+            frozen.extend(last.id.filter(|_| last.frozen).map(|id| (*owner, id)));
         }
-        rows.extend((owners.len() > OWNERS_CHECKED_MAX).then(|| {
-            ("owners", format!("only {OWNERS_CHECKED_MAX} were checked for a freeze: cairn authority show --class {} --owner KEY checks one", class.name))
-        }));
-        Ok(rows)
+        let is_complete = owners.len() <= OWNERS_CHECKED_MAX;
+        Ok(Some(FrozenOwners { class: class.name.clone(), frozen, is_complete }))
     }
 
     /// Who has which powers over it.
@@ -107,6 +106,37 @@ impl Caveats {
     /// The member `standing` of a JSON result; `None` without the rules of a register.
     pub(crate) fn json(&self) -> Option<Value> {
         (!self.standing.rules.is_empty()).then(|| json!(self.standing))
+    }
+}
+
+impl FrozenOwners {
+    /// The rows of a table. It asks `client` for the reasons.
+    pub(crate) fn warnings(&self, client: &Client) -> Vec<(&'static str, String)> {
+        let rows = self.frozen.iter().map(|(owner, id)| {
+            let why = because(acts::reason(&acts::fetch(client, id)).as_deref());
+            let owner = names::shown(owner);
+            (
+                "OWNER FROZEN",
+                format!("{owner}, by statement {id}, {why}: its shares cannot be spent"),
+            )
+        });
+        let unchecked = (!self.is_complete).then(|| {
+            ("owners", format!("only {OWNERS_CHECKED_MAX} were checked for a freeze: cairn authority show --class {} --owner KEY checks one", self.class))
+        });
+        rows.chain(unchecked).collect()
+    }
+
+    /// Extends `frozen_owners` and `frozen_owners_complete` of a JSON result.
+    pub(crate) fn add_to(&self, asset: &mut Json, shard: Option<&str>) {
+        let mut all = asset["frozen_owners"].elements().to_vec();
+        for (owner, id) in &self.frozen {
+            let mut entry = Json::from(json!({ "public_key": owner, "frozen_by": id }));
+            shard.into_iter().for_each(|name| entry.set("shard", name));
+            all.push(entry);
+        }
+        let is_complete = self.is_complete && asset["frozen_owners_complete"] != false;
+        asset.set("frozen_owners", Json::Array(all));
+        asset.set("frozen_owners_complete", json!(is_complete));
     }
 }
 

@@ -33,14 +33,14 @@ pub(crate) struct Arguments {
 /// What changes hands.
 #[derive(Debug, Args)]
 pub(crate) struct Change {
-    /// The asset: its id, CLASS/VALUE, or a class with one asset
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     #[arg(long)]
     asset: AssetName,
     /// New owner: a public key, several joined by + that own it together, or '2 of KEY,KEY,KEY', with
     /// an optional :AMOUNT; repeat it for several outputs
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", required = true)]
     to: Vec<Recipient>,
-    /// Amount for each --to that names none, in the decimals of the class [default: all]
+    /// Amount for each --to without its own :AMOUNT, in the decimals of the class [default: all]
     #[arg(long, value_parser = amounts::amount)]
     amount: Option<Amount>,
     /// Spend exactly this output; repeat it for several, from which the amount is taken in their order

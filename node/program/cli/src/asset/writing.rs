@@ -29,7 +29,7 @@ pub(crate) struct Annotations {
     /// Metadata of this transaction: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
-    /// Record the name, size and SHA-256 of a file, which stays with you; repeat it for several
+    /// Record the name, size and SHA-256 of a file, but not its content; repeat it for up to 16 files
     #[arg(long, value_name = "FILE")]
     attach: Vec<PathBuf>,
     #[command(flatten)]
@@ -42,7 +42,7 @@ pub(super) struct Details {
     #[command(flatten)]
     annotations: Annotations,
     /// Deadline after which the ledger refuses the transaction: a duration such as 1h, or a date
-    #[arg(long, value_name = "TIME", value_parser = deadline::parse)]
+    #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
     until: Option<u64>,
     #[command(flatten)]
     idempotency: Idempotency,
@@ -51,8 +51,8 @@ pub(super) struct Details {
 /// What the transactions say that have to come before a payment.
 #[derive(Debug, Args)]
 pub(crate) struct Merges {
-    /// Metadata of the merges and moves that have to come first, for a class that requires some: a JSON object, or
-    /// @FILE. An erasure of the payment leaves it
+    /// Metadata for the transactions that first merge small outputs or move shares between shards, if the class
+    /// requires metadata: a JSON object, or @FILE. Erasing the payment does not erase this metadata
     #[arg(long, value_name = "JSON", default_value = "null")]
     merge_metadata: String,
 }

@@ -24,7 +24,7 @@ use crate::{
 pub(crate) struct Arguments {
     #[command(flatten)]
     source: Source,
-    /// Leave out the transactions that no other chain commits, and those that depend on them
+    /// Skip the transactions that are valid only on the original chain, and those that depend on them
     #[arg(long)]
     partial: bool,
     #[command(flatten)]

@@ -18,9 +18,9 @@ use crate::{
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The backup: a directory or a URL
-    #[arg(long, value_name = "PLACE")]
+    #[arg(long = "destination", alias = "to", value_name = "PLACE")]
     to: PathBuf,
-    /// Admin ports of validators; the one with the most blocks is read
+    /// Admin ports of validators; the command reads from the validator with the most blocks
     #[arg(
         long,
         env = "CAIRN_ADMIN",

@@ -16,7 +16,7 @@ use crate::{
 pub(crate) struct Arguments {
     #[command(flatten)]
     source: Source,
-    /// A directory with space for the ledger, on a disk like the validators'
+    /// A directory with enough space for the ledger, on the same kind of disk as the validators use
     #[arg(long, value_name = "DIR")]
     scratch: PathBuf,
     #[command(flatten)]

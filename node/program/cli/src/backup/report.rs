@@ -97,7 +97,10 @@ pub(super) fn printed(
         ("verified", verified),
     ];
     if manifest.has_pending_erasures() {
-        fields.push(("erasures", format!("not all applied: cairn backup create --to {place}")));
+        fields.push((
+            "erasures",
+            format!("not all applied: cairn backup create --destination {place}"),
+        ));
     }
     let copies = manifest.superseded.iter().map(|(name, version)| match version {
         Some(version) => format!(
@@ -117,7 +120,10 @@ pub(super) fn printed(
     fields.extend(damaged.take(DAMAGED_SHOWN).map(|line| ("damaged", line)));
     if let count @ 1.. = manifest.damaged.len() {
         let files = if count == 1 { "this file".to_owned() } else { format!("{count} files") };
-        fields.push(("repair", format!("cairn backup create --to {place} writes {files} again")));
+        fields.push((
+            "repair",
+            format!("cairn backup create --destination {place} writes {files} again"),
+        ));
     }
     Printed::fields(&fields, json(manifest, place))
 }

@@ -21,7 +21,7 @@ pub(crate) struct Close {
     /// The name of the class
     #[arg(value_parser = names::class)]
     name: String,
-    /// Confirm that the class is to get no further assets, for ever
+    /// Confirm that no asset of this class can ever be created again
     #[arg(short, long)]
     yes: bool,
     /// Show the votes so far, and send nothing

@@ -17,13 +17,14 @@ pub(super) struct PrivacyFlags {
     salted: Option<bool>,
     #[command(flatten)]
     sealed: SealFlags,
-    /// A field that need no longer be sealed
+    /// Stop requiring that this field is sealed
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
     no_seal: Vec<String>,
-    /// Who may erase data without an election; name all of them
+    /// Who may erase data without an election; list all roles that may [default for a new class: nobody]
     #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
     erasable_by: Vec<String>,
-    /// The age at which the validators erase the data of a transaction, such as 90d, 6mo or 10y; or none
+    /// The age at which the validators erase the data of a transaction, such as 90d, 6mo or 10y [default for a
+    /// new class: none]
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     retention: Option<u64>,
 }

@@ -11,24 +11,23 @@ use crate::context::names;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("unique_fields").multiple(true))]
 pub(super) struct FixedFlags {
-    /// A field of the data in which no two assets have the same value; repeat it for each. These never change. From
-    /// protocol 4 on also a path such as bike.serial, or fields that are unique together, such as plant+month
+    /// A field in which no two assets may have the same value; repeat it for each. From protocol 4 on also a
+    /// path such as bike.serial, or a combination such as plant+month
     #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
     unique: Vec<String>,
-    /// The same for a field that an asset may lack
+    /// Like --unique, for a field that an asset may lack
     #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
     unique_optional: Vec<String>,
-    /// When two unique values are one: if they are equal, or if they look alike [default: looks with --records, +, a
-    /// path or --unique-optional]
+    /// How unique values are compared: exact, or by their looks, so that values that look alike count as equal
     #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks"], requires = "unique_fields")]
     compare: Option<String>,
-    /// The decimal places of its amounts, for ever
+    /// Number of decimal places of amounts; it can never change
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(..=i64::from(Decimals::MAX.0)))]
     decimals: Option<u8>,
-    /// Make its assets records, which their owners change with cairn record update
+    /// Make the assets records, whose data their owners change with cairn record update
     #[arg(long)]
     records: bool,
-    /// A number in the data whose sum no split can raise, such as carat
+    /// A numeric field, such as carat, whose total a split cannot increase
     #[arg(long, value_name = "PATH")]
     conserved_field: Option<String>,
 }
@@ -36,25 +35,27 @@ pub(super) struct FixedFlags {
 /// The rules that any version can set.
 #[derive(Debug, Args)]
 pub(super) struct RegisterFlags {
-    /// A key that acts in place of the owners, with cairn authority; repeat it to name all of them
+    /// A key of the authority, which can freeze, reassign or withdraw assets without their owners; repeat it to
+    /// name all of them
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     authority: Vec<PublicKey>,
     /// How many keys of the authority must sign [default for a new authority: all]
     #[arg(long, value_name = "N")]
     authority_threshold: Option<usize>,
-    /// Its powers; name all of them. One that is dropped never returns [default for a new authority: all three]
+    /// The powers of the authority; list all that it has. A dropped power can never be granted again [default
+    /// for a new authority: all three]
     #[arg(long, value_name = "POWER", value_delimiter = ',', ignore_case = true, value_parser = ["freeze", "reassign", "withdraw", "nothing"])]
     authority_may: Vec<String>,
     /// The field of the data with the day or the time at which an asset expires
     #[arg(long, value_name = "PATH")]
     expires_field: Option<String>,
-    /// Let new assets not expire
+    /// Remove the expiry field, so that new assets do not expire
     #[arg(long, conflicts_with = "expires_field")]
     no_expiry: bool,
     /// Give each asset exactly one share
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     one_share: Option<bool>,
-    /// Let an asset have a custodian apart from its owner, with cairn custody
+    /// Let each asset have a custodian besides its owner; see cairn custody
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     custody: Option<bool>,
 }

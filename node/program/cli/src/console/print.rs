@@ -135,13 +135,19 @@ pub(crate) struct Rows {
     widths: Vec<usize>,
     /// The name and the height of the shard of the next rows.
     shard: Option<(String, u64)>,
+    has_printed_any: bool,
 }
 
 impl Rows {
     /// `head` has the names of the columns.
     pub(crate) fn new(output: Output, head: &[&str]) -> Self {
         let head = head.iter().map(|name| (*name).to_owned()).collect();
-        Self { output, head: Some(head), widths: Vec::new(), shard: None }
+        Self { output, head: Some(head), widths: Vec::new(), shard: None, has_printed_any: false }
+    }
+
+    /// Whether any row was printed, apart from the header.
+    pub(crate) fn has_printed_any(&self) -> bool {
+        self.has_printed_any
     }
 
     /// Adds a first column, and applies [`Row::set_shard`] to the following rows.
@@ -156,6 +162,7 @@ impl Rows {
     /// Prints a page. Returns false if the reader of stdout has closed it.
     #[must_use = "after the reader has closed the pipe, the command must end"]
     pub(crate) fn print(&mut self, mut page: Vec<Row>) -> Result<bool, Failure> {
+        self.has_printed_any |= !page.is_empty();
         if let Some((name, height)) = &self.shard {
             page.iter_mut().for_each(|row| row.set_shard(name, *height));
         }

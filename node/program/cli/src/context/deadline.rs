@@ -1,4 +1,4 @@
-//! Periods in flags, and the value of `--until` in commands that write: a period from now, or a date.
+//! Periods in flags, and the value of `--deadline` in commands that write: a period from now, or a date.
 
 use cairn_api_types::time::{TimeError, period_in_words, period_ms};
 use cairn_base::{clock, text::bare};
@@ -16,7 +16,7 @@ pub(crate) fn parse(text: &str) -> Result<u64, String> {
 fn after(now_ms: u64, text: &str) -> Result<u64, String> {
     if text.get(4..5) == Some("-") || text.len() >= 13 && text.parse::<u64>().is_ok() {
         let moment = dates::moment(text)?;
-        moment.note_zone("--until");
+        moment.note_zone("--deadline");
         return Ok(moment.deadline_ms());
     }
     let ms = period_ms(text).map_err(|why| match why {
@@ -24,7 +24,7 @@ fn after(now_ms: u64, text: &str) -> Result<u64, String> {
         other => other.to_string(),
     })?;
     note!(
-        "--until {text} is read as {} from now: {}",
+        "--deadline {text} is read as {} from now: {}",
         period_in_words(ms),
         dates::utc(now_ms + ms)
     );

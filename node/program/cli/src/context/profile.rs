@@ -38,29 +38,12 @@ const PROFILE_BYTES_MAX: u64 = 64 << 10;
 /// Most URLs that are tried in turn.
 const URLS_MAX: usize = 32;
 
-const EXAMPLE: &str = "\
-The profile is ~/.config/cairn/profile.toml (or below $XDG_CONFIG_HOME), or the file that --profile or
-CAIRN_PROFILE names. Paths in it are relative to it. All fields are optional:
-  urls = [\"https://ledger.alice.example:9984\", \"https://ledger.bob.example:9984\"]
-  shards = \"shards.json\"        in place of urls
-  key = \"alice.key\"
-  api_key = \"…\"
-  ca = \"federation-ca.pem\"
-  output = \"table\"
-  [names]                       for flags that take a public key, as in --to alice
-  alice = \"cairn1xyuc…\"         an address or a bare key
-
-Flags override CAIRN_URL, CAIRN_SHARDS, CAIRN_KEY, CAIRN_API_KEY, CAIRN_CA and CAIRN_OUTPUT, which override the profile.";
-
 /// `cairn profile`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show the settings that apply, from flags, environment, profile and defaults
-    #[command(after_help = format!("{EXAMPLE}\n\nExample:\n  cairn profile show --url http://127.0.0.1:9994"))]
+    /// Show the settings in effect, from flags, environment, profile and defaults
     Show(ProfileFlags),
     /// Write a profile with the given flags; an existing one is not overwritten
-    #[command(after_help = "Example:\n  \
-        cairn profile init --url https://ledger.alice.example:9984 --key alice.key")]
     Init(ProfileFlags),
 }
 
@@ -99,10 +82,10 @@ pub(crate) struct Connection {
     /// [default: http://127.0.0.1:9984]
     #[arg(long, env = "CAIRN_URL", value_name = "URL", value_delimiter = ',')]
     url: Vec<String>,
-    /// The list of shards, in place of --url
+    /// File that lists the shards, in place of --url
     #[arg(long, env = "CAIRN_SHARDS", value_name = "FILE")]
     shards: Option<String>,
-    /// Use only this shard of the list
+    /// Use only this shard of the list [default: the command finds the shard]
     #[arg(long, env = "CAIRN_SHARD", value_name = "NAME")]
     shard: Option<String>,
     /// The certificate authority to trust instead of the public ones, in PEM

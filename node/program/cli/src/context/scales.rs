@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::HashMap};
 
 use cairn_base::exit::Failure;
-use cairn_client::{Decimals, Error, TransactionId, api::registers::Standing};
+use cairn_client::{Decimals, Error, RegisterRules, TransactionId, api::registers::Standing};
 use cairn_tables::json::Json;
 use serde_json::{Value, json, value::RawValue};
 
@@ -31,10 +31,15 @@ impl Ledgers {
 
     /// The decimals in which a person types amounts of a new asset.
     pub(crate) fn class_decimals(&self, class: Option<&str>) -> Result<Decimals, Failure> {
-        let Some(name) = class else { return Ok(Decimals(0)) };
-        let Some(client) = self.with_registers()? else { return Ok(Decimals(0)) };
+        Ok(self.class_rules(class)?.decimals)
+    }
+
+    /// The rules of a register that apply to a new asset.
+    pub(crate) fn class_rules(&self, class: Option<&str>) -> Result<RegisterRules, Failure> {
+        let Some(name) = class else { return Ok(RegisterRules::default()) };
+        let Some(client) = self.with_registers()? else { return Ok(RegisterRules::default()) };
         let version = client.current_class(name).map_err(failure)?.version;
-        Ok(client.register_rules(name, version).map_err(failure)?.decimals)
+        client.register_rules(name, version).map_err(failure)
     }
 
     /// A ledger of protocol 4. The first shard declares the classes, so the others matter only while it is down.

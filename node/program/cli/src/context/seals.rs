@@ -12,10 +12,12 @@ use crate::context::names;
 /// The fields to seal, and their readers.
 #[derive(Debug, Args)]
 pub(crate) struct SealFlags {
-    /// Fields that only their readers can open, such as price or metadata.deal.price; FIELD=READER,… has its own readers
+    /// Fields to encrypt for the readers in --for, such as price or metadata.deal.price; FIELD=READER,… gives a
+    /// field its own readers
     #[arg(long, value_name = "FIELD,…")]
     seal: Vec<String>,
-    /// The readers: public keys, or names of the profile. The signer is one only if it is named
+    /// Readers of the sealed fields: public keys, or names from the profile. Include yourself if you want to
+    /// read the fields
     #[arg(long = "for", value_name = "READER,…", requires = "seal")]
     readers: Vec<String>,
 }

@@ -25,12 +25,6 @@ use crate::console::{
     print::{Printed, table},
 };
 
-const EXAMPLE: &str = "\
-Each member generates a member key, and its node a consensus key. Only public keys are exchanged:
-  cairn genesis new --name bikes --out genesis.json \\
-    --validator name=alice,consensus_key=4K9s…,member_key=3yfQ… \\
-    --validator name=bob,consensus_key=Hwre…,member_key=9Yqp…,power=2";
-
 /// Largest genesis file, in bytes; enough for the largest number of validators.
 const GENESIS_FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -38,7 +32,6 @@ const GENESIS_FILE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a genesis
-    #[command(after_help = EXAMPLE)]
     New {
         /// The chain's name
         #[arg(long)]
@@ -50,7 +43,8 @@ pub(crate) enum Command {
             value_name = "name=…,consensus_key=…,member_key=…[,power=1]"
         )]
         validators: Vec<FoundingValidator>,
-        /// 1 or 2 for members with earlier programs; validators never change in 1
+        /// Protocol of the chain: 1 and 2 are for members with earlier versions of Cairn, and in 1 the
+        /// validators never change
         #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,
         /// File to write; never overwritten

@@ -177,7 +177,7 @@ pub(super) fn count(directory: &Path, plan: &DevOptions<'_>) -> Result<u16, Fail
         return Err(Failure::new(
             ExitCode::DataDirectory,
             format!(
-                "{} was not made by cairn dev; --data names another place",
+                "{} was not made by cairn dev; --data-dir names another place",
                 directory.display()
             ),
         ));
@@ -187,7 +187,7 @@ pub(super) fn count(directory: &Path, plan: &DevOptions<'_>) -> Result<u16, Fail
             ExitCode::DataDirectory,
             format!(
                 "the chain in {} was founded with protocol {}, and {asked} was asked for; \
-                 leave --protocol out, or name another place with --data",
+                 leave --protocol out, or name another place with --data-dir",
                 directory.display(),
                 genesis.protocol()
             ),
@@ -198,7 +198,7 @@ pub(super) fn count(directory: &Path, plan: &DevOptions<'_>) -> Result<u16, Fail
             ExitCode::DataDirectory,
             format!(
                 "the chain in {} has {founded} validators, {asked} were asked for; \
-                 leave --validators out, or name another place with --data",
+                 leave --validators out, or name another place with --data-dir",
                 directory.display()
             ),
         )),

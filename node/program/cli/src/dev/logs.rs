@@ -27,22 +27,17 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// Show the logs of the validators of cairn dev
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    cairn logs\n  \
-    cairn logs validator-2 --follow\n  \
-    cairn logs shard-1 shard-2/validator-0\n\n\
-    On Kubernetes: kubectl logs POD. With systemd: journalctl --unit cairn")]
 pub(crate) struct Arguments {
     /// Only these validators or shards
     validators: Vec<String>,
     /// Number of recent lines to show
     #[arg(long, default_value_t = 50, value_parser = number::within(0, u64::MAX))]
     lines: u64,
-    /// Go on with new lines, until Ctrl-C
+    /// Keep printing new lines, until Ctrl-C
     #[arg(long)]
     follow: bool,
-    /// Directory of `cairn dev`
-    #[arg(long, env = "CAIRN_DEV_DATA", value_name = "DIR")]
+    /// The directory of cairn dev [default: ~/.local/share/cairn/dev]
+    #[arg(long = "data-dir", alias = "data", env = "CAIRN_DEV_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
 }
 
@@ -123,7 +118,7 @@ fn logs(directory: &Path, wanted: &[String]) -> Result<Vec<Log>, Failure> {
     if names.is_empty() {
         let directory = directory.display();
         return Err(Failure::general(format!(
-            "{directory} has no logs: cairn dev has not run there; --data names its directory"
+            "{directory} has no logs: cairn dev has not run there; --data-dir names its directory"
         )));
     }
     if let Some(unknown) = wanted.iter().find(|name| !logs.iter().any(|log| log.is_called(name))) {

@@ -115,14 +115,14 @@ fn count(directory: &Path, asked: Option<u16>) -> Result<Option<u16>, Failure> {
     if let Some(lost) = files.find(|file| !file.exists()) {
         return fail(format!(
             "{} is missing, and the other shards are linked to that chain; \
-             put it back, or name another place with --data",
+             put it back, or name another place with --data-dir",
             lost.display()
         ));
     }
     match asked {
         Some(asked) if asked < listed => fail(format!(
             "{} has {listed} shards, and --shards {asked} would hide assets, which stay where they \
-             were created; leave --shards out, or name another place with --data",
+             were created; leave --shards out, or name another place with --data-dir",
             directory.display()
         )),
         _ => Ok(asked.or(Some(listed))),

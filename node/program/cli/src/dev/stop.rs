@@ -21,7 +21,7 @@ pub(super) fn run(directory: &Path) -> Result<Printed, Failure> {
     let is_free = || File::open(&lock).is_ok_and(|file| file.try_lock().is_ok());
     let none = || {
         Failure::general(format!(
-            "no cairn dev uses {}; --data names its directory",
+            "no cairn dev uses {}; --data-dir names its directory",
             directory.display()
         ))
     };

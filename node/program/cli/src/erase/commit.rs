@@ -43,7 +43,7 @@ impl Committed {
         })
     }
 
-    /// With `--wait`, fails unless all validators confirm in time.
+    /// With `--wait-confirmed`, fails unless all validators confirm in time.
     pub(super) fn await_validators(
         &mut self,
         client: &Client,

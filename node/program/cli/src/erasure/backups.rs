@@ -41,16 +41,16 @@ fn check_branch(manifest: &Manifest, ledger: &Ledger, place: &str) -> Result<(),
         Ok(None) => Err(format!(
             "the node lacks its block {height}: the node lags, or the ledger was restored"
         )),
-        Err(error) if error.is_pruned() => {
-            Err(format!("its last block is pruned here: run cairn backup create --to {place}"))
-        }
+        Err(error) if error.is_pruned() => Err(format!(
+            "its last block is pruned here: run cairn backup create --destination {place}"
+        )),
         Err(error) => Err(failure(error).message),
     }
 }
 
 fn has_applied(manifest: &Manifest, Height(needed): Height, place: &str) -> Finding {
     match (manifest.erased_to(), manifest.superseded.len()) {
-        (own, _) if own < needed => Err(format!("run cairn backup create --to {place}")),
+        (own, _) if own < needed => Err(format!("run cairn backup create --destination {place}")),
         (own, 0) => Ok(format!("up to block {own}")),
         _ => Err(format!("it keeps replaced files, which cairn backup list {place} names")),
     }

@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     /// Also check this observer, or the sinks in this validator: the URL of its API, with /key/KEY if it needs a key
     #[arg(long, visible_alias = "observer", value_name = "URL", value_parser = checked_url, value_delimiter = ',')]
     node: Vec<String>,
-    /// Also check the sink with this address in its --listen; with several shards, SHARD=ADDRESS
+    /// Also check the sink that listens at this address (its --listen); with several shards, SHARD=ADDRESS
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     sink: Vec<SinkAddress>,
     /// Also check this backup, a directory or the URL of a bucket; repeat it for several

@@ -41,13 +41,13 @@ const VOTING_WITHIN: Duration = Duration::from_secs(15);
 #[derive(Debug, Default, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct Fields {
-    /// Public key with which it votes on blocks
+    /// Public key with which the validator votes on blocks
     #[arg(long, value_name = "KEY", value_parser = pasted_key)]
     consensus_key: Option<PublicKey>,
-    /// Public key with which it connects to others and votes in elections
+    /// Public key with which the validator connects to others and votes in elections
     #[arg(long, value_name = "KEY", value_parser = pasted_key)]
     member_key: Option<PublicKey>,
-    /// Where other validators connect to it
+    /// Address at which the other validators reach it
     #[arg(long, value_name = "HOST[:PORT]", value_parser = machines::with_port)]
     address: Option<String>,
     /// Voting power [default: 1 for a new validator]

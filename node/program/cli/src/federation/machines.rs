@@ -44,10 +44,11 @@ const PROTOCOL_UNNAMED: Protocol = Protocol::V2;
 pub(crate) struct Init {
     /// Name of the federation
     name: String,
-    /// How many members found it, you included
+    /// Number of founding members, including you
     #[arg(long, default_value_t = 4, value_parser = number::within(1, VALIDATORS_MAX as u64))]
     members: u64,
-    /// 2 for members with an earlier program; validators never change in 1
+    /// Protocol of the chain: 1 and 2 are for members with earlier versions of Cairn, and in 1 the validators
+    /// never change
     #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = genesis::protocol_number())]
     protocol: u16,
     /// The file for the members [default: NAME.federation]
@@ -59,8 +60,8 @@ pub(crate) struct Init {
 
 #[derive(Debug, Args)]
 pub(crate) struct Join {
-    /// The file of the federation; with several, as members sent them back, their entries are put
-    /// together in the first
+    /// The founding file; if members have sent back several copies, name all, and they are merged into the
+    /// first
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -88,7 +89,7 @@ struct FederationFile {
     federation: String,
     /// Distinguishes federations of the same name.
     salt: String,
-    /// How many members found it.
+    /// Number of founding members, including you
     founders: u64,
     /// Absent for protocol 2, as in the files of programs that know no later one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

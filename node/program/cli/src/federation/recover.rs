@@ -47,7 +47,7 @@ pub(crate) struct Recover {
 
 #[derive(Debug, Args)]
 struct New {
-    /// Admin port of a validator, which asks all others; of several, the first that answers is used
+    /// Admin port of a validator, which then asks all others; of several ports, the first that answers is used
     #[arg(
         long,
         env = "CAIRN_ADMIN",
@@ -56,12 +56,12 @@ struct New {
         required = true
     )]
     admin: Vec<Admin>,
-    /// Leave out a validator that is gone for good or lies. Blocks that only it has are lost, acknowledged
-    /// ones too, and it does not promise to stop voting. Repeat it or separate names by commas
+    /// Leave out a validator that is gone for good or lies. Blocks that only this validator has are lost, even
+    /// acknowledged ones, and nothing stops it from voting. Repeat the flag or separate names by commas
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     without: Vec<String>,
-    /// Give up a block that a validator has precommitted, and that a lost one may have acknowledged. If
-    /// the validators have no block, give up the whole chain
+    /// Give up a block that a remaining validator has precommitted, although a lost validator may have
+    /// acknowledged it to clients. If the remaining validators have no block, give up the whole chain
     #[arg(long)]
     discard_undecided: bool,
     /// The document to write
@@ -75,17 +75,8 @@ struct New {
 #[derive(Debug, Subcommand)]
 enum Step {
     /// Approve a recovery with a member key, through the validator of that member
-    #[command(
-        after_help = "The validator has to run. From then on it casts no vote until the chain has the next block.\n\n\
-        Examples:\n  \
-        cairn federation recover sign recovery.json --key member.key\n  \
-        cairn federation recover sign - --key member.key < recovery.json > signed.json"
-    )]
     Sign(Sign),
     /// Continue the chain, once members with more than two thirds of the voting power have signed
-    #[command(after_help = "One validator is enough: the others get the block from it.\n\n\
-        Example:\n  \
-        cairn federation recover apply recovery.json --admin 127.0.0.1:9986")]
     Apply {
         /// The document; several copies, if members have signed apart
         #[arg(required = true)]
@@ -118,11 +109,12 @@ struct Sign {
     /// The certificate authority of an admin port under TLS, in PEM
     #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// Where an earlier version kept `recovery.signed` [default: the directory of the key]
+    /// Directory in which an earlier version of Cairn kept the file recovery.signed [default: the directory of
+    /// the key]
     #[arg(long, value_name = "DIRECTORY")]
     record: Option<PathBuf>,
-    /// Sign although an earlier version signed another document for this block. That one must have
-    /// been applied nowhere, and all its copies must be deleted
+    /// Sign although an earlier version of Cairn has signed another document for this block. Make sure that the
+    /// other document was applied nowhere, and delete all its copies
     #[arg(long)]
     replace: bool,
     /// Sign although the document keeps no block, and so gives up the whole chain

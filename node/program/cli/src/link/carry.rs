@@ -34,15 +34,15 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The arguments of `cairn link carry`.
 #[derive(Debug, Args)]
 pub(crate) struct Carry {
-    /// How long to go on until the moves that were open at the start have ended
+    /// How long to wait for the moves that were open at the start
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
     timeout: u64,
-    /// Instead deliver the settled moves again whose arrival a restore has taken back. It needs a node of each ledger
-    /// with all blocks, and takes no --timeout
+    /// Deliver again the settled moves whose arrival a restore has undone, and not the open moves. This needs a
+    /// node of each ledger that has all blocks, and takes no --timeout
     #[arg(long, conflicts_with = "timeout")]
     lost: bool,
-    /// With --lost: confirm that the restored ledger has every link that was elected in its lost blocks, or that there
-    /// was none. Otherwise shares can exist twice
+    /// With --lost: confirm that the restored ledger has every link that was elected in its lost blocks, or
+    /// that none was. Otherwise shares can exist twice
     #[arg(long, requires = "lost", conflicts_with = "timeout")]
     no_lost_links: bool,
     #[command(flatten)]

@@ -21,8 +21,8 @@ use crate::{
 /// The arguments of `cairn link check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckLink {
-    /// Create a trust file of the other ledger for `cairn link reopen`. It is the word of one node: confirm its
-    /// recoveries with the members before you vote
+    /// Write a trust file of the other ledger, for cairn link reopen. It comes from a single node, so confirm
+    /// its recoveries with that ledger's members before you vote
     #[arg(long, value_name = "FILE")]
     save_trust: Option<PathBuf>,
     #[command(flatten)]

@@ -40,9 +40,9 @@ const CLOSED: &str = "the link to this chain is closed for ever";
 #[derive(Debug, Args)]
 pub(crate) struct LinkVote {
     /// For a new link: the genesis or a trust file of the other ledger, from its members
-    #[arg(long, visible_alias = "genesis", value_name = "FILE")]
+    #[arg(long = "other-trust", aliases = ["trust", "genesis"], value_name = "FILE")]
     trust: Option<PathBuf>,
-    /// The most shares of each asset that may be across the link
+    /// Maximum number of shares of each asset that may be on the other side of the link
     #[arg(long, value_name = "SHARES", value_parser = number::amount)]
     cap: Option<u64>,
     /// Remove the cap
@@ -51,7 +51,7 @@ pub(crate) struct LinkVote {
     /// For a new link: the other ledger is a shard of the same members
     #[arg(long)]
     as_shard: bool,
-    /// For a new link: it is the first shard, from which classes and the policy come
+    /// For a new link: the other ledger is the first shard, which declares the classes and the policy
     #[arg(long)]
     as_first_shard: bool,
     #[command(flatten)]
@@ -77,7 +77,7 @@ pub(crate) struct Freeze {
 #[command(group(ArgGroup::new("trusted").required(true)))]
 pub(crate) struct Reopen {
     /// A trust file of the other ledger with its recoveries; after a fork, with its new validators
-    #[arg(long, value_name = "FILE", group = "trusted")]
+    #[arg(long = "other-trust", alias = "trust", value_name = "FILE", group = "trusted")]
     trust: Option<PathBuf>,
     /// Trust the same validators as before `cairn link freeze`
     #[arg(long, group = "trusted")]
@@ -105,7 +105,7 @@ pub(crate) struct Close {
 
 #[derive(Debug, Args)]
 struct Voter {
-    /// Show the version and its votes, and send nothing
+    /// Show the proposed version of the link and its votes so far, and send nothing
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -130,13 +130,16 @@ pub(crate) fn vote(
         }
         (Some(link), Some(trust)) if link.recoveries != trusting(&link.name, trust).recoveries => {
             return Err(Failure::general(
-                "the trust file has other recoveries than the link: cairn link reopen votes for those, and other changes need no --trust",
+                "the trust file has other recoveries than the link: cairn link reopen votes for those, and other changes need no --other-trust",
             ));
         }
         (Some(link), _) => link.clone(),
         (None, Some(trust)) if !sides.other_url.is_empty() => trusting(&sides.name, trust),
         (None, _) => {
-            return Err(Failure::new(ExitCode::Usage, "a new link needs --trust and --other-url"));
+            return Err(Failure::new(
+                ExitCode::Usage,
+                "a new link needs --other-trust and --other-url",
+            ));
         }
     };
     if !sides.other_url.is_empty() {
@@ -223,7 +226,7 @@ fn unpaused(current: Link, own: &Side) -> Result<Link, Failure> {
     let is_by_motion = motion_votes(own, &current)?.is_some_and(|it| it.result.is_some());
     if !current.is_open() && !is_by_motion && power < needed.div_ceil(2) {
         return Err(Failure::general(
-            "the present members have not frozen this link, so the other ledger may have had a recovery or a fork: give --trust",
+            "the present members have not frozen this link, so the other ledger may have had a recovery or a fork: give --other-trust",
         ));
     }
     Ok(Link { state: LinkState::Open, ..current })
@@ -283,7 +286,7 @@ fn check_current(link: &Link, Side { name, state, .. }: &Side) -> Result<(), Fai
     let why = if state.recoveries != link.recoveries {
         "other recoveries than the link would trust: cairn trust check names them"
     } else if state.validators != link.validators {
-        "other validators than the link would trust: cairn trust checkpoint puts the current ones into a file for --trust, and all members need the same file"
+        "other validators than the link would trust: cairn trust checkpoint puts the current ones into a file for --other-trust, and all members need the same file"
     } else {
         return Ok(());
     };

@@ -34,9 +34,8 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum MoveCommand {
     /// Show whether a move is under way, has arrived or was refunded
-    #[command(after_help = "Example:\n  cairn move show ID")]
     Show {
-        /// The id of the move, or of its lock
+        /// The id of the move, or of the transaction that locked its shares
         #[arg(value_parser = pasted::<Hash>)]
         id: Hash,
         /// The ledger on either side.
@@ -44,7 +43,6 @@ pub(crate) enum MoveCommand {
         connection: Connection,
     },
     /// List the moves that are under way from this ledger
-    #[command(after_help = "Example:\n  cairn move list")]
     List(Connection),
 }
 

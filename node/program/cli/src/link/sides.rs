@@ -19,7 +19,7 @@ use crate::{
 /// A link, and how to reach both of its ledgers.
 #[derive(Debug, Args)]
 pub(crate) struct BothSides {
-    /// The name that this ledger has for the other one
+    /// Name of the link: this ledger's name for the other ledger
     #[arg(value_parser = crate::link::link_name)]
     pub(crate) name: String,
     /// URL of a validator of the other ledger; repeat it for each [default: those of the link]
@@ -28,7 +28,7 @@ pub(crate) struct BothSides {
     /// The certificate authority of the other ledger, in PEM
     #[arg(long, value_name = "FILE")]
     other_ca: Option<PathBuf>,
-    /// API key for the other ledger, which never gets that of this one
+    /// API key for the other ledger; --api-key is never sent there
     #[arg(long, env = "CAIRN_OTHER_API_KEY", value_name = "KEY", hide_env_values = true)]
     other_api_key: Option<Secret>,
     #[command(flatten)]

@@ -28,10 +28,11 @@ pub(crate) struct Arguments {
     /// Id that the chain must have
     #[arg(long, value_name = "ID", value_parser = pasted::<ChainId>)]
     chain_id: Option<ChainId>,
-    /// Mesh port of a validator [default: that beside the API at --url, and those on the chain]
+    /// Address at which a validator serves other nodes [default: the port beside the API in --url, and the
+    /// addresses on the chain]
     #[arg(long, value_name = "[NAME=]HOST[:PORT]", value_delimiter = ',')]
     peer: Vec<String>,
-    /// Port of its API; streams are on the next one, administration on the one after
+    /// Port of the observer's API; the next two ports are for streams and administration
     #[arg(long, default_value_t = 9974, value_parser = clap::value_parser!(u16).range(1..=65533))]
     base_port: u16,
     #[command(flatten)]

@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     /// State to wait for
     #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Committed)]
     wait: Wait,
-    /// Most transactions of one request
+    /// Maximum number of transactions in one request
     #[arg(long, default_value_t = BATCH_MAX, value_parser = number::within(1, BATCH_MAX))]
     batch: u64,
     #[command(flatten)]

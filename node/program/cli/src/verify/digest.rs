@@ -26,10 +26,8 @@ use crate::{
 };
 
 #[derive(Debug, Args)]
-#[command(after_help = "Keep or publish the line that it prints. It needs protocol 4.\n\n\
-    Example:\n  cairn digest --trust trust.json > digest.txt")]
 pub(crate) struct DigestArguments {
-    /// Your trust file or the genesis; without it the command takes that of the node
+    /// Your trust file, or the genesis [default: the genesis that the node serves]
     #[arg(long, visible_alias = "genesis", value_name = "FILE")]
     trust: Option<PathBuf>,
     /// Save the digest with its certificate in a new file
@@ -53,17 +51,11 @@ pub(crate) struct ProofSource {
 }
 
 #[derive(Debug, Args)]
-#[command(
-    after_help = "The exit code is 0 if the chain begins with the blocks of the digest, else 1.\n\n\
-    Examples:\n  \
-    cairn verify digest digest.txt --trust trust.json --url URL --save-proof proof.json\n  \
-    cairn verify digest digest.txt --trust trust.json --proof proof.json     offline"
-)]
 pub(crate) struct ExtensionArguments {
     /// The earlier digest, or a file with it
     #[arg(value_name = "OLD", value_parser = parse)]
     digest: Digest,
-    /// Your trust file or the genesis; without it the command takes that of the node
+    /// Your trust file, or the genesis [default: the genesis that the node serves]
     #[arg(long, visible_alias = "genesis", value_name = "FILE")]
     trust: Option<PathBuf>,
     #[command(flatten)]

@@ -33,13 +33,14 @@ pub(crate) struct Arguments {
     /// The receipt of the transaction that attached it; no validator is asked
     #[arg(long, value_name = "FILE", group = "source")]
     receipt: Option<PathBuf>,
-    /// The transaction or statement that attached it
+    /// The transaction or attestation that attached the file
     #[arg(long, value_name = "ID", value_parser = pasted::<TransactionId>, group = "source")]
     transaction: Option<TransactionId>,
-    /// The asset of which a transaction attached it; statements about the asset count only with --signer
+    /// Look for the file in the transactions of this asset; attestations about the asset count only with
+    /// --signer
     #[arg(long, group = "source")]
     asset: Option<AssetName>,
-    /// The key that must have signed that transaction or statement
+    /// The key that must have signed that transaction or attestation
     #[arg(long, value_name = "KEY", value_parser = names::key, conflicts_with = "receipt")]
     signer: Option<PublicKey>,
     #[command(flatten)]

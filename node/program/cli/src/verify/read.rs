@@ -23,10 +23,6 @@ use crate::{
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("recency").required(true).multiple(true)))]
-#[command(after_help = "The exit code is 0 if the files prove the whole result, else 1.\n\n\
-    Example:\n  \
-    curl -s 'http://127.0.0.1:9984/api/v2/assets/ID?certified=true' > owner.json\n  \
-    cairn verify read owner.json --trust trust.json --max-age 5m --question /api/v2/assets/ID")]
 pub(crate) struct Arguments {
     /// The certified read, or the pages of one list in their order; `-` reads one from stdin
     #[arg(required = true, value_name = "FILE")]
@@ -34,13 +30,13 @@ pub(crate) struct Arguments {
     /// Your trust file, or the genesis of the chain that you trust
     #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: PathBuf,
-    /// Its block must have been the latest within this time, such as 30s or 1h
+    /// Maximum age, such as 30s or 1h: the answer's block must have been the latest within this time
     #[arg(long, value_name = "DURATION", value_parser = deadline::duration, group = "recency")]
     max_age: Option<u64>,
-    /// Its block must have at least this height
+    /// Minimum height of the answer's block
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX), group = "recency")]
     min_height: Option<u64>,
-    /// It must answer this path and query, or this URL
+    /// The path and query, or the URL, that the read must answer
     #[arg(long, value_name = "PATH", value_parser = question)]
     question: Option<Question>,
     /// Accept a question about an earlier block; height and age are then those of the signatures

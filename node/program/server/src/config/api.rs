@@ -37,11 +37,21 @@ pub struct ApiConfig {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ApiSection {
+    /// Whether each request is logged. [default: `false`]
     access_log: Option<bool>,
+    /// Whether the node serves the explorer, its web pages, at `/explorer`. [default: `true`]
     explorer: Option<bool>,
+    /// Whether it serves the page `/explorer/try`, on which people sign and send transactions. This does not
+    /// change who may write through the API. [default: `true`]
     explorer_try: Option<bool>,
+    /// URL of the event stream that API v1 tells its clients. By default it has the host of the request. Behind
+    /// a proxy it follows `Forwarded`, `X-Forwarded-Host` and `X-Forwarded-Proto`, with `wss` for `https`.
+    /// [default: from the request]
     advertised_streams_url: Option<String>,
+    /// Rights of clients without a key or token: `"read"`, `"write"`. [default: both; none with `api.keys` or
+    /// `api.oidc`]
     anonymous: Option<Vec<String>>,
+    /// Networks, such as `"10.0.0.0/8"`, whose header `X-Forwarded-For` is trusted. [default: `[]`]
     trusted_proxies: Option<Vec<String>>,
     #[serde(default)]
     limits: LimitsSection,
@@ -57,44 +67,80 @@ pub(super) struct ApiSection {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct LimitsSection {
+    /// Connections on both API ports. The process raises its limit of file descriptors up to `ulimit -Hn`; if
+    /// that is too low, it logs how many connections are possible. [default: `16384`]
     connections: Option<usize>,
+    /// Requests in progress; further requests get the status 429. [default: `8192`]
     requests: Option<usize>,
+    /// Size of a request head; a larger head gets the status 431. [default: `16384`]
     head_bytes: Option<usize>,
+    /// Number of headers in a request; more get the status 431. [default: `100`]
     headers: Option<usize>,
+    /// Size of a request body; a larger body gets the status 413. API v1 never accepts more than 1 MiB.
+    /// [default: `4194304` (4 MiB)]
     body_bytes: Option<usize>,
+    /// Time for a TLS handshake, and for a request head after its first byte. [default: `30`]
     head_timeout_s: Option<u64>,
+    /// Time after which a connection without a request is closed. It must be longer than the idle timeout of a
+    /// load balancer, which otherwise answers 502 now and then. AWS has 60 by default, and Google 600.
+    /// [default: `620`]
     idle_timeout_s: Option<u64>,
+    /// Time for a request body after its head; a slower body gets the status 408. [default: `10`]
     body_timeout_s: Option<u64>,
+    /// Time for a whole request, including its body and the wait for a decision; then it gets 503
+    /// `REQUEST_TIMEOUT`. A stream only has to begin within it. The wait for a decision ends earlier by itself:
+    /// after 30 s, or in API v1 after 10 s. [default: `60`]
     request_timeout_s: Option<u64>,
+    /// A connection is closed when its client reads nothing of the answer for this long. [default: `30`]
     write_timeout_s: Option<u64>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CorsSection {
+    /// Web pages that may call the API, written as browsers do: `"https://app.example"`; `[]` for none. Forms
+    /// and WebSockets of other pages get 403 `ORIGIN_FORBIDDEN`. [default: `["*"]`]
     origins: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct KeysSection {
+    /// File of the accepted API keys.
     file: PathBuf,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OidcSection {
+    /// The value that `iss` must have. The issuer's keys are found through `/.well-known/openid-configuration`.
     issuer: String,
+    /// A token must name one of these audiences.
     audience: Vec<String>,
+    /// The claim that names the audience: `"aud"`, `"client_id"` or `"azp"`. If a token has `aud`, that must
+    /// match too. [default: `"aud"`]
     audience_claim: Option<String>,
+    /// URL of the issuer's keys, in place of discovery.
     jwks_url: Option<String>,
+    /// File with the issuer's keys, in place of discovery. It is read again when it changes.
     jwks_file: Option<PathBuf>,
+    /// Certificates (PEM) of the authorities for the issuer. [default: the public authorities]
     ca_file: Option<PathBuf>,
+    /// Accepted algorithms, of `ES256 ES384 EdDSA PS256 PS384 PS512 RS256 RS384 RS512`. Algorithms with a
+    /// shared secret are not supported. [default: all of these]
     algorithms: Option<Vec<String>>,
+    /// Tolerated difference between the clocks; at most 600. [default: `30`]
     leeway_s: Option<u64>,
+    /// Time between fetches of the issuer's keys. [default: `600`]
     refresh_s: Option<u64>,
+    /// The claim with the scopes, as words in a string or as a list. Dots select nested fields, as in
+    /// `"realm_access.roles"`. [default: `"scope"`]
     scopes_claim: Option<String>,
+    /// Any of these scopes grants the right to read. If the list is empty, every valid token has that right.
+    /// [default: `[]`]
     read: Option<Vec<String>>,
+    /// Any of these scopes grants the right to write. If the list is empty, every valid token has that right.
+    /// [default: `[]`]
     write: Option<Vec<String>>,
 }
 
@@ -105,23 +151,32 @@ struct RatesSection {
     address: RateSection,
     #[serde(default)]
     key: RateSection,
+    /// Number of clients that are tracked separately. Idle clients are forgotten; if all are active, new
+    /// clients share one bucket. [default: `65536`]
     tracked: Option<usize>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RateSection {
+    /// Requests a second. [default: unlimited]
     requests_per_s: Option<u32>,
+    /// Requests that may come at once. [default: the rate]
     requests_burst: Option<u32>,
+    /// Transactions a second. [default: unlimited]
     transactions_per_s: Option<u32>,
+    /// Transactions that may come at once. [default: the rate]
     transactions_burst: Option<u32>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TlsSection {
+    /// The server's certificate, then the intermediate certificates, in PEM.
     certificates: PathBuf,
+    /// The server's private key, in PEM.
     key: PathBuf,
+    /// Whether the admin port uses TLS too. [default: `false`]
     admin: Option<bool>,
 }
 

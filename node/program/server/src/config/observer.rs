@@ -21,9 +21,14 @@ pub struct ObserverConfig {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ObserverSection {
+    /// Whether the observer passes transactions on to the validators that allow it. [default: `false`]
     #[serde(default)]
     forward_writes: bool,
+    /// The observer answers a read if a quorum has confirmed its latest block within this time: 500 to
+    /// 86,400,000. With 0 it asks a quorum for each read. [default: `0`]
     max_staleness_ms: Option<u64>,
+    /// Whether the observer also answers reads when it is not current. It does not report itself as ready then.
+    /// [default: `false`]
     #[serde(default)]
     stale_reads: bool,
 }

@@ -61,23 +61,35 @@ pub struct TikvTls {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TikvSection {
+    /// Endpoints of PD, such as `["pd-0:2379", "pd-1:2379"]`. List all members, because one endpoint of the
+    /// list must answer.
     pd: Vec<String>,
+    /// Every key in TiKV begins with this prefix and a slash: `a-z`, `0-9` and `-`. Each federation on one TiKV
+    /// needs its own. [default: `"cairn"`]
     #[serde(default)]
     prefix: Option<String>,
     #[serde(default)]
     tls: Option<TlsSection>,
+    /// Whether the validators advance TiKV's safe point, so that old versions of keys are removed. Set `false`
+    /// where TiDB does that already. [default: `true`]
     #[serde(default)]
     collect_garbage: Option<bool>,
+    /// Whether they advance it even though another program has registered as the garbage collector. [default:
+    /// `false`]
     #[serde(default)]
     replace_collector: bool,
+    /// The keyspace, such as `"DEFAULT"`. Set it if, and only if, TiKV has `storage.api-version = 2`.
     keyspace: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TlsSection {
+    /// Certificates (PEM) of the authorities of PD and TiKV.
     ca_file: PathBuf,
+    /// This node's client certificate.
     certificate_file: PathBuf,
+    /// The private key of that certificate.
     key_file: PathBuf,
 }
 

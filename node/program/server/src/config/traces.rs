@@ -20,11 +20,18 @@ const HEADERS_MAX: usize = 16;
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TracesSection {
+    /// Collector for OTLP over HTTP, such as `"http://collector:4318"`; `/v1/traces` is appended. Without it,
+    /// nothing is traced.
     endpoint: Option<String>,
+    /// Share of the requests without a `traceparent` header that are traced: 0 to 1. [default: `0.01`]
     sample: Option<f64>,
+    /// Whether the node follows the sampling decision in `traceparent`. Set `false` where untrusted clients
+    /// send transactions and spans cost money. [default: `true`]
     callers: Option<bool>,
+    /// Headers for the collector, such as `{ authorization = "Bearer …" }`. They are never logged.
     #[serde(default)]
     headers: BTreeMap<String, String>,
+    /// Certificates (PEM) of the authorities for the collector. [default: the public authorities]
     ca_file: Option<PathBuf>,
 }
 

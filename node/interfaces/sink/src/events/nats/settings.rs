@@ -28,11 +28,11 @@ pub struct Settings {
     #[arg(long, value_name = "NAME", default_value_t = stream())]
     #[serde(default = "stream")]
     pub stream: String,
-    /// The beginning of each subject
+    /// Prefix of each subject
     #[arg(long, value_name = "PREFIX", default_value_t = subject())]
     #[serde(default = "subject")]
     pub subject: String,
-    /// The replicas of the streams that the sink creates
+    /// Number of replicas of a stream that the sink creates
     #[arg(long, value_name = "COUNT", default_value_t = replicas())]
     #[serde(default = "replicas")]
     pub replicas: usize,
@@ -42,13 +42,13 @@ pub struct Settings {
     /// The user at NATS
     #[arg(long, value_name = "NAME")]
     pub user: Option<String>,
-    /// The password of that user
+    /// File with the password of --user
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// A token, instead of user and password
+    /// File with a token, instead of user and password
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// The seed of a user's NKey, instead of user and password
+    /// File with the seed of a user's NKey, instead of user and password
     #[arg(long, value_name = "FILE")]
     pub nkey_file: Option<PathBuf>,
     /// A .creds file with a user's JWT and seed, instead of user and password
@@ -64,7 +64,7 @@ pub struct Settings {
     /// A client certificate as PEM
     #[arg(long, value_name = "FILE")]
     pub cert_file: Option<PathBuf>,
-    /// The key of that certificate
+    /// Private key of the client certificate
     #[arg(long, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
     /// Where a new stream begins: start, now, or a height

@@ -14,29 +14,26 @@ use super::{
 /// Commands for the events that the receiver of a webhook has rejected.
 #[derive(Clone, Debug, PartialEq, Eq, clap::Subcommand)]
 pub enum DeadLetterCommand {
-    /// List them
-    #[command(after_help = "Example:\n  cairn sink dead-letters list hook")]
+    /// List the dead letters
     List {
         /// The state directory of the webhook
         directory: PathBuf,
     },
-    /// Send them again, and remove those that the receiver accepts
-    #[command(after_help = "Example:\n  cairn sink dead-letters resend hook")]
+    /// Send dead letters again, and remove those that the receiver accepts
     Resend {
         /// The state directory of the webhook
         directory: PathBuf,
         /// The ids of the events; all by default
         ids: Vec<String>,
     },
-    /// Remove them without sending them
-    #[command(after_help = "Example:\n  cairn sink dead-letters discard hook --all")]
+    /// Remove dead letters without sending them
     Discard {
         /// The state directory of the webhook
         directory: PathBuf,
         /// The ids of the events
         #[arg(required_unless_present = "all")]
         ids: Vec<String>,
-        /// Remove all
+        /// Remove all dead letters
         #[arg(long, conflicts_with = "ids")]
         all: bool,
     },

@@ -19,13 +19,13 @@ pub struct Settings {
     /// The URL that receives the events
     #[arg(long, value_name = "URL")]
     pub endpoint: Secret,
-    /// The secrets that sign, one whsec_BASE64 a line
+    /// File with the secrets that sign the events, one whsec_BASE64 a line
     #[arg(long, value_name = "FILE")]
     pub secret_file: PathBuf,
-    /// The directory for the position and the dead letters
+    /// Directory in which the sink keeps its position and its dead letters
     #[arg(long, value_name = "DIRECTORY", required = true)]
     pub state_dir: Option<PathBuf>,
-    /// A bearer token for the receiver
+    /// File with a bearer token for the receiver
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// The content type of the requests, such as application/json [default: application/cloudevents+json]
@@ -50,15 +50,15 @@ pub struct Settings {
     #[arg(long, value_name = "SECONDS", default_value_t = timeout_seconds())]
     #[serde(default = "timeout_seconds")]
     pub timeout_seconds: u32,
-    /// The statuses with which the receiver rejects an event for good
+    /// HTTP statuses that mean that the receiver will never accept the event
     #[arg(long, value_name = "STATUS", value_delimiter = ',', default_values_t = reject_status())]
     #[serde(default = "reject_status")]
     pub reject_status: Vec<u16>,
-    /// The rejections in a row after which an event can become a dead letter
+    /// Number of rejections in a row after which an event can become a dead letter
     #[arg(long, value_name = "COUNT", default_value_t = attempts())]
     #[serde(default = "attempts")]
     pub attempts: u32,
-    /// With this many dead letters, a rejected event holds up the later ones
+    /// Maximum number of dead letters; at this limit a rejected event blocks the later events
     #[arg(long, value_name = "COUNT", default_value_t = dead_letters_max())]
     #[serde(default = "dead_letters_max")]
     pub dead_letters_max: usize,

@@ -30,10 +30,10 @@ pub(super) struct TableFlags {
     /// Take the targets of the links in this column, in place of their texts
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     link: Vec<String>,
-    /// Take NULL, \N, n/a and the like in this column for empty cells
+    /// Treat NULL, \N, n/a and the like in this column as empty cells
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     empty: Vec<String>,
-    /// What separates the decimals of numbers, if the file does not show it
+    /// The decimal mark, if the file is ambiguous
     #[arg(long, value_parser = one_of(DECIMALS))]
     decimal: Option<Decimal>,
     /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year
@@ -54,7 +54,7 @@ pub(super) struct TableFlags {
     /// Make assets of these rows, also if they look like totals or notes
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     keep: Vec<RowRange>,
-    /// What becomes of the hidden rows and columns of a workbook
+    /// Whether to skip or keep the hidden rows and columns of a workbook
     #[arg(long, value_parser = one_of(HIDDEN))]
     hidden: Option<Hidden>,
     /// The sheet of a workbook, if it has several
@@ -63,7 +63,7 @@ pub(super) struct TableFlags {
     /// What separates the columns of a text file: a character, tab, or none
     #[arg(long, value_name = "CHARACTER")]
     separator: Option<Separator>,
-    /// What the quotation marks of a text file mean, if the file does not show it
+    /// How a text file quotes its cells, if the file is ambiguous
     #[arg(long, value_parser = one_of(QUOTES))]
     quotes: Option<Quotes>,
 }
