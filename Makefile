@@ -78,6 +78,10 @@ kubernetes-build: # etcd, kube-apiserver, kube-controller-manager, kubectl, helm
 crds: ## Writes the CRDs, and the copy in their chart, from the operator's types
 	UPDATE_GOLDENFILES=1 $(TEST) --test crds
 
+.PHONY: references
+references: ## Writes the references of the command, the configuration and the errors from their sources
+	UPDATE_GOLDENFILES=1 $(TEST) --test docs
+
 .PHONY: dashboards
 dashboards: ## Writes what is generated for those who watch: docs/reference/metrics.md, dashboards, rules
 	UPDATE_GOLDENFILES=1 $(TEST) --test boards --test metrics --test rules --test objects
@@ -122,6 +126,49 @@ krew: ## Builds `kubectl cairn` as an archive with a manifest for krew
 test-deb: debug # the Debian package holds a program that runs, and a unit that systemd accepts
 	@DPKG_DEB_COMPRESSOR_TYPE=none packages/test.sh $(TARGET)/debug/cairn
 
+VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+# A release of debug programs has another folder, so that tests never replace a real one.
+RELEASE_FOLDER := $(TARGET)/release-$(VERSION)$(if $(filter debug,$(PROFILE)),-debug)
+
+# The versions are compared first, because the rest takes long.
+.PHONY: release release-folder
+release: ## Builds programs, packages, images, charts, clients and the site into one folder; TAG=v1.2.3 must be the version
+	@packages/version.py $(TAG) >/dev/null
+	@$(MAKE) --no-print-directory --silent $(if $(filter debug,$(PROFILE)),debug) kubernetes-build $(MDBOOK)
+	@packages/release.sh $(RELEASE_FOLDER) $(MDBOOK) $(if $(filter debug,$(PROFILE)),$(TARGET)/debug)
+
+release-folder:
+	@echo $(RELEASE_FOLDER)
+
+# The tutorials use the default ports, so the suites that follow them take turns.
+TUTORIAL_PORTS := mkdir -p "$(TOOLS)" && flock --close "$(TOOLS)/tutorials.lock"
+
+.PHONY: test-release
+test-release: $(if $(RELEASE),,debug) ## Installs from the release in the folder RELEASE, and follows the first tutorials; by default builds one of debug programs
+	@$(if $(RELEASE),,$(MAKE) --no-print-directory release PROFILE=debug SKIP_BUILD=1)
+	@$(TUTORIAL_PORTS) env RELEASE=$(or $(RELEASE),$(TARGET)/release-$(VERSION)-debug) python3 -B packages/test_release.py
+
+.PHONY: test-cargo-install
+test-cargo-install: # the guide's `cargo install --git`, from the last commit; it compiles everything, so it is in no suite
+	@packages/cargo-install.sh
+
+.PHONY: publish
+publish: # pushes the images of the folder RELEASE, and makes a draft release of TAG on GitHub
+	packages/publish.sh $(or $(RELEASE),$(RELEASE_FOLDER)) $(or $(TAG),v$(VERSION))
+
+ACTIONLINT_VERSION := 1.7.12
+ACTIONLINT := $(TOOLS)/actionlint-$(ACTIONLINT_VERSION)/actionlint
+
+.PHONY: test-workflows
+test-workflows: $(ACTIONLINT) # actionlint accepts the workflows for GitHub, and the targets that they call exist
+	@$(ACTIONLINT)
+	@sed -n 's/^[^#]*\bmake \([a-z][a-z0-9-]*\).*/\1/p' .github/workflows/* | while read -r target; do \
+	  grep -q "^$$target:" Makefile || { echo "a workflow calls make $$target, which does not exist" >&2; exit 1; }; done
+
+$(ACTIONLINT):
+	@e2e/prebuilt.sh $(@D) actionlint=$(ACTIONLINT_VERSION) actionlint || \
+	  GOBIN=$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@v$(ACTIONLINT_VERSION)
+
 .PHONY: cluster
 cluster: ## Starts a Kubernetes of three nodes with a federation of four on it; BACKEND=tikv adds TiKV and Prometheus, CLUSTER=existing uses the current one
 	@e2e/kubernetes/install.sh up
@@ -131,7 +178,7 @@ cluster-down: ## Ends it, and leaves nothing behind
 	@e2e/kubernetes/install.sh down
 
 .PHONY: e2e
-e2e: ## Runs the scenarios on that, or on a cluster of its own; SCENARIO=, TIMES=, AT_ONCE=, REPORT=, KEEP=1, CLUSTER=existing
+e2e: ## Runs the scenarios on that, or on a cluster of its own; SCENARIO=, TIMES=, AT_ONCE=, REPORT=, KEEP=1, CLUSTER=existing, RELEASE=
 	@e2e/kubernetes/e2e.sh
 
 .PHONY: e2e-ipv6
@@ -195,11 +242,11 @@ test-all: ## That and everything else: TiKV, Kubernetes' API, Prometheus, the of
 	@echo "make test-all: all passed"
 
 .PHONY: needs
-needs:
-	@.ci/needs
+needs: # names the programs that are missing; INSTALL=1 installs Debian's packages of them, as root
+	@.ci/needs $(if $(INSTALL),--install)
 
 # Each has ports of its own: three run at a time, since some wait and others compile. The longest first.
-SUITES := test-sinks test-spec test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-clients test-backup docs test-deb
+SUITES := test-sinks test-spec test-release test-installs test-openapi test-planted test-dashboards test-wasm test-explorer test-launcher test-costs test-alerts test-demo-tikv test-driver test-driver-python test-examples test-tutorials test-clients test-backup docs test-deb test-workflows
 
 .PHONY: test-rest
 test-rest: licences test-images test-nodes test-rust # all tests that `make test` leaves out
@@ -304,6 +351,11 @@ test-driver-python: debug # the official BigchainDB driver from PyPI; ends with 
 .PHONY: test-examples
 test-examples: debug # the applications in examples/; ends with 75 where their packages cannot be installed
 	e2e/examples/run.sh target/debug/cairn
+
+.PHONY: test-tutorials
+test-tutorials: debug # the tutorials that need no cluster, as written, with the output that they show
+	python3 -B e2e/tutorials/test_page.py
+	$(TUTORIAL_PORTS) e2e/tutorials/run.py --cairn $(TARGET)/debug/cairn
 
 .PHONY: test-clients
 test-clients: debug # the libraries for Python and TypeScript, built and installed into empty projects

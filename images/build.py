@@ -10,6 +10,7 @@ versions of Rust and Debian, not on the folder.
   --profile PROFILE  Cargo's profile (default release; dev builds faster)
   --target-dir PATH  Cargo's target directory (default target/images/cargo)
   --built FOLDER     uses the programs in this folder instead of building them: for tests, and not reproducible
+  --programs FOLDER  also writes the images' programs, and the others of their packages, into this folder
   --folder           writes the image's files into the folder OUT/NAME instead, for the Dockerfile
 
 The commit is read from git, or from REVISION and SOURCE_DATE_EPOCH if there is no repository. An existing archive is kept
@@ -32,7 +33,8 @@ sys.dont_write_bytecode = True
 
 import sbom  # noqa: E402  (it needs the path above)
 
-# Upper limit of an image's compressed size: a node pulls it while a validator is down.
+# Upper limit of an image's compressed size: a node pulls it while a validator is down. The larger programs of tests
+# (--built) are exempt.
 FETCH_MIB_MAX = 40
 LABEL = "org.opencontainers.image."
 
@@ -111,10 +113,21 @@ def without_symbols(built, program):
     subprocess.run(["strip", "--strip-all", "--remove-section=.note.gnu.build-id", "-o", program, built], check=True)
 
 
+def located(asked: argparse.Namespace, name: str, image: dict) -> str:
+    """The path of a program, which is compiled unless --built names a folder."""
+    return os.path.join(asked.built, name) if asked.built else compiled(asked, name, image)
+
+
+def export_programs(asked: argparse.Namespace, name: str, image: dict) -> None:
+    os.makedirs(asked.programs, exist_ok=True)
+    for program in [name, *image.get("other_programs", [])]:
+        without_symbols(located(asked, program, image), os.path.join(asked.programs, program))
+
+
 def build(asked, name, image, common):
     revision, seconds = commit()
     created = datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    built = os.path.join(asked.built, name) if asked.built else compiled(asked, name, image)
+    built = located(asked, name, image)
     out = os.path.join(asked.out, f"{name}.files" if asked.folder else f"{name}.tar")
     reference = f"{asked.registry}/{name}:{asked.version}"
     os.makedirs(asked.out, exist_ok=True)
@@ -141,7 +154,7 @@ def build(asked, name, image, common):
         check=True,
     )
     os.remove(program)
-    if not asked.folder and os.path.getsize(out) > FETCH_MIB_MAX << 20:
+    if not asked.folder and not asked.built and os.path.getsize(out) > FETCH_MIB_MAX << 20:
         sys.exit(f"build.py: {out} is larger than {FETCH_MIB_MAX} MiB")
     with open(stamp, "w") as file:
         file.write(made_of)
@@ -155,6 +168,7 @@ def main():
     parser.add_argument("--profile", default="release")
     parser.add_argument("--target-dir", default=os.path.join(ROOT, "target/images/cargo"))
     parser.add_argument("--built")
+    parser.add_argument("--programs")
     parser.add_argument("--folder", action="store_true")
     parser.add_argument("names", nargs="*")
     asked = parser.parse_args()
@@ -163,6 +177,8 @@ def main():
         if name not in listed:
             sys.exit(f"build.py: no image is called {name}; there are {', '.join(listed)}")
         build(asked, name, listed[name], common)
+        if asked.programs:
+            export_programs(asked, name, listed[name])
 
 
 if __name__ == "__main__":

@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# `make release`: writes all files of a release into FOLDER, which appears complete or not at all.
+# Usage: [TAG=v1.2.3] release.sh FOLDER MDBOOK [PROGRAMS]
+# MDBOOK is the program that builds the site. PROGRAMS is a folder with built programs, for tests.
+set -euo pipefail
+folder=$(realpath -m "$1") mdbook=$(realpath "$2") built=${3:+$(realpath "$3")}
+cd "$(dirname "$0")/.."
+version=$(packages/version.py ${TAG:+"$TAG"})
+platform=linux-$(dpkg --print-architecture)
+images=${CARGO_TARGET_DIR:-target}/images
+helm=$(e2e/kubernetes/build.sh --where)/helm
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export SOURCE_DATE_EPOCH
+mkdir -p "$(dirname "$folder")"
+work=$(mktemp -d "$folder.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+out=$work/release
+mkdir "$out"
+
+pack() { # NAME ARGUMENTS-OF-TAR...
+  tar --create --gzip --file "$out/$1.tar.gz" --sort name --owner 0 --group 0 --mtime "@$SOURCE_DATE_EPOCH" "${@:2}"
+}
+
+# The images, the archives and the Debian package hold the same programs, so the SBOMs describe them all.
+programs() {
+  local name program
+  images/build.py --out "$images" --programs "$work/programs" ${built:+--built "$built"}
+  for program in "$work"/programs/*; do
+    "$program" --version | grep -qwF "$version" ||
+      { echo "$(basename "$program") does not have the version $version: $("$program" --version)" >&2 && exit 1; }
+  done
+  for name in cairn cairn-operator; do
+    cp "$images/$name.tar" "$out/$name-image-$version-$platform.tar"
+    cp "$images/$name.cdx.json" "$out/$name-$version.cdx.json"
+  done
+  pack "cairn-$version-$platform" LICENSE --directory "$work/programs" cairn cairn-operator kubectl-cairn
+  # xz takes minutes for the large programs of a debug build.
+  [ -z "$built" ] || export DPKG_DEB_COMPRESSOR_TYPE=none
+  packages/deb.sh "$work/programs/cairn" "$out" >/dev/null
+  URL=https://github.com/cairndb/cairn/releases/download/v$version packages/krew.sh "$work/programs" "$out" >/dev/null
+}
+
+namespace() { printf 'apiVersion: v1\nkind: Namespace\nmetadata:\n  name: %s\n' "$1"; } # NAME
+
+# Renders a packaged chart, without the marks of an object that Helm manages.
+render() { # RELEASE CHART ARGUMENTS-OF-HELM...
+  "$helm" template "$1" "$out/$2-$version.tgz" --kube-version 1.33.0 "${@:3}" |
+    grep -vE '^ *(app.kubernetes.io/managed-by: "?Helm|helm.sh/(chart|resource-policy):)'
+}
+
+kubernetes() {
+  "$helm" package --destination "$out" charts/*/ >/dev/null
+  {
+    echo "# The CRDs and the operator of Cairn $version: kubectl apply -f install.yaml"
+    namespace cairn-system
+    render cairn-crds cairn-crds
+    render cairn-operator cairn-operator --namespace cairn-system
+  } >"$out/install.yaml"
+  {
+    echo "# A ledger for evaluation: four validators of Cairn $version, three PDs and three stores of TiKV, without TLS."
+    echo "# The member keys are only on the validators' volumes. For a ledger that can be restored, use the chart cairn-cluster."
+    namespace bikes
+    render bikes cairn-cluster --namespace bikes --set preset=tikv-small,tikv.enabled=true | grep -v '^# Helm cannot see'
+  } >"$out/ledger-on-tikv.yaml"
+  pack "cairn-dashboards-$version" dashboards/*.json dashboards/rules/{cairn-*.yaml,one-cluster/rules.yaml}
+}
+
+clients() {
+  "$(clients/python/tests/environment.sh)/bin/pip" --quiet --disable-pip-version-check \
+    wheel --no-index --no-build-isolation --no-deps --wheel-dir "$out" clients/python
+  mkdir "$work/npm"
+  clients/typescript/project.sh "$work/npm" >/dev/null
+  cp "$work"/npm/checkout/clients/typescript/*.tgz "$out"
+  mv "$(packages/crate.sh "$work")" "$out/cairn-client-rust-$version.tar.gz"
+}
+
+manual() {
+  python3 -B packages/manual.py "$mdbook" "$work/cairn-docs-$version"
+  pack "cairn-docs-$version" --directory "$work" "cairn-docs-$version"
+  git ls-files examples | pack "cairn-examples-$version" --files-from -
+}
+
+# The site is first, because a dead link should not show only after the programs are compiled.
+manual
+programs
+kubernetes
+clients
+(cd "$out" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
+rm -rf "$folder"
+mv "$out" "$folder"
+echo "Cairn $version is in $1. Its programs need $(objdump -T "$work"/programs/* | grep -o 'GLIBC_[0-9.]*' | sort -Vu | tail -n 1)."
