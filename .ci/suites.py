@@ -23,8 +23,13 @@ OVERTIME_MINUTES = 25
 # A third suite would starve the others on two cores.
 AT_ONCE = 2
 SCENARIOS_AT_ONCE = 3
-# These scenarios take so many minutes each. `protocol` builds a released program.
-LONG_SCENARIOS = {"protocol": 25, "successors": 20}
+# These scenarios take so many minutes each. All but `successors` first build released programs or a release.
+LONG_SCENARIOS = {
+    "previous-release": 40,
+    "protocol": 25,
+    "release": 15,
+    "successors": 20,
+}
 
 Commits = Sequence[Sequence[str]]
 

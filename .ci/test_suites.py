@@ -16,6 +16,11 @@ class Suites(unittest.TestCase):
         self.assertEqual(suites[:3], ["e2e SCENARIO=tikv", "test-explorer", "test-deb"])
         self.assertIn("e2e SCENARIO=install", suites)
 
+    def test_a_scenario_that_builds_a_release_is_not_grouped_with_others(self):
+        names = ["install", "previous-release", "release", "tikv"]
+        suites = [str(it) for it in plan(TARGETS, names, [], "") if it.target == "e2e"]
+        self.assertLessEqual({f"e2e SCENARIO={it}" for it in names}, set(suites))
+
     def test_a_target_without_a_row_is_an_error(self):
         self.assertRaises(SystemExit, plan, [*TARGETS, "test-new"], [], [], "")
 

@@ -10,6 +10,7 @@
 # REPORT=FILE       writes the results as a Markdown table
 # KEEP=1            keeps the cluster running afterwards
 # CLUSTER=existing  uses the cluster of the current kubeconfig; scenarios that break nodes are skipped there
+# RELEASE=FOLDER    the scenario `release` installs this release, instead of building one
 # NODES, PROFILE, REGISTRY as for `make cluster` (install.sh)
 #
 # On a machine that cannot run a cluster, nothing is tested, and a message says so; with CI=true that is a failure.
@@ -61,8 +62,19 @@ is_chosen() { # SCENARIO
   return 1
 }
 
+# The images and charts of the previous release, under the names that they had then. Returns 75 if the clone lacks it.
+prepare_previous_release() {
+  local commit=89aec61a version=0.1.0 name program
+  for name in cairn cairn-operator; do
+    program=$(e2e/released.sh $commit $name) || return
+    "$scripts/image.py" --at /usr/local/bin/$name ghcr.io/cairndb/$name:$version "$work/$name-previous.tar" "$program" || return
+  done
+  git archive $commit charts | tar -x -C "$work" || return
+  export CAIRN_PREVIOUS_CHARTS=$work/charts
+}
+
 # Loads further images onto the nodes: those that scenarios upgrade to, and on a new cluster TiKV, Prometheus, an S3
-# server, PostgreSQL and the released program.
+# server, PostgreSQL and released programs.
 load_images() {
   local images=${CARGO_TARGET_DIR:-target}/images tag image s3 released
   for image in cairn cairn-operator; do
@@ -75,7 +87,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     [ "$image" != cairn ] || "$scripts/variant.py" "$images/$image.tar" "$tag-broken" "$work/$image-broken.tar" CAIRN_ORDER=none
   done
   if [ "$cluster" = own ]; then
-    if is_chosen tikv || is_chosen prometheus; then "$scripts/install.sh" servers; fi
+    if is_chosen tikv || is_chosen prometheus || is_chosen release; then "$scripts/install.sh" servers; fi
     if is_chosen backup || is_chosen pruning; then
       # On a line of its own, so that the script ends if it fails.
       s3=$(e2e/backup/server.sh)
@@ -97,12 +109,18 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     else
       [ $? = 75 ] || exit 1
     fi
+    if is_chosen previous-release; then prepare_previous_release || [ $? = 75 ] || exit 1; fi
   fi
   "$scripts/install.sh" load "$work"/*.tar
 }
 
 # First, because this is the most likely to fail.
 make --no-print-directory scenarios-build PROFILE="$profile"
+if [ "$cluster" = own ] && is_chosen release; then
+  [ -n "${RELEASE:-}" ] || make --no-print-directory release PROFILE="$profile"
+  CAIRN_RELEASE=$(realpath -e "${RELEASE:-$(make --no-print-directory --silent release-folder PROFILE="$profile")}")
+  export CAIRN_RELEASE
+fi
 if [ "$cluster" = own ] && ! "$scripts/cluster.sh" exec cp true >/dev/null 2>&1; then
   # Removes what a run left that was killed.
   "$scripts/cluster.sh" down

@@ -17,10 +17,12 @@ mod order;
 mod organisations;
 mod partition;
 mod pods;
+mod previous_release;
 mod prometheus;
 mod protocol;
 mod pruning;
 mod recovery;
+mod release;
 mod service;
 mod shards;
 mod successors;
@@ -207,6 +209,18 @@ pub(crate) const ALL: &[Definition] = &[
         title: "the charts upgraded from an earlier version, uninstalled, and installed again; the federation keeps voting",
         alone: true,
         run: charts::run,
+    },
+    Definition {
+        name: "previous-release",
+        title: "the CRDs, the operator and a ledger of the previous release are upgraded by the guide, while clients write",
+        alone: true,
+        run: previous_release::run,
+    },
+    Definition {
+        name: "release",
+        title: "only the files of a release: its images, install.yaml, and a ledger on TiKV that takes writes",
+        alone: true,
+        run: release::run,
     },
 ];
 

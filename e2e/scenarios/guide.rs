@@ -61,6 +61,21 @@ impl Guide {
         Ok(())
     }
 
+    /// Runs the first remaining command of a section that begins with `prefix`, for guides whose other
+    /// commands are alternatives or never end.
+    pub(crate) fn run_only(
+        &mut self,
+        scenario: &Scenario,
+        section: &str,
+        prefix: &str,
+    ) -> anyhow::Result<()> {
+        let is_wanted = |step: &Step| step.section == section && step.command.starts_with(prefix);
+        let step = self.steps.iter().position(is_wanted).and_then(|at| self.steps.remove(at));
+        let step = step.with_context(|| format!("{section:?} has no command {prefix:?}"))?;
+        scenario.print(format!("$ {}", step.command));
+        self.shell(&step.command).map(drop)
+    }
+
     /// Fails if the guide has further commands.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
         ensure!(self.steps.is_empty(), "these commands have not run: {:?}", self.steps);
@@ -75,7 +90,7 @@ impl Guide {
     }
 
     /// Runs a command with the shell variables that the earlier ones have set.
-    fn shell(&self, command: &str) -> anyhow::Result<String> {
+    pub(crate) fn shell(&self, command: &str) -> anyhow::Result<String> {
         let script = format!("set -aeuo pipefail; . ./variables\n{command}\nexport -p >variables");
         let mut bash = Command::new("bash");
         bash.args(["-c", &script]).current_dir(&self.folder).env("PATH", search_path()?);

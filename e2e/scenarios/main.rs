@@ -11,6 +11,7 @@ mod client;
 mod cluster;
 mod federation;
 mod guide;
+mod installation;
 mod nodes;
 mod plugin;
 mod report;

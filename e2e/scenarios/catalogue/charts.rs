@@ -2,18 +2,15 @@
 //! effect on running federations.
 
 use anyhow::{Context, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     client::Client,
-    cluster::Cluster,
     federation::Federation,
+    installation::{Charts, PRESENT, SYSTEM, helm, schema, works},
     rollout::Rollout,
     scenario::{Scenario, TIMEOUT, Unsupported},
 };
-
-/// The charts of this source tree.
-const PRESENT: [&str; 2] = ["charts/cairn-crds", "charts/cairn-operator"];
 
 /// The charts as of November 2026, with an earlier CRD, fewer objects and other RBAC rules; the
 /// CRD's status is the present one. After a release, `helm package` creates the next earlier
@@ -22,9 +19,6 @@ const EARLIER: [&str; 2] = [
     "e2e/scenarios/earlier/cairn-crds-0.0.1.tgz",
     "e2e/scenarios/earlier/cairn-operator-0.0.1.tgz",
 ];
-
-/// The namespace of the operator.
-const SYSTEM: [&str; 2] = ["--namespace", "cairn-system"];
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     if !scenario.cluster.has_our_nodes() {
@@ -66,76 +60,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     scenario.check(&federation, client)
 }
 
-/// Checks that the operator carries out a change and has restarted no validator. Pausing is a
-/// change that does not restart any.
-fn works(scenario: &Scenario, federation: &Federation, rollout: &Rollout) -> anyhow::Result<()> {
-    for (paused, status) in [(true, "True"), (false, "False")] {
-        federation.patch(scenario, json!({ "paused": paused }))?;
-        federation.wait_for(scenario, "ReconciliationPaused", status)?;
-    }
-    federation.wait_for(scenario, "Ready", "True")?;
-    rollout.nobody_restarted(scenario, federation)
-}
-
-/// The hash of the installed CRD's schema, from its annotation.
-fn schema(scenario: &Scenario) -> anyhow::Result<String> {
-    let crd = scenario.object("crd", "blockchainclusters.cairndb.io")?;
-    let hash = crd["metadata"]["annotations"]["cairndb.io/schema-hash"].as_str();
-    hash.map(str::to_owned).context("the CRD has no schema hash")
-}
-
 /// The uids of all volume claims.
 fn volumes(scenario: &Scenario) -> anyhow::Result<String> {
     scenario.kubectl_quiet(&["get", "pvc", "--output", "jsonpath={.items[*].metadata.uid}"])
-}
-
-fn helm(scenario: &Scenario, arguments: &[&str]) -> anyhow::Result<()> {
-    scenario.print(format!("$ helm {}", arguments.join(" ")));
-    scenario.cluster.helm(arguments).map(drop)
-}
-
-/// Both charts with their values. Dropping this installs the present charts again, even after an
-/// error.
-struct Charts<'a> {
-    cluster: &'a Cluster,
-    /// Values of the operator's release, as Helm arguments.
-    values: Vec<String>,
-}
-
-impl<'a> Charts<'a> {
-    fn of(cluster: &'a Cluster) -> anyhow::Result<Self> {
-        let get = ["get", "values", "cairn-operator", "--output", "json"];
-        let values: Value = serde_json::from_str(&cluster.helm(&[&get[..], &SYSTEM].concat())?)?;
-        let values = values.as_object().into_iter().flatten();
-        // The scenario `tikv` turns the dashboards on, which the earlier chart does not have.
-        let values = values.filter(|(name, _)| *name != "dashboards");
-        let values = values.map(|(name, value)| format!("--set-json={name}={value}")).collect();
-        Ok(Self { cluster, values })
-    }
-
-    fn uninstall(&self, scenario: &Scenario) -> anyhow::Result<()> {
-        helm(scenario, &[&["uninstall", "cairn-operator", "--wait"], &SYSTEM[..]].concat())?;
-        helm(scenario, &["uninstall", "cairn-crds"])
-    }
-
-    fn install(&self, scenario: &Scenario, charts: [&str; 2]) -> anyhow::Result<()> {
-        scenario.print(format!("$ helm install   # {}", charts.join(", ")));
-        self.upgrade(charts)
-    }
-
-    fn upgrade(&self, [crds, operator]: [&str; 2]) -> anyhow::Result<()> {
-        self.cluster.helm(&["upgrade", "--install", "cairn-crds", crds])?;
-        let install = ["upgrade", "--install", "cairn-operator", operator, "--wait"];
-        let values: Vec<&str> = self.values.iter().map(String::as_str).collect();
-        self.cluster.helm(&[&install[..], &SYSTEM, &values].concat()).map(drop)
-    }
-}
-
-impl Drop for Charts<'_> {
-    fn drop(&mut self) {
-        // Changes nothing if the present charts are installed.
-        if let Err(error) = self.upgrade(PRESENT) {
-            println!("    the charts could not be installed again: {error:#}");
-        }
-    }
 }
