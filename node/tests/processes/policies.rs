@@ -2,7 +2,22 @@
 
 use serde_json::json;
 
-use super::class_imports::{started, words};
+use super::{
+    class_imports::{started, words},
+    federation::until,
+};
+
+#[test]
+fn a_chain_that_demands_classes_can_upgrade() {
+    let (federation, shell) = started("policy-upgrade", 1);
+    let key = federation.nodes[0].directory.join("member.key");
+    for line in ["policy vote --assets classes-only", "federation upgrade --protocol 4"] {
+        shell.says(&[&words(line)[..], &["--key", key.to_str().unwrap()]].concat());
+    }
+    until("the chain has protocol 4", || {
+        (federation.nodes[0].status()?["protocol"] == 4).then_some(())
+    });
+}
 
 #[test]
 fn the_last_vote_puts_a_policy_in_force_and_a_repeated_one_finishes_it() {

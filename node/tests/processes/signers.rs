@@ -82,10 +82,10 @@ fn has_metric(node: &Node, line: &str) {
 fn connections_batches_votes_and_restarts_need_no_signer() {
     let Some((mut federation, token, shell)) = found(3, "signer-away") else { return };
     federation.start_all();
-    // Some time after the first block it signs its approval of the next protocol once, to look for it in the ledger.
+    // Some time after the first block it signs both forms of its approval of the next protocol, to look for them in the ledger.
     let before = token.calls();
     federation.each_commits();
-    until("the approval is signed", || (token.calls() > before).then_some(()));
+    until("the approval is signed", || (token.calls() > before + 1).then_some(()));
     let calls = token.calls();
     federation.nodes[1].kill();
     federation.nodes[1].start_and_serve();

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     encoding::Writer,
     ids::{ChainId, Height, PublicKey},
+    protocol::Protocol,
     signature::{self, Claim, Sign},
+    terms::{Subject, Terms},
     transaction::{Parsed, build},
     validator_set::ValidatorSet,
     vote::is_quorum,
@@ -112,11 +114,19 @@ impl Upgrade {
     }
 }
 
-/// The transaction by which a member approves a protocol. It is always the same, so the member's
-/// validator finds it by its id. The ledger gives it no meaning.
+/// The transaction by which a member approves a protocol on a chain of protocol 1 or 2. It is always the same, so
+/// the member's validator finds it by its id. The ledger gives it no meaning.
 pub fn approval(chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
+    approval_on(Protocol::V1, chain, protocol, member)
+}
+
+/// The same on a chain that has the protocol `current`. From protocol 3 on it is an attestation, because a policy
+/// can refuse every asset without a class.
+pub fn approval_on(current: Protocol, chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     let data = format!(r#"{{"approves_protocol":{protocol},"chain_id":"{chain}"}}"#);
-    create(&data, "null", &Deterministic(member))
+    let about = current.has_terms().then(|| Subject::Key(member.public()));
+    let metadata = Terms { about, ..Terms::default() }.add_to("null").expect("null is JSON");
+    create(&data, &metadata, &Deterministic(member))
 }
 
 /// A key without the entropy that it may have for its signatures.

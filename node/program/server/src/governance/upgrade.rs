@@ -10,7 +10,7 @@ use cairn_ledger::{
     ids::Height,
     protocol::Protocol,
     transaction::claimed_id,
-    upgrade::{Consent, Upgrade, approval},
+    upgrade::{Consent, Upgrade, approval_on},
 };
 use cairn_mempool::Mempool;
 use cairn_mesh::{AskError, Mesh};
@@ -44,15 +44,24 @@ impl ConsentSigner {
         Ok(self.member.sign_with(|member| Consent::new(chain, protocol, approves, member))?)
     }
 
-    fn approval(&self, protocol: u16) -> Result<Vec<u8>, String> {
-        Ok(self
-            .member
-            .sign_with(|member| approval(self.query.genesis().chain(), protocol, member))?)
+    fn current_protocol(&self) -> Protocol {
+        self.query.history().tip().rules()
     }
 
+    fn approval(&self, current: Protocol, protocol: u16) -> Result<Vec<u8>, String> {
+        let chain = self.query.genesis().chain();
+        Ok(self.member.sign_with(|member| approval_on(current, chain, protocol, member))?)
+    }
+
+    /// A member can approve several protocols at once, so the approval may have the form of an earlier one.
     fn has_approved(&self, protocol: u16) -> Result<bool, String> {
-        let id = claimed_id(&self.approval(protocol)?).expect("an approval has an id");
-        Ok(self.query.block_of(&id).map_err(|error| error.to_string())?.found.is_some())
+        for form in [Protocol::V1, self.current_protocol()] {
+            let id = claimed_id(&self.approval(form, protocol)?).expect("an approval has an id");
+            if self.query.block_of(&id).map_err(|error| error.to_string())?.found.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -85,7 +94,10 @@ impl Upgrader {
         let desired = block_in_place(|| DesiredMembers::read(path))?;
         let federation = self.signer.query.history().tip();
         if desired.approves(self.protocol) {
-            submit(block_in_place(|| self.signer.approval(protocol))?, &self.mempool);
+            submit(
+                block_in_place(|| self.signer.approval(federation.rules(), protocol))?,
+                &self.mempool,
+            );
         } else if !federation.rules().changes_validators()
             && !desired.changes(federation.record())?.is_empty()
         {
