@@ -1,6 +1,12 @@
 //! Sends one signed transaction, and reports its outcome.
 
+use std::{thread, time::Duration};
+
 use cairn_api_types::{Report, TransactionStatus};
+use cairn_base::{
+    backoff::{Backoff, jitter},
+    clock::Stopwatch,
+};
 use cairn_ledger::{
     json::{self, Strictness, Value},
     transaction::{self, Admitted, claimed_id},
@@ -16,8 +22,8 @@ use crate::{
     second_opinions::SecondOpinions,
 };
 
-/// How often the same bytes are sent while a rival is pending: for about ten seconds.
-const PENDING_ATTEMPTS_MAX: usize = 200;
+/// For so long a pending transaction may hold the inputs, or a conflict may lack its confirmation.
+const PENDING_WITHIN: Duration = Duration::from_secs(60);
 
 /// The state of a transaction that a call waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -94,7 +100,7 @@ impl Client {
     ) -> Result<Sent> {
         prepared.try_sign(keys)?;
         let signed = prepared.signed().ok_or(PaymentError::SignatureMissing)?;
-        until_decided(&signed, || self.send(&signed, Wait::Committed))
+        until_decided(self, &signed, || self.send(&signed, Wait::Committed))
     }
 
     /// Posts a transaction. A refusal is returned as a response.
@@ -194,16 +200,48 @@ impl Sent {
 
 /// Sends the same bytes again while a rival is pending. That answer is the word of one validator, which may pass the
 /// bytes on all the same, so a new transaction in their place could apply the change twice.
-pub(crate) fn until_decided<T>(first: &[u8], send: impl Fn() -> Result<T>) -> Result<T> {
-    let is_pending = |error: &Error| error.code() == Some(&ErrorCode::InputPending);
-    for _ in 1..PENDING_ATTEMPTS_MAX {
+pub(crate) fn until_decided<T>(
+    client: &Client,
+    first: &[u8],
+    send: impl Fn() -> Result<T>,
+) -> Result<T> {
+    let mut rival = RivalWait::start();
+    loop {
         match send() {
-            Err(error) if is_pending(&error) => std::thread::sleep(crate::moves::PAUSE),
+            Err(error) if error.code() == Some(&ErrorCode::InputPending) => {
+                if !rival.pause(client, client.current()) {
+                    return Err(error.leaves_unknown(claimed_id(first).unwrap_or_default()));
+                }
+            }
             outcome => return outcome,
         }
     }
-    let id = claimed_id(first).unwrap_or_default();
-    send().map_err(|error| if is_pending(&error) { error.leaves_unknown(id) } else { error })
+}
+
+/// The pauses before the same bytes are sent again, while a rival is undecided.
+pub(crate) struct RivalWait {
+    since: Stopwatch,
+    backoff: Backoff,
+}
+
+impl RivalWait {
+    pub(crate) fn start() -> Self {
+        Self { since: Stopwatch::start(), backoff: Backoff::from_millis(20, 500) }
+    }
+
+    /// Returns false if the time is up. After the longest pause the client leaves the validator `at`, which may be
+    /// the only one that has the rival.
+    pub(crate) fn pause(&mut self, client: &Client, at: usize) -> bool {
+        if self.since.elapsed() >= PENDING_WITHIN {
+            return false;
+        }
+        let pause = self.backoff.next_pause();
+        thread::sleep(jitter(pause, 0.5..1.5));
+        if pause == self.backoff.max() {
+            client.fail_over(at);
+        }
+        true
+    }
 }
 
 /// Whether another transaction has been committed first, so that a new attempt may succeed.
@@ -275,9 +313,18 @@ mod tests {
         let spent = (409, r#"{"status":409,"code":"DOUBLE_SPEND"}"#);
         let stub = Stub::start(vec![rival, rival, spent]);
         let client = client_of(&[&stub]);
-        let error = until_decided(b"{}", || client.send(b"{}", Wait::Committed)).unwrap_err();
+        let send = |client| until_decided(client, b"{}", || client.send(b"{}", Wait::Committed));
+        let error = send(&client).unwrap_err();
         assert!(is_overtaken(&error), "{error}");
         assert_eq!(stub.asked().len(), 3);
+
+        let (stuck, other) = (Stub::start(vec![rival; 20]), Stub::start(vec![spent; 2]));
+        let client = client_of(&[&stuck, &other]);
+        let _ = send(&client);
+        assert!(
+            stuck.asked().len() < 20 && !other.asked().is_empty(),
+            "another validator is asked"
+        );
 
         let pending = Stub::start(vec![rival]);
         let error = client_of(&[&pending]).send(b"{}", Wait::Committed).unwrap_err();

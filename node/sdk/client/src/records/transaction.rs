@@ -114,7 +114,7 @@ impl RecordTransaction<'_> {
         let mut group = client.bind(&members, clock::unix_ms() + GROUP_WITHIN_MS)?;
         group.try_sign(keys)?;
         let signed = group.signed()?;
-        until_decided(&signed[0], || client.send_group(&signed, Wait::Committed))
+        until_decided(client, &signed[0], || client.send_group(&signed, Wait::Committed))
     }
 }
 

@@ -1,23 +1,11 @@
 //! Sends one signed transfer until it is certain whether the payment may be signed again.
 
-use std::{thread, time::Duration};
-
-use cairn_base::{
-    backoff::{Backoff, jitter},
-    clock::Stopwatch,
-};
-
 use crate::{
     Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
     Wait,
     http::Response,
-    sending::{rejection, signed_transaction},
+    sending::{RivalWait, rejection, signed_transaction},
 };
-
-/// For so long a pending transaction may hold the inputs, or a conflict may lack its confirmation.
-const PENDING_WITHIN: Duration = Duration::from_secs(60);
-/// The pauses before the same bytes are sent again.
-const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// How a transfer ended. An error is neither, and may have an unknown outcome.
 pub(super) enum Attempt {
@@ -35,7 +23,7 @@ pub(super) fn attempt(
     wait: Wait,
     earlier: &[Parsed],
 ) -> Result<Attempt> {
-    let (since, mut backoff, mut was_refused) = (Stopwatch::start(), BACKOFF, false);
+    let (mut rival_wait, mut was_refused) = (RivalWait::start(), false);
     let (mut has_lost_attempt, mut was_sent) = (false, false);
     loop {
         let mut answer = client.submit(transfer.bytes(), wait).map_err(|error| match was_sent {
@@ -68,13 +56,8 @@ pub(super) fn attempt(
             (Some(ErrorCode::DoubleSpend), None) if !was_refused => was_refused = true,
             // The rival can still lose, and a validator that was asked before may hold these bytes.
             (Some(ErrorCode::InputPending), _) | (Some(ErrorCode::DoubleSpend), Some(_)) => {
-                if since.elapsed() >= PENDING_WITHIN {
+                if !rival_wait.pause(client, answer.at) {
                     return Err(answer.error().leaves_unknown(transfer.id()));
-                }
-                let pause = backoff.next_pause();
-                thread::sleep(jitter(pause, 0.5..1.5));
-                if pause == backoff.max() {
-                    client.fail_over(answer.at);
                 }
             }
             _ => return Err(rejection(&answer, transfer.bytes())),
