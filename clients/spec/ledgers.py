@@ -23,6 +23,7 @@ KINDS = {
     "history": "--validators=1 --protocol=4",
     "federation-4": "--validators=4 --protocol=4",
     "shards-4": "--validators=1 --shards=3 --protocol=4",
+    "tikv": "--validators=1 --protocol=4 --order=tikv --store=tikv",
 }
 # A scenario runs on these, unless it names its own. So the default protocol has them all.
 USUAL_KINDS = ("federation", "pruning", "shards", "history")

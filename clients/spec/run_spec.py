@@ -98,7 +98,7 @@ def main() -> None:
     parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=CLIENTS)
     parser.add_argument("--on", nargs="+", choices=KINDS, default=KINDS)
     parser.add_argument("--seeds", nargs="*", type=int, default=[1, 2])
-    parser.add_argument("--port", type=int, default=11200)
+    parser.add_argument("--port", type=int, default=11000)
     options = parser.parse_args()
     with ThreadPoolExecutor(2) as pool:
         total = sum(pool.map(lambda kind: run_on(kind, options), options.on), Counter[str]())
