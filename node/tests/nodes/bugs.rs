@@ -2,7 +2,7 @@
 //! simulation must find each.
 //!
 //! A test runs the seeds in their order. To save time it passes over those whose plan lacks what the bug needs,
-//! and leaves out the threats that it does not need.
+//! and leaves out the register and the threats that it does not need.
 
 use cairn_base::planted;
 use cairn_testing::Random;

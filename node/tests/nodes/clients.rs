@@ -19,7 +19,10 @@ use cairn_testing::Random;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::json;
 
-use crate::story::{until, wait_ms};
+use crate::{
+    register::Register,
+    story::{until, wait_ms},
+};
 
 /// The shares of each asset that is paid, swapped or moved.
 pub(crate) const SUPPLY: u64 = 1000;
@@ -45,6 +48,10 @@ pub(crate) struct Record {
     /// Words in the data of assets that were erased, and of those that expire.
     pub(crate) erased: Vec<String>,
     pub(crate) expiring: Vec<String>,
+    /// The acknowledged revisions of the register's record, by their numbers.
+    pub(crate) revisions: BTreeMap<u32, TransactionId>,
+    /// Whether the register's permit is frozen.
+    pub(crate) is_frozen: bool,
 }
 
 /// What all applications share.
@@ -67,12 +74,16 @@ pub(crate) enum Kind {
     Swapper([TransactionId; 2]),
     /// Key 1 moves shares to the other ledger, and back. The ids are those of its asset on north and on south.
     Mover { ids: [TransactionId; 2], south: Client },
+    /// Updates the record, as another clerk does at the same time.
+    Clerk(Register),
+    /// Freezes the permit or ends its freeze, and lets the owner try to transfer.
+    Regulator(Register),
 }
 
 pub(crate) struct Application {
     pub(crate) kind: Kind,
     pub(crate) client: Client,
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     random: Random,
 }
 
@@ -151,6 +162,8 @@ impl Application {
                 Ok(())
             }
             Kind::Swapper(assets) => self.swap(*assets),
+            Kind::Clerk(register) => register.revise(self),
+            Kind::Regulator(register) => register.regulate(self),
             Kind::Mover { .. } => {
                 let goes_north = self.random.permille(500);
                 self.move_shares(goes_north, DEADLINE_MS)
@@ -162,7 +175,7 @@ impl Application {
         word(&mut self.random)
     }
 
-    fn acknowledge(&self, Sent { id, .. }: Sent) {
+    pub(crate) fn acknowledge(&self, Sent { id, .. }: Sent) {
         self.shared.record.lock().acknowledged.push(id);
         let observer = self.shared.observer.lock().clone();
         if let Some(Ok(report)) = observer.map(|it| it.report(&id)) {

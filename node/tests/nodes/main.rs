@@ -7,6 +7,7 @@
 //! | `world` | founds the ledgers with those features, and runs the plan |
 //! | `ledger`, `node` | a federation with its commands; a machine with its process |
 //! | `clients` | the applications, and what was acknowledged to them |
+//! | `register` | the applications of a register, and their checks |
 //! | `faults`, `procedures` | what goes wrong; what members do by the guides |
 //! | `threats` | liars and hostile writers, with the checks of what they gain |
 //! | `servers` | the HTTP servers of the test |
@@ -36,6 +37,7 @@ mod plan;
 mod probes;
 mod procedures;
 mod promises;
+mod register;
 mod remedies;
 #[path = "../processes/secrets.rs"]
 mod secrets;

@@ -28,6 +28,8 @@ pub(crate) enum Feature {
     Swaps,
     /// A client moves shares to a second ledger and back. In half of the seeds the two are shards.
     Link,
+    /// Clerks update a record, and an authority freezes an asset. It is not drawn, but comes with `Protocol4`.
+    Register,
 }
 
 /// What goes wrong for a while. The faults of a round overlap.
@@ -209,8 +211,9 @@ const ROUNDS: usize = 3;
 impl Plan {
     pub(crate) fn draw(random: &mut Random) -> Self {
         let chance = |feature| if feature == Feature::Upgrade { 250 } else { 500 };
-        let features: BTreeSet<_> =
+        let mut features: BTreeSet<_> =
             FEATURES.iter().copied().filter(|it| random.permille(chance(*it))).collect();
+        features.extend(features.contains(&Feature::Protocol4).then_some(Feature::Register));
         let round = |_| Round {
             faults: (0..1 + random.below(2)).map(|_| random.pick(FAULTS)).collect(),
             procedure: random.pick(PROCEDURES),

@@ -48,6 +48,11 @@ impl World {
         for node in &self.north.nodes {
             nothing_acknowledged_is_lost(node, &record);
             shares_are_conserved(node, &record, &held);
+            for application in &held {
+                if let Kind::Regulator(register) = &application.kind {
+                    register.check(node, &record);
+                }
+            }
         }
         self.holdings_are_certified(&record);
         self.every_node_extends_the_digests();

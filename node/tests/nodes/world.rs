@@ -20,6 +20,7 @@ use crate::{
     ledger::{Ledger, client_of},
     node::Node,
     plan::{BranchEnd, Feature, Home, Plan, Pruners, Round, Survivors, Threat, threat_named},
+    register::Register,
     servers::{WEBHOOK_SECRET, serve_webhook},
     story::{tell, tell_of, until, wait_ms},
 };
@@ -30,7 +31,7 @@ pub(crate) const RETENTION_SECONDS: u64 = 30;
 /// The variable with the name of a threat that takes the place of all rounds.
 pub(crate) const ONLY_THREAT: &str = "CAIRN_NODE_THREAT";
 
-/// The variable with the names of the only threats that stay in the rounds.
+/// The variable with the names of the only threats that stay in the rounds. The register too stays only if it is named.
 pub(crate) const KEPT_THREATS: &str = "CAIRN_NODE_KEPT_THREATS";
 
 pub(crate) struct World {
@@ -73,6 +74,7 @@ pub(crate) fn run(seed: u64) {
     plan.features.extend((only == Some(Threat::ReplacedMachines)).then_some(Feature::Observer));
     let mut rounds = std::mem::take(&mut plan.rounds);
     if let Ok(kept) = env::var(KEPT_THREATS) {
+        plan.features.retain(|it| *it != Feature::Register || kept.contains("Register"));
         for round in &mut rounds {
             round.threats.retain(|threat| kept.contains(&format!("{threat:?}")));
         }
@@ -294,6 +296,10 @@ impl World {
                 create_for(&client, 1, "gold"),
                 create_for(&client, 2, "silver"),
             ]));
+        }
+        if self.has(Feature::Register) {
+            let register = Register::open(&self.north, &client);
+            kinds.extend([Kind::Clerk(register), Kind::Clerk(register), Kind::Regulator(register)]);
         }
         if let Some(south) = &self.south {
             let home = if self.home == Home::South { south } else { &self.north };

@@ -1,0 +1,118 @@
+//! A register whose rules must hold through every fault, also after the blocks that made it are pruned.
+
+use cairn_client::{
+    Client, Create, Error, ErrorCode, FreezeTarget, Subject, TransactionId, Transfer, Update,
+};
+use serde_json::json;
+
+use crate::{
+    clients::{Application, Record, SUPPLY, key, until_known},
+    ledger::{Ledger, client_of},
+    node::Node,
+    story::{tell, until},
+};
+
+/// The keys of the office, which issues and is the authority, and of the owners of the permits.
+const OFFICE: u8 = 0;
+const OWNER: u8 = 4;
+const BUYER: u8 = 5;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Register {
+    /// A record whose plate is unique.
+    car: TransactionId,
+    permit: TransactionId,
+    expired: TransactionId,
+}
+
+fn car(revision: u32) -> serde_json::Value {
+    json!({ "plate": "B-17", "revision": revision })
+}
+
+fn is_refused_as<T>(outcome: &Result<T, Error>, code: &ErrorCode) -> bool {
+    outcome.as_ref().is_err_and(|it| it.code() == Some(code))
+}
+
+impl Register {
+    pub(crate) fn open(ledger: &Ledger, client: &Client) -> Self {
+        let rules = format!("--authority {} --expires-field until", key(OFFICE).public());
+        ledger.run(&format!("class create permit {rules} --key shop.key"));
+        ledger.run("class create car --records --unique plate --key shop.key");
+        let create = |asset: Create, name: &str| {
+            let asset = asset.idempotency_key(name);
+            until_known("the register opens", || client.create(&asset, &key(OFFICE))).unwrap().asset
+        };
+        let permit = |until| {
+            let asset = Create::new(json!({ "until": until })).class("permit");
+            create(asset.to(key(OWNER).public(), SUPPLY), until)
+        };
+        Self {
+            car: create(Create::new(car(1)).class("car"), "car"),
+            permit: permit("2999-01-01"),
+            expired: permit("2000-01-01"),
+        }
+    }
+
+    pub(crate) fn revise(self, clerk: &Application) -> Result<(), Error> {
+        let last = clerk.client.standing(&self.car)?.revision;
+        let update = Update::new(self.car, last, car(last + 1));
+        let sent = clerk.client.update_record(&update, &[&key(OFFICE)])?;
+        clerk.acknowledge(sent);
+        let other = clerk.shared.record.lock().revisions.insert(last + 1, sent.id);
+        assert_eq!(other, None, "an update is lost: two have replaced revision {last}");
+        Ok(())
+    }
+
+    pub(crate) fn regulate(self, regulator: &Application) -> Result<(), Error> {
+        let (client, target) = (&regulator.client, FreezeTarget::Asset(self.permit));
+        let freezes = !regulator.shared.record.lock().is_frozen;
+        let change = if freezes { Client::freeze } else { Client::unfreeze };
+        let sent =
+            until_known("a freeze changes", || change(client, &target, "audit", &[&key(OFFICE)]));
+        sent.expect("the authority acts").into_iter().for_each(|it| regulator.acknowledge(it));
+        regulator.shared.record.lock().is_frozen = freezes;
+
+        let outcome = pay(client, self.permit);
+        assert!(!freezes || outcome.is_err(), "a frozen asset has moved");
+        if freezes && is_refused_as(&outcome, &ErrorCode::Frozen) { Ok(()) } else { outcome }
+    }
+
+    /// Each node has the state of the register, and refuses by it.
+    pub(crate) fn check(self, node: &Node, record: &Record) {
+        let (client, name) = (client_of([node.url()]), &node.name);
+        let read = |error: Error| error.to_string();
+        let revision =
+            until(30, "a node has the record", || client.standing(&self.car).map_err(read))
+                .revision;
+        let acknowledged = record.revisions.keys().next_back().expect("the clerks have worked");
+        assert!(revision >= *acknowledged, "{name} has lost revision {acknowledged}");
+        let freezes = until(30, "a node has the freezes", || {
+            client.freezes("permit", Subject::Asset(self.permit)).map_err(read)
+        });
+        assert_eq!(freezes.frozen, record.is_frozen, "the freeze at {name}");
+        let shares: u64 = until(30, "a node lists the permit", || {
+            let outputs =
+                [OWNER, BUYER].map(|it| client.unspent(&key(it).public(), Some(&self.permit)));
+            outputs
+                .into_iter()
+                .flatten()
+                .map(|it| it.map(|output| output.amount).map_err(read))
+                .sum()
+        });
+        assert_eq!(shares, SUPPLY, "the shares of the permit at {name}");
+
+        let expired = until_known("an expired asset is refused", || pay(&client, self.expired));
+        assert!(is_refused_as(&expired, &ErrorCode::AssetExpired), "{name}: {expired:?}");
+        let twin = Create::new(car(1)).class("car");
+        let twin = until_known("a plate is refused", || client.create(&twin, &key(OFFICE)));
+        assert!(is_refused_as(&twin, &ErrorCode::ClassUnique), "{name}: {twin:?}");
+        let is_pruned = client.transaction(&self.permit).is_err_and(|it| it.is_pruned());
+        tell(format!(
+            "{name} has revision {revision}; the register's start is pruned: {is_pruned}"
+        ));
+    }
+}
+
+fn pay(client: &Client, asset: TransactionId) -> Result<(), Error> {
+    client.transfer(&Transfer::of(asset).to(key(BUYER).public(), 1), &[&key(OWNER)]).map(drop)
+}
