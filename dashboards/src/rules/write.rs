@@ -89,12 +89,13 @@ pub fn table() -> String {
         let _ =
             writeln!(text, "| {} | severity | after | meaning |\n|---|---|---|---|", group.name);
         for alert in group.alerts {
-            let Alert { name, severity, hold, description, .. } = alert;
+            let Alert { name, severity, hold, summary, description, .. } = alert;
             let _ = writeln!(
                 text,
-                "| [{name}](../runbooks/{name}.md) | {} | {} | {} |",
+                "| [{name}](../runbooks/{name}.md) | {} | {} | **{}.** {} |",
                 severity.label(),
                 if *hold == "0m" { "at once" } else { hold },
+                untemplated(summary).trim_end_matches('.'),
                 untemplated(description)
             );
         }
@@ -110,7 +111,10 @@ fn untemplated(text: &str) -> String {
     while let Some((before, after)) = rest.split_once("{{") {
         let (inside, after) = after.split_once("}}").unwrap_or((after, ""));
         plain.push_str(before);
-        plain.push_str(if inside.contains("$value") { "…" } else { "*namespace*" });
+        match inside.split_once("$labels.").and_then(|it| it.1.split_whitespace().next()) {
+            Some(label) => _ = write!(plain, "*{}*", label.trim_start_matches("cairndb_io_")),
+            None => plain.push('…'),
+        }
         rest = after;
     }
     plain + rest

@@ -253,7 +253,7 @@ fn each_rule_is_needed() {
     }
 }
 
-/// These are the limits that docs/concepts.md states.
+/// These are the limits that docs/concepts/trust.md states.
 #[test]
 fn safety_ends_where_too_many_are_lost_left_out_or_lying() {
     let liar = Federation { rounds: 1, ..LIAR };

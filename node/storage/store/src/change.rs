@@ -46,7 +46,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum StoreKind {
-    /// In files on this validator's own volume, with unspent outputs in memory.
+    /// In files on this validator's own volume.
     Embedded,
     /// In a TiKV cluster, for ledgers that are too large for one machine.
     Tikv,
