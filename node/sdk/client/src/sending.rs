@@ -205,13 +205,18 @@ pub(crate) fn until_decided<T>(
     first: &[u8],
     send: impl Fn() -> Result<T>,
 ) -> Result<T> {
-    let mut rival = RivalWait::start();
+    let (id, mut rival, mut was_pending) =
+        (claimed_id(first).unwrap_or_default(), RivalWait::start(), false);
     loop {
         match send() {
             Err(error) if error.code() == Some(&ErrorCode::InputPending) => {
+                was_pending = true;
                 if !rival.pause(client, client.current()) {
-                    return Err(error.leaves_unknown(claimed_id(first).unwrap_or_default()));
+                    return Err(error.leaves_unknown(id));
                 }
+            }
+            Err(error) if was_pending && error.is_transient() => {
+                return Err(error.leaves_unknown(id));
             }
             outcome => return outcome,
         }
@@ -325,6 +330,10 @@ mod tests {
             stuck.asked().len() < 20 && !other.asked().is_empty(),
             "another validator is asked"
         );
+
+        let busy = Stub::start(vec![rival, (429, r#"{"status":429}"#)]);
+        let client = Client::builder([&busy.url]).retries(0).build().unwrap();
+        assert!(matches!(send(&client), Err(Error::OutcomeUnknown { .. })), "the bytes were sent");
 
         let pending = Stub::start(vec![rival]);
         let error = client_of(&[&pending]).send(b"{}", Wait::Committed).unwrap_err();
