@@ -94,8 +94,8 @@ docs: $(MDBOOK) ## Builds the manual as a site with search, in target/docs, and 
 	@python3 -B packages/manual.py $(MDBOOK) $(TARGET)/docs
 
 $(MDBOOK):
-	@e2e/prebuilt.sh $(@D) mdbook=$(MDBOOK_VERSION) mdbook || \
-	  cargo install --quiet --debug --locked mdbook --version $(MDBOOK_VERSION) --root $(TOOLS)/mdbook-$(MDBOOK_VERSION)
+	@mkdir -p "$(TOOLS)" && flock "$(TOOLS)/mdbook.lock" sh -c 'test -x $@ || e2e/prebuilt.sh $(@D) mdbook=$(MDBOOK_VERSION) mdbook || \
+	  cargo install --quiet --debug --locked mdbook --version $(MDBOOK_VERSION) --root $(TOOLS)/mdbook-$(MDBOOK_VERSION)'
 
 REGISTRY ?= ghcr.io/cairndb
 # release, or debug: which takes less time to make, and more to run.

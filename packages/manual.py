@@ -24,13 +24,17 @@ SETTINGS = (DOCS / "book.toml").read_text()
 ON_WEB = tomllib.loads(SETTINGS)["output"]["html"]["git-repository-url"] + "/blob/main/"
 
 # Matches code too, so that a link within code is left as it is.
-CODE_OR_TARGET = re.compile(r"^ *```.*?^ *```|`[^`]*`|\]\((?P<target>[^)\s]+)\)", re.MULTILINE | re.DOTALL)
+CODE_OR_TARGET = re.compile(
+    r"^ *```.*?^ *```|`[^`]*`|\]\((?P<target>[^)\s]+)\)", re.MULTILINE | re.DOTALL
+)
 CHAPTER = re.compile(r"^(?P<indent> *)(?:- )?\[.*\]\((?P<path>.+)\)$", re.MULTILINE)
 MOVED = re.compile(r"This page has moved to \[.*\]\((.+?)\)")
 
 
 def title(page: Path) -> str:
-    return next(line[2:] for line in page.read_text().splitlines() if line.startswith("# "))
+    return next(
+        line[2:] for line in page.read_text().splitlines() if line.startswith("# ")
+    )
 
 
 def contents() -> str:
@@ -40,14 +44,21 @@ def contents() -> str:
         page = (DOCS / chapter["path"]).resolve()
         is_index = page.name == "README.md" and DOCS in page.parent.parents
         others = sorted(set(page.parent.glob("*.md")) - {page}) if is_index else []
-        return chapter[0] + "".join(f"\n{chapter['indent']}  - [{title(it)}]({it.relative_to(DOCS)})" for it in others)
+        return chapter[0] + "".join(
+            f"\n{chapter['indent']}  - [{title(it)}]({it.relative_to(DOCS)})"
+            for it in others
+        )
 
     return CHAPTER.sub(with_pages, SUMMARY.read_text())
 
 
 def place(file: Path) -> Path:
     """The path of a file of the repository among the sources of the site."""
-    path = file.relative_to(DOCS) if DOCS in file.parents else "repository" / file.relative_to(ROOT)
+    path = (
+        file.relative_to(DOCS)
+        if DOCS in file.parents
+        else "repository" / file.relative_to(ROOT)
+    )
     return path.with_name("index.md") if path.name == "README.md" else path
 
 
@@ -60,8 +71,12 @@ def with_site_links(text: str, page: Path, chapters: set[Path]) -> str:
         file = ((ROOT if target.startswith(ON_WEB) else page.parent) / path).resolve()
         if file / "README.md" in chapters:
             file /= "README.md"
-        if file in chapters or (DOCS in file.parents and file.is_file() and file.suffix != ".md"):
-            return f"]({os.path.relpath(place(file), place(page).parent)}{mark}{anchor})"
+        if file in chapters or (
+            DOCS in file.parents and file.is_file() and file.suffix != ".md"
+        ):
+            return (
+                f"]({os.path.relpath(place(file), place(page).parent)}{mark}{anchor})"
+            )
         return f"]({ON_WEB}{file.relative_to(ROOT)}{mark}{anchor})"
 
     return CODE_OR_TARGET.sub(link, text)
@@ -75,7 +90,9 @@ def gather(book: Path) -> None:
     for page in sorted(set(DOCS.rglob("*.md")) - chapters - {SUMMARY}):
         moved = MOVED.match(page.read_text())
         if not moved:
-            sys.exit(f"{page.relative_to(ROOT)} is no chapter: add it to docs/SUMMARY.md")
+            sys.exit(
+                f"{page.relative_to(ROOT)} is no chapter: add it to docs/SUMMARY.md"
+            )
         redirects += f'"/{place(page).with_suffix(".html")}" = "{moved[1].replace(".md", ".html")}"\n'
     shutil.copytree(DOCS, book, ignore=shutil.ignore_patterns("*.md"))
     (book / "book.toml").write_text(SETTINGS + redirects)
@@ -87,14 +104,20 @@ def gather(book: Path) -> None:
 def dead_links(site: Path) -> list[str]:
     """mdBook and GitHub derive the anchor of a heading differently, so the links are checked again in the site."""
     pages = {it: it.read_text() for it in site.rglob("*.html")}
-    anchors = {path: set(re.findall(r'\bid="([^"]+)"', text)) for path, text in pages.items()}
+    anchors = {
+        path: set(re.findall(r'\bid="([^"]+)"', text)) for path, text in pages.items()
+    }
     dead = []
     for page, text in pages.items():
         chapter = text.partition("<main>")[2].partition("</main>")[0]
-        for target in re.findall(r'<(?:a|img)\b[^>]*\b(?:href|src)="([^":]+)"', chapter):
+        for target in re.findall(
+            r'<(?:a|img)\b[^>]*\b(?:href|src)="([^":]+)"', chapter
+        ):
             path, _, anchor = unquote(html.unescape(target)).partition("#")
             file = (page.parent / path).resolve() if path else page
-            if not file.exists() or (anchor and anchor not in anchors.get(file, {anchor})):
+            if not file.exists() or (
+                anchor and anchor not in anchors.get(file, {anchor})
+            ):
                 dead.append(f"{page.relative_to(site)}: {target}")
     return dead
 

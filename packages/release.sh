@@ -66,7 +66,9 @@ kubernetes() {
 }
 
 clients() {
-  "$(clients/python/tests/environment.sh)/bin/pip" --quiet --disable-pip-version-check \
+  local venv
+  venv=$(clients/python/tests/environment.sh)
+  "$venv/bin/pip" --quiet --disable-pip-version-check \
     wheel --no-index --no-build-isolation --no-deps --wheel-dir "$out" clients/python
   mkdir "$work/npm"
   clients/typescript/project.sh "$work/npm" >/dev/null

@@ -6,7 +6,7 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26"
+        go-version-file: e2e/kubernetes/server/go.mod
         cache: false
     - uses: actions/setup-node@v6
       with:
