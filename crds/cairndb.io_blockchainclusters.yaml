@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 360412f3925e1d035df325d6e9a04583
+    cairndb.io/schema-hash: 1577813d2bce6cf7795681579690400c
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -655,10 +655,10 @@ spec:
                   protocol:
                     description: >-
                       The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
-                      images of earlier versions, and in 1 the validators never change. The rules of 4
-                      can still change. On an existing chain, a higher number makes the validators
-                      approve the upgrade, and without a value the protocol stays as it is. A chain never
-                      returns to an earlier protocol.
+                      images of earlier versions, and in 1 the validators never change. Registers need
+                      4. On an existing chain, a higher number makes the validators approve the
+                      upgrade, and without a value the protocol stays as it is. A chain never returns to an
+                      earlier protocol.
                     maximum: 4
                     minimum: 1
                     type: integer

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: e5eabec9bd421e297bd35a826c344faf
+    cairndb.io/schema-hash: ea878549c1e5e4c101ce475b79a8ea43
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -925,10 +925,10 @@ spec:
                       protocol:
                         description: >-
                           The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
-                          images of earlier versions, and in 1 the validators never change. The rules of 4
-                          can still change. On an existing chain, a higher number makes the validators
-                          approve the upgrade, and without a value the protocol stays as it is. A chain never
-                          returns to an earlier protocol.
+                          images of earlier versions, and in 1 the validators never change. Registers need
+                          4. On an existing chain, a higher number makes the validators approve the
+                          upgrade, and without a value the protocol stays as it is. A chain never returns to an
+                          earlier protocol.
                         maximum: 4
                         minimum: 1
                         type: integer

@@ -120,3 +120,9 @@ def test_a_changed_or_moved_envelope_is_refused(it):
 
 def test_padding_is_that_of_the_vectors():
     assert [[length, padded(length)] for length, _ in SEALING["padding"]] == SEALING["padding"]
+
+
+@pytest.mark.parametrize("given", ["genesis.json", Path("genesis.json")])
+def test_a_file_name_in_place_of_the_bytes_is_explained(given):
+    with pytest.raises(TypeError, match="read_bytes"):
+        Trust(given)

@@ -444,7 +444,7 @@ pub struct ChainSpec {
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
     /// The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for images of earlier
-    /// versions, and in 1 the validators never change. The rules of 4 can still change. On an existing chain, a
+    /// versions, and in 1 the validators never change. Registers need 4. On an existing chain, a
     /// higher number makes the validators approve the upgrade, and without a value the protocol stays as it is.
     /// A chain never returns to an earlier protocol.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -114,7 +114,9 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
     let (own, before) =
         (library.member_name(member.public()).map_err(failure)?, enrolments(client)?);
     let Some(key) = key_of(observer, &own, &before)? else {
-        let why = format!("no observer is named {observer}: `cairn observer list` shows them");
+        let why = format!(
+            "no observer is named {observer}, or it is revoked already: `cairn observer list` shows the admitted ones"
+        );
         pasted_key(observer).map_err(|_| Failure::general(why))?;
         return Ok(changed(&format!("{observer} is no observer; nothing was sent"), &[], &before));
     };

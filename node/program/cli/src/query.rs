@@ -335,7 +335,18 @@ fn print_rows(
         has_rows = rows.has_printed_any();
         Ok(())
     })?;
+    if let Some(filter) = selection.filter.as_deref().filter(|_| !has_rows) {
+        note!("nothing matches; {}", field_advice(filter));
+    }
     Ok(has_rows)
+}
+
+/// A filter on a field that no row has is valid, so a mistyped path only gives an empty list.
+fn field_advice(filter: &str) -> &'static str {
+    match filter.contains("asset.data.") {
+        true => "a filter names a field of the data as asset.NAME, without `data`",
+        false => "names of fields are case-sensitive",
+    }
 }
 
 fn select_on(

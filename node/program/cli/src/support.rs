@@ -94,8 +94,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     for (at, path) in config.iter().enumerate() {
         let text = without_secrets(path).map_err(|why| unread(path, &why))?;
         bundle.add(&format!("config-{at}/cairn.toml"), text.as_bytes()).map_err(fail)?;
-        if let Ok(log) = end_of(&path.with_file_name("node.log")).or_else(|_| journal()) {
-            bundle.add(&format!("config-{at}/node.log"), &log).map_err(fail)?;
+        let beside = path.with_file_name("node.log");
+        match end_of(&beside).or_else(|_| journal()) {
+            Ok(log) => bundle.add(&format!("config-{at}/node.log"), &log).map_err(fail)?,
+            Err(_) => note!(
+                "no log is in the file: there is no {}, and the journal has none of the unit cairn",
+                beside.display()
+            ),
         }
     }
     bundle.add("machine.txt", machine().as_bytes()).map_err(fail)?;
@@ -126,8 +131,10 @@ fn admin_of(path: &Path) -> Result<Admin, Failure> {
 /// The log of the package's systemd unit.
 fn journal() -> io::Result<Vec<u8>> {
     let mut command = std::process::Command::new("journalctl");
-    let read = command.args(["--unit", "cairn", "--lines", "20000", "--no-pager"]).output()?;
-    if read.status.success() { Ok(read.stdout) } else { Err(io::ErrorKind::Other.into()) }
+    let read =
+        command.args(["--unit", "cairn", "--lines", "20000", "--no-pager", "--quiet"]).output()?;
+    let has_entries = read.status.success() && !read.stdout.is_empty();
+    if has_entries { Ok(read.stdout) } else { Err(io::ErrorKind::NotFound.into()) }
 }
 
 fn fetch(agent: &Agent, url: &str) -> Result<Vec<u8>, String> {

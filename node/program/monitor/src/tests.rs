@@ -471,6 +471,7 @@ fn the_state_and_the_exit_code_agree_on_the_quorum() {
         assert_eq!(view.has_quorum(), state == "quorum", "{count}: {state}");
         let said = format!("no quorum: {} of {count} validators respond", 4 - faults.len());
         assert!(view.has_quorum() || no_quorum(&view).starts_with(&said), "{}", no_quorum(&view));
+        assert_eq!(no_quorum(&view).ends_with("does not name all validators"), count > 4);
     }
 }
 

@@ -126,7 +126,7 @@ impl ObserverReporter {
             let (names, key) = (refusing.join(", "), self.upstream.key());
             let chain = sources.set.chain();
             let why = format!(
-                "it is not admitted, according to {names}: a member admits it with `cairn observer admit NAME {key}`, on a chain of protocol 3. Validators of another chain than {chain} refuse it too"
+                "it is not admitted, according to {names}: a member admits it, also after a revocation, with `cairn observer admit NAME {key} --key member.key`. That needs protocol 3 or later. Validators of another chain than {chain} refuse it too"
             );
             (ObserverState::NotAdmitted, why)
         } else if best > height {

@@ -22,6 +22,10 @@ class Field:
 
     @staticmethod
     def read(name: str, text: bytes, mib_max: int = 1) -> "Field":
+        if not isinstance(text, bytes | bytearray):
+            raise TypeError(
+                f"the {name} must be the bytes of its file, not {type(text).__name__}: use Path.read_bytes()"
+            )
         if len(text) > mib_max * 2**20:
             raise invalid(name, f"larger than {mib_max} MiB")
         try:

@@ -18,7 +18,7 @@ pub(super) struct FixedFlags {
     /// Like --unique, for a field that an asset may lack
     #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
     unique_optional: Vec<String>,
-    /// How unique values are compared: exact, or by their looks, so that values that look alike count as equal
+    /// How unique values are compared: exact, or by their looks, so that values that look alike count as equal; without this flag, upper and lower case count as equal
     #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks"], requires = "unique_fields")]
     compare: Option<String>,
     /// Number of decimal places of amounts; it can never change

@@ -43,7 +43,13 @@ pub(crate) fn amount(text: &str) -> Result<Amount, String> {
             .split_once(',')
             .is_some_and(|(whole, rest)| is_digits(whole) && is_digits(rest)) =>
         {
-            Err(format!("{why}; if the asset has decimals, write {}", text.replace(',', ".")))
+            let remedy = format!("if the asset has decimals, write {}", text.replace(',', "."));
+            // A comma before three digits may also separate thousands, which `why` says.
+            let is_ambiguous = text.rsplit(',').next().is_some_and(|it| it.len() == 3);
+            Err(format!(
+                "{}; {remedy}",
+                if is_ambiguous { &why } else { "the decimal mark is a point" }
+            ))
         }
         None => Err(why),
     }
@@ -106,7 +112,7 @@ mod tests {
             ("1.5",       0,  Err("must be a whole number without a decimal point")),
             ("250.000",   0,  Err("it can mean 250000 or 250")),
             ("1,250",     3,  Err("it can mean 1250 or 1")),
-            ("12,5",      3,  Err("write 12.5")),
+            ("12,5",      3,  Err("the decimal mark is a point; if the asset has decimals, write 12.5")),
             ("1.000,5",   3,  Err("must be a whole number")),
             ("1.000.5",   3,  Err("must be a whole number")),
             ("0.000",     3,  Err("must be more than 0")),

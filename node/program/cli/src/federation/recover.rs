@@ -102,8 +102,8 @@ struct Sign {
     document: PathBuf,
     #[command(flatten)]
     signer: Signer,
-    /// Admin port of the member's validator [default: that of a cairn.toml beside the key, or
-    /// 127.0.0.1:9986]
+    /// Admin port of the member's validator; the port in a cairn.toml beside the key is tried too [default: that
+    /// port, or 127.0.0.1:9986]
     #[arg(long, env = "CAIRN_ADMIN", value_name = "HOST:PORT", value_delimiter = ',')]
     admin: Vec<Admin>,
     /// The certificate authority of an admin port under TLS, in PEM
@@ -291,7 +291,7 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
         (
             "next",
             format!(
-                "all who verify receipts: cairn trust add trust.json --recovery {height}:{block}"
+                "all who verify receipts: cairn trust add trust.json --recovery {height}:{block} (cairn trust new makes that file)"
             ),
         ),
     ];
