@@ -13,7 +13,20 @@ Every command of `cairn`, with its arguments and examples. `cairn COMMAND --help
 dates, output and exit codes.
 
 In the examples, words in capitals such as `ID` are placeholders, and names such as `alice` are
-[names of public keys](../guides/command.md#names-for-keys) from the profile.
+[names of public keys](../guides/command.md#names-for-keys) from your [profile](#cairn-profile), the file with your
+default settings.
+
+The [glossary](../concepts/glossary.md) defines every term of Cairn. These are the main ones on this page:
+
+| subject | terms |
+|---|---|
+| assets | [share, output](../concepts/ledger.md#assets-and-outputs); [class, issuer, administrator, unique field](../concepts/ledger.md#classes); [record, revision, authority](../concepts/ledger.md#records-and-registers) |
+| transactions | [idempotency key, deadline, group, swap, escrow, attestation](../concepts/ledger.md#terms); [committed, refused](../concepts/ledger.md#outcomes) |
+| privacy | [sealed field, reader](../concepts/privacy.md#sealed-fields); [erasure](../concepts/privacy.md#erasure); [salt](../concepts/privacy.md#salt) |
+| proofs | [trust file, checkpoint](../concepts/trust.md#trust-files); [certified read](../concepts/trust.md#certified-reads); [digest](../concepts/trust.md#digests); [certificate](../concepts/consensus.md#from-a-transaction-to-a-block) |
+| the federation | [member](../concepts/federation.md#members-and-validators); [member key, consensus key](../concepts/federation.md#keys); [voting power](../concepts/federation.md#voting-power-and-quorum); [election](../concepts/federation.md#elections); [protocol](../concepts/federation.md#epochs-and-protocols); [recovery](../concepts/federation.md#recovery) |
+| other ledgers | [link](../concepts/ledgers.md#links); [move](../concepts/ledgers.md#moves); [shard](../concepts/ledgers.md#shards) |
+| nodes | [observer](../concepts/federation.md#observers); [admin port](admin-port.md); [store](../concepts/ledger.md#stores); [ordered log](../concepts/consensus.md#why-there-is-both-a-log-and-a-vote); [sink](../concepts/ledger.md#copies-in-other-systems) |
 
 Generated from the program's help by `UPDATE_GOLDENFILES=1 cargo test -p cairn-node --test docs`.
 ";
@@ -21,8 +34,9 @@ Generated from the program's help by `UPDATE_GOLDENFILES=1 cargo test -p cairn-n
 const SHARED: &str = "
 ## Shared options
 
-Every command takes `--output` and `--profile`. A command that takes another of these options names it under
-\"Also takes\". The *connection options* are `--url`, `--shards`, `--shard`, `--ca` and `--api-key`.
+Every command takes `--output` and `--profile`. Many commands take further options from the table below. The section of
+such a command lists them after \"Also takes\". There, *connection options* stands for `--url`, `--shards`, `--shard`,
+`--ca` and `--api-key`.
 ";
 
 const CONNECTION: &str = "`--url`, `--shards`, `--shard`, `--ca`, `--api-key`";
