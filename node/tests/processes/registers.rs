@@ -212,6 +212,18 @@ fn the_name_of_a_record_opens_its_last_revision() {
     market.run(r#"record update patient/1 --revision 1 --data {"n":1,"ill":"cold"}"#);
     assert_eq!(market.run("open patient/1 --field ill")["fields"][0]["value"], "cold");
     assert!(notes(&market, &format!("open {}", text(&made, "asset_id"))).contains("revision 1"));
+
+    // A field that only its writer has sealed is not published by an update that forgets the flag.
+    market.run("class create visit --records --unique n");
+    let (seal, data) = ("--seal of.ill --for a", r#"--data {"n":1,"of":{"ill":"flu"}}"#);
+    market.run(&format!("asset create --class visit {data} {seal}"));
+    market.run(&format!("record update visit/1 --revision 1 {data} {seal}"));
+    market.refuses(
+        &format!("record update visit/1 --revision 2 {data}"),
+        "`of.ill` is invalid: it was sealed in revision 2",
+    );
+    market.run(r#"record update visit/1 --revision 2 --data {"n":1}"#);
+    market.run(&format!("record update visit/1 --revision 3 {data}"));
 }
 
 #[test]

@@ -17,6 +17,7 @@ use cairn_ledger::{
     terms::{ClassReference, Terms, add_salt},
     transaction::build,
 };
+use cairn_seal::is_envelope;
 use serde_json::value::RawValue;
 
 pub use self::transaction::RecordTransaction;
@@ -167,7 +168,30 @@ impl Client {
         let output = [Share { amount: 1, condition: owned.spend.condition.clone() }];
         let metadata = metadata.and_then(|it| add_salt(&it, clock::random()));
         let draft = metadata.and_then(|it| build::prepare(*record, &it, &[owned.spend], &output));
-        protection.apply(draft.map_err(PaymentError::Build)?, None)
+        let prepared = protection.apply(draft.map_err(PaymentError::Build)?, None)?;
+        if data.is_some() {
+            self.check_stays_sealed(update, &prepared)?;
+        }
+        Ok(prepared)
+    }
+
+    /// Fails if a revision has a field in clear that the revision before it has sealed.
+    fn check_stays_sealed(&self, update: &Update, prepared: &Prepared) -> Result<()> {
+        let revision = update.replaces;
+        let earlier = match self.record_revision(&update.record, revision) {
+            Err(error) if error.is_pruned() => None,
+            read => read?.data,
+        };
+        let Some(earlier) = earlier else { return Ok(()) };
+        let text = String::from_utf8_lossy(&prepared.to_json()).into_owned();
+        let (earlier, transaction) = (value_of("data", earlier.get())?, value_of("data", &text)?);
+        let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
+        let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
+        let why = format!(
+            "it was sealed in revision {revision}, and this update would publish it: seal it again, or remove \
+             the field in one revision before you write it in clear"
+        );
+        Err(TermsError::ClassField(path.join("."), why).into())
     }
 
     /// The output of a record. The next revision goes to its condition, so one with other keys is read from its transaction.
@@ -201,6 +225,19 @@ impl Client {
         let path = format!("/api/v2/claims?min_height={}", self.current_height()?);
         Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
     }
+}
+
+/// The path of a value that is in clear in `later`, and an envelope in `earlier`.
+fn unsealed_path<'a>(earlier: &'a Value<'_>, later: &Value<'_>) -> Option<Vec<&'a str>> {
+    if matches!(later, Value::Null) || is_envelope(later) {
+        return None;
+    }
+    if is_envelope(earlier) {
+        return Some(Vec::new());
+    }
+    earlier.as_object()?.iter().find_map(|(name, value)| {
+        Some([vec![&**name], unsealed_path(value, later.get(name)?)?].concat())
+    })
 }
 
 /// Removes all of a value but what lies at these paths.

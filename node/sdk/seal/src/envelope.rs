@@ -53,7 +53,8 @@ pub fn sealed_bytes_max(value_bytes: usize, readers: usize) -> usize {
     256 + 2 * padded(value_bytes) + 320 * readers
 }
 
-pub(crate) fn is_envelope(value: &Value<'_>) -> bool {
+/// Whether a value has the form of an envelope. Only opening it shows that it is a valid one.
+pub fn is_envelope(value: &Value<'_>) -> bool {
     value.get("sealed").and_then(Value::as_str).is_some_and(|it| it.starts_with("cairn/"))
 }
 

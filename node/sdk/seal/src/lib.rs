@@ -17,7 +17,7 @@ mod tree;
 mod writing;
 
 pub use self::{
-    envelope::{Reader, sealed_bytes_max},
+    envelope::{Reader, is_envelope, sealed_bytes_max},
     keys::{ReaderFileError, ReaderKey, ReaderKeys},
     opening::{Field, Grant, OpenError, Sealed, in_clear, may_be_sealed},
     publication::Publication,
