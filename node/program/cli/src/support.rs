@@ -98,7 +98,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         match end_of(&beside).or_else(|_| journal()) {
             Ok(log) => bundle.add(&format!("config-{at}/node.log"), &log).map_err(fail)?,
             Err(_) => note!(
-                "no log is in the file: there is no {}, and the journal has none of the unit cairn",
+                "no log is in the file: there is no {}, and the journal has none of the unit cairn; send the log separately",
                 beside.display()
             ),
         }
