@@ -334,6 +334,25 @@ def test_a_revision_seals_what_the_class_and_the_caller_name(
     assert any(bodies) and not any(b"secret" in it for it in bodies)
 
 
+def test_an_update_does_not_publish_what_was_sealed(client: Client) -> None:
+    reader = SigningKey.generate()
+    client.publish_reader_key(ReaderKeys.add_to("chosen.reader"), reader)
+    data, seal = {"home": {"street": "secret"}}, {"home.street": [reader.public]}
+    id = client.create(Create(data, class_="note", seal=seal), alice).asset
+
+    with pytest.raises(ValueError, match=r"^`home\.street` was sealed in revision 1, and this update would"):
+        client.update_record(id, 1, data, alice)
+    client.update_record(id, 1, data, alice, seal=seal)
+    client.update_record(id, 2, data, alice, seal={"home": [reader.public]})
+    with pytest.raises(ValueError, match="^`home` was sealed in revision 3"):
+        client.transact(lambda it: it.set(id, data), alice)
+    client.update_record(id, 3, {"home": None}, alice)
+    client.update_record(id, 4, data, alice, seal=seal)
+    client.update_record(id, 5, {"home": {}}, alice)
+    client.update_record(id, 6, data, alice)
+    assert client.record(id)["data"] == data
+
+
 class Colour(Enum):
     RED = "red"
 

@@ -1,7 +1,8 @@
 // Updates and deletes records. A creation in their class makes them.
 import { claimsOf } from './claims.js'
 import { canSpend, conditionOf } from './conditions.js'
-import { hasCode, isOvertaken, PaymentError, Rejected } from './errors.js'
+import { hasCode, isOvertaken, PaymentError, Rejected, unlessPruned } from './errors.js'
+import { envelopesOf, fieldsOf } from './fields.js'
 import { copiedObject } from './json.js'
 import { type PublicKey, publicKeys, type Signer } from './keys.js'
 import { checkOptions, ownMembers, ownMetadata } from './options.js'
@@ -70,6 +71,7 @@ export async function prepareChange(
   if (deleted) throw isDeleted(record)
   if (!owned) throw new PaymentError(`these keys do not own ${record}, or it is in escrow`, { code: 'NOT_OWNER' })
   const protection = await Protection.of(client, { asset: { id: record, data }, metadata: { ...metadata } }, seal)
+  if (data) await checkStillSealed(client, { record, revision, data }, protection)
   const terms = {
     chain,
     salt: randomSalt(),
@@ -108,6 +110,22 @@ export async function contended<T>(client: Reads, attempt: () => Promise<T>, isR
 
 export function isDeleted(record: string): PaymentError {
   return new PaymentError(`record ${record} is deleted`, { code: 'DELETED' })
+}
+
+/** Validators accept a field in clear that only its writer had chosen to seal. */
+async function checkStillSealed(client: Reads, update: Update, { readers }: Protection): Promise<void> {
+  const { record, revision, data } = update
+  const former = await unlessPruned(client.record(record, { revision }))
+  if (!former?.data) return
+  const values = fieldsOf({ asset: { data }, metadata: null })
+  for (const path of envelopesOf({ asset: { data: former.data }, metadata: null }).keys()) {
+    const isSealed = [...readers.keys()].some((it) => `${path}.`.startsWith(`${it}.`))
+    if (isSealed || (values.get(path) ?? null) === null) continue
+    throw new RangeError(
+      `\`${path.replace(/^data\./, '')}\` was sealed in revision ${revision}, and this update would publish it: ` +
+        'seal it again, or remove the field in one revision before you write it in clear',
+    )
+  }
 }
 
 /** The next revision goes to the condition of this output, so one with other keys is read from its transaction. */

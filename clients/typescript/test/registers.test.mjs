@@ -187,6 +187,25 @@ test('a revision seals what its class demands, whatever one validator calls uniq
   )
 })
 
+test('an update does not publish what was sealed', async () => {
+  const reader = newWallet()
+  await reader.publishReaderKey(ReaderKeys.generate())
+  const { wallet, create } = await register({ records: true })
+  const [data, seal] = [{ home: { street: 'secret' } }, { 'home.street': [reader.publicKey] }]
+  const record = await create(data, { seal })
+  const update = (revision, more) => wallet.updateRecord({ record, revision, data, ...more })
+
+  await assert.rejects(update(1), /^RangeError: `home\.street` was sealed in revision 1, and this update would/)
+  await update(1, { seal })
+  await update(2, { seal: { home: [reader.publicKey] } })
+  await assert.rejects(update(3), /^RangeError: `home` was sealed in revision 3/)
+  await update(3, { data: { home: null } })
+  await update(4, { seal })
+  await update(5, { data: { home: {} } })
+  await update(6)
+  assert.deepEqual((await client.record(record)).data, data)
+})
+
 test('one validator changes neither a scale, nor a record, nor the outcome of a freeze', async () => {
   const regulator = SigningKey.generate()
   const euro = await (await register({ decimals: 2, authority: { keys: [regulator.publicKey], may } })).create({ n: 1 })

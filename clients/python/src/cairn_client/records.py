@@ -1,7 +1,7 @@
 """Reads and updates records. `create` makes them, like any asset of a class."""
 
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, cast
@@ -12,13 +12,14 @@ from .canonical import Json, checked_id, copied_object
 from .claims import claims_of
 from .creation import sign_and_send
 from .effects import Flow, Items
-from .errors import Insufficient, NotFound, PaymentError, Rejected
+from .errors import Insufficient, NotFound, PaymentError, Pruned, Rejected
+from .fields import envelopes_of, fields_of
 from .keys import Signer
 from .protection import protection_of
 from .response import answer_of
 from .rivals import until_first
 from .rules import repeated
-from .seal_paths import Seal
+from .seal_paths import Seal, covering
 from .sending import CONFLICTS, Sent
 from .session import Session, with_query
 from .standing import standing
@@ -179,6 +180,7 @@ def revision_of(
     if change.data is None:
         metadata = change.metadata | {TERMS: terms | {"retire": 0}}
     else:
+        yield from _check_still_sealed(session, (id, number), fields_of(content), protection.readers)
         class_ = now["rules"] | now["class"]
         if claims := (yield from claims_of(session, class_, id, change.data, protection.readers)):
             terms["claims"] = claims
@@ -199,6 +201,26 @@ def deleted(id: str) -> PaymentError:
 
 def _no_record(id: str) -> PaymentError:
     return PaymentError(f"asset {id} is no record: its class was not created with `records`", "NO_RECORD")
+
+
+def _check_still_sealed(
+    session: Session, last: tuple[str, int], values: Json, sealed: Collection[str]
+) -> Flow[None]:
+    """Validators accept a field in clear that only its writer had chosen to seal."""
+    id, number = last
+    try:
+        former = yield from record(session, id, revision=number)
+    except Pruned:
+        return
+    with answer_of(session.url):
+        # An erased revision has no data.
+        envelopes = envelopes_of({"asset": {"data": former["data"]}, "metadata": None})
+    for path in envelopes:
+        if values.get(path) is not None and not covering(path, sealed):
+            raise ValueError(
+                f"`{path.removeprefix('data.')}` was sealed in revision {number}, and this update would "
+                "publish it: seal it again, or remove the field in one revision before you write it in clear"
+            )
 
 
 def _in_revision(path: str) -> str:
