@@ -17,7 +17,7 @@ use cairn_ledger::{
     terms::{ClassReference, Terms, add_salt},
     transaction::build,
 };
-use cairn_seal::is_envelope;
+use cairn_seal::{SealError, is_envelope};
 use serde_json::value::RawValue;
 
 pub use self::transaction::RecordTransaction;
@@ -158,6 +158,10 @@ impl Client {
             self.protection_of((data.as_deref(), given), rules.as_ref(), seals)?.of_revision();
         let mut own = RegisterTerms::default();
         if let Some(data) = data {
+            // A record that was read and edited still has the envelopes of its last revision.
+            if let Some(path) = envelope_path(&value_of("data", data)?) {
+                return Err(SealError::SealedAlready(path.join(".")).into());
+            }
             own.claims = self.claims((&class, &standing.rules), Some(*record), data)?;
         }
         own.revision = Some(Revision { number: replaces + 1, class });
@@ -179,7 +183,7 @@ impl Client {
     fn check_stays_sealed(&self, update: &Update, prepared: &Prepared) -> Result<()> {
         let revision = update.replaces;
         let earlier = match self.record_revision(&update.record, revision) {
-            Err(error) if error.is_pruned() => None,
+            Err(error) if error.needs_blocks() => None,
             read => read?.data,
         };
         let Some(earlier) = earlier else { return Ok(()) };
@@ -225,6 +229,14 @@ impl Client {
         let path = format!("/api/v2/claims?min_height={}", self.current_height()?);
         Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
     }
+}
+
+/// The path of the first envelope among the fields of a value.
+fn envelope_path<'a>(value: &'a Value<'_>) -> Option<Vec<&'a str>> {
+    value.as_object()?.iter().find_map(|(name, member)| {
+        let below = if is_envelope(member) { Vec::new() } else { envelope_path(member)? };
+        Some([vec![&**name], below].concat())
+    })
 }
 
 /// The path of a value that is in clear in `later`, and an envelope in `earlier`.
