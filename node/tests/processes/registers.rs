@@ -222,6 +222,11 @@ fn the_name_of_a_record_opens_its_last_revision() {
         &format!("record update visit/1 --revision 2 {data}"),
         "`of.ill` is invalid: it was sealed in revision 2",
     );
+    let shown = r#"--data {"n":1,"of":{"ill":"(sealed\u0020for\u0020a)"}}"#;
+    market.refuses(
+        &format!("record update visit/1 --revision 2 {shown} {seal}"),
+        "in place of a value",
+    );
     let copied = &market.run("record get visit/1")["data"];
     market.refuses(
         &format!("record update visit/1 --revision 2 --data {copied}"),

@@ -153,6 +153,11 @@ fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Pri
             "--data is a whole result of `cairn record get`: pass only its member `data`, as `jq .data` prints it",
         ));
     }
+    if cells::has_placeholder(&given) {
+        return Err(Failure::general(
+            "--data has the text \"(sealed for …)\" in place of a value: give the value itself, which `cairn open` shows",
+        ));
+    }
     let update = data
         .map_or_else(|| Update::deletion(id, *revision), |data| Update::new(id, *revision, data));
     let update = update.metadata(json_text("--metadata", metadata)?).seals(sealed.seals()?);

@@ -120,12 +120,22 @@ pub(crate) fn whole(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+const SEALED_FOR: &str = "(sealed for ";
+
+/// Whether data has a text that [`readable`] shows in place of an envelope.
+pub(crate) fn has_placeholder(value: &Json) -> bool {
+    match value {
+        Json::Object(members) => members.iter().any(|(_, value)| has_placeholder(value)),
+        other => other.as_str().is_some_and(|it| it.starts_with(SEALED_FOR) && it.ends_with(')')),
+    }
+}
+
 /// Free-form data with the names of the readers in place of each envelope.
 pub(crate) fn readable(value: &Json) -> Json {
     let Json::Object(members) = value else { return value.clone() };
     let shown = |value: &Json| match Sealed::readers_in(&value.to_string())[..] {
         [] => readable(value),
-        ref readers => Json::String(format!("(sealed for {})", keys(&json!(readers).into()))),
+        ref readers => Json::String(format!("{SEALED_FOR}{})", keys(&json!(readers).into()))),
     };
     Json::Object(members.iter().map(|(name, value)| (name.clone(), shown(value))).collect())
 }
