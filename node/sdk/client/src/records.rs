@@ -182,13 +182,9 @@ impl Client {
     /// Fails if a revision has a field in clear that the revision before it has sealed.
     fn check_stays_sealed(&self, update: &Update, prepared: &Prepared) -> Result<()> {
         let revision = update.replaces;
-        let earlier = match self.record_revision(&update.record, revision) {
-            Err(error) if error.needs_blocks() => None,
-            read => read?.data,
-        };
-        let Some(earlier) = earlier else { return Ok(()) };
+        let Some(earlier) = self.replaced_data(update)? else { return Ok(()) };
         let text = String::from_utf8_lossy(&prepared.to_json()).into_owned();
-        let (earlier, transaction) = (value_of("data", earlier.get())?, value_of("data", &text)?);
+        let (earlier, transaction) = (value_of("data", &earlier)?, value_of("data", &text)?);
         let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
         let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
         let why = format!(
@@ -196,6 +192,14 @@ impl Client {
              the field in one revision before you write it in clear"
         );
         Err(TermsError::ClassField(path.join("."), why).into())
+    }
+
+    /// The data of the revision that an update replaces, unless it is erased or pruned.
+    fn replaced_data(&self, update: &Update) -> Result<Option<String>> {
+        match self.record_revision(&update.record, update.replaces) {
+            Err(error) if error.is_pruned() => Ok(None),
+            read => Ok(read?.data.map(|it| it.get().to_owned())),
+        }
     }
 
     /// The output of a record. The next revision goes to its condition, so one with other keys is read from its transaction.
@@ -290,7 +294,21 @@ fn with_document(metadata: &str, data: Option<&str>) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use cairn_testing::stub::Stub;
+
     use super::*;
+
+    #[test]
+    fn a_revision_that_is_not_certified_now_may_have_sealed_fields() {
+        let read = |answer| {
+            let stub = Stub::start(vec![answer]);
+            let client = Client::builder([&stub.url]).retries(0).build().unwrap();
+            client.replaced_data(&Update::new(TransactionId([1; 32]), 1, "{}"))
+        };
+        assert_eq!(read((410, r#"{"status":410,"code":"PRUNED"}"#)).unwrap(), None);
+        let error = read((503, r#"{"status":503,"code":"NOT_CERTIFIED"}"#)).unwrap_err();
+        assert_eq!(error.code(), Some(&crate::ErrorCode::NotCertified));
+    }
 
     #[test]
     fn only_the_unique_values_are_sent_for_their_claims() {
