@@ -8,7 +8,7 @@ import { OF_TRANSFERS, ownOptions } from './options.js'
 import { earlierDespite } from './payer.js'
 import { checkedTransfer, Payment, type Transfer } from './payment.js'
 import { classOfAsset, type Reads } from './reads.js'
-import { uniquePaths } from './registers.js'
+import { RULES, uniquePaths } from './registers.js'
 import { folded } from './seal-paths.js'
 import type { Sent } from './sending.js'
 
@@ -64,6 +64,7 @@ export async function inheriting(
   const copies = parts.map(checkedCreate)
   const definition = await classOfAsset(client, parent)
   const { name, sealed, data_schema } = definition
+  const hasRules = Boolean(sealed?.length || data_schema) || RULES.some((it) => definition[it])
   const unique = uniquePaths(definition).map((it) => it.replace(/\..*/, ''))
   return copies.map((part) => {
     const [hasOwners, fields] = [Boolean(part.to ?? part.shares), Object.keys(part.data ?? {}).map(folded)]
@@ -71,8 +72,7 @@ export async function inheriting(
     const isOtherKind =
       hasOwners &&
       (part.shares ?? [part]).some((it) => (it.amount ?? 1n) > 1n) &&
-      !sealed?.length &&
-      !data_schema &&
+      !hasRules &&
       unique.length > 0 &&
       !unique.some((it) => fields.join().includes(folded(it)))
     return { ...part, ...(!hasOwners && { to }), class: (part.class ?? (isOtherKind ? '' : name)) || undefined }

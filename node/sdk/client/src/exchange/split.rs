@@ -55,10 +55,18 @@ impl Split {
     }
 
     /// Gives the parts the parent's owner and class, unless they name their own.
-    pub(crate) fn inheriting(&self, owner: PublicKey, class: Option<&Class>) -> Self {
+    pub(crate) fn inheriting(
+        &self,
+        client: &Client,
+        owner: PublicKey,
+        class: Option<&Class>,
+    ) -> Result<Self> {
         let mut split = self.clone();
         for part in &mut split.parts {
-            if let Some(class) = class.filter(|it| part.class.is_none() && !is_other_kind(part, it))
+            // Without its class, a part would escape the rules of a register, such as its authority.
+            if let Some(class) = class.filter(|_| part.class.is_none())
+                && !(is_other_kind(part, class)
+                    && client.register_rules(&class.name, class.version)?.is_empty())
             {
                 part.class = Some(class.name.clone());
             }
@@ -67,7 +75,7 @@ impl Split {
                 part.shares.push(Share::to(owner, 1));
             }
         }
-        split
+        Ok(split)
     }
 
     /// Each part has an idempotency key of its own, by which a repeated call compares it.
@@ -110,7 +118,7 @@ impl Client {
             true => self.confirmed_class_of_asset(&split.parent)?,
             false => self.class_of_asset(&split.parent)?,
         };
-        let split = split.inheriting(owner.public(), class.as_ref());
+        let split = split.inheriting(self, owner.public(), class.as_ref())?;
         let contents = split.parts.iter().map(Create::content);
         split
             .seals

@@ -131,7 +131,7 @@ impl Shards {
         let (home, parent) = self.locate(&split.parent)?;
         let class = home.class_of_asset(&parent)?;
         let (retire, parts) =
-            split.inheriting(owner.public(), class.as_ref()).members(owner.public());
+            split.inheriting(home, owner.public(), class.as_ref())?.members(owner.public());
         let shard = parts.first().map_or(Ok(self.first()), |part| self.for_create(part, issuer))?;
         let mut local = split.clone();
         local.parent = self.id_on(shard, &split.parent)?;
