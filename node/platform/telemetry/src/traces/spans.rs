@@ -71,7 +71,7 @@ const NAMES: [(TraceStage, &str); STAGES - 1] = [
     (TraceStage::Read,       "read"),
     (TraceStage::Proposed,   "propose"),
     (TraceStage::Decided,    "vote"),
-    (TraceStage::UnsearchableTraces,     "store"),
+    (TraceStage::Stored,     "store"),
 ];
 
 /// The spans of a trace, the root span first. The spans of the stages neither overlap nor leave
@@ -153,7 +153,7 @@ fn attributes(origin: &TraceOrigin, record: &TraceRecord) -> Vec<Attribute> {
     all.extend(round.map(|round| ("cairn.round", u64::from(round).into())));
     all.extend(position.map(|position| ("cairn.position", position.0.into())));
     if let (Some(stored), Some(found)) =
-        (record.at(TraceStage::UnsearchableTraces), record.at(TraceStage::Searchable))
+        (record.at(TraceStage::Stored), record.at(TraceStage::Searchable))
     {
         let after = u64::try_from(stored.until(found).as_millis()).unwrap_or(u64::MAX);
         all.push(("cairn.searchable_after_ms", after.into()));

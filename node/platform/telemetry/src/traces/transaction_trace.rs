@@ -34,7 +34,7 @@ pub enum TraceStage {
     /// This validator has precommits of more than two thirds of the voting power.
     Decided,
     /// Its block is stored durably here.
-    UnsearchableTraces,
+    Stored,
     /// Searches find it.
     Searchable,
 }
@@ -155,7 +155,7 @@ impl TransactionTrace {
                 record.reach(stage, at);
             }
         }
-        record.reach(TraceStage::UnsearchableTraces, Stopwatch::start());
+        record.reach(TraceStage::Stored, Stopwatch::start());
     }
 
     /// Records that it is committed. The trace stays open until searches find the transaction.
