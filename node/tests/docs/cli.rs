@@ -204,7 +204,11 @@ impl Writer {
         let shared = flags(&shared).replace(CONNECTION, "connection options");
         also.extend((!shared.is_empty()).then(|| format!("{shared} ([shared](#shared-options))")));
         let mut text = table(&rows);
-        text.extend((!also.is_empty()).then(|| format!("\nAlso takes: {}.\n", also.join("; "))));
+        match &also[..] {
+            [] => {}
+            [only] => text += &format!("\nAlso takes: {only}.\n"),
+            several => text += &format!("\nAlso takes:\n\n* {}\n", several.join("\n* ")),
+        }
         self.earlier.push((name.to_owned(), rows));
         text
     }
