@@ -24,7 +24,7 @@
 //!
 //! A backup has `genesis.json`, compressed files with the records of a stream, and `manifest.json`,
 //! which lists them and is written last. A file is written again only if it is damaged or has data
-//! that was erased. The section "Format" of `docs/guides/backup.md` describes each file.
+//! that was erased. `docs/reference/backup-format.md` describes each file.
 
 pub mod backup;
 pub mod error;
