@@ -196,10 +196,19 @@ impl Client {
 
     /// The data of the revision that an update replaces, unless it is erased or pruned.
     fn replaced_data(&self, update: &Update) -> Result<Option<String>> {
-        match self.record_revision(&update.record, update.replaces) {
-            Err(error) if error.is_pruned() => Ok(None),
-            read => Ok(read?.data.map(|it| it.get().to_owned())),
-        }
+        let read = |node: &Self| {
+            node.advance_to(self.seen_height());
+            node.record_revision(&update.record, update.replaces)
+        };
+        let revision = match read(self) {
+            Err(error) if error.is_pruned() => return Ok(None),
+            // Too few validators may have kept the block to certify it.
+            Err(error) if error.needs_blocks() => {
+                self.each_alone().find_map(|it| read(&it).ok()).ok_or(error)?
+            }
+            revision => revision?,
+        };
+        Ok(revision.data.map(|it| it.get().to_owned()))
     }
 
     /// The output of a record. The next revision goes to its condition, so one with other keys is read from its transaction.
@@ -299,14 +308,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_revision_that_is_not_certified_now_may_have_sealed_fields() {
-        let read = |answer| {
-            let stub = Stub::start(vec![answer]);
+    fn the_replaced_revision_is_skipped_only_if_it_is_pruned() {
+        let id = TransactionId([1; 32]);
+        let read = |answers| {
+            let stub = Stub::start(answers);
             let client = Client::builder([&stub.url]).retries(0).build().unwrap();
-            client.replaced_data(&Update::new(TransactionId([1; 32]), 1, "{}"))
+            client.replaced_data(&Update::new(id, 1, "{}"))
         };
-        assert_eq!(read((410, r#"{"status":410,"code":"PRUNED"}"#)).unwrap(), None);
-        let error = read((503, r#"{"status":503,"code":"NOT_CERTIFIED"}"#)).unwrap_err();
+        let revision = serde_json::json!({
+            "id": id, "class": null, "revision": 1, "revision_id": id, "data": {"n": 1}, "deleted": false,
+            "signers": [], "decided": {"height": 1, "index": 0, "time_ms": 1},
+        })
+        .to_string();
+        let uncertified = (503, r#"{"status":503,"code":"NOT_CERTIFIED"}"#);
+        assert_eq!(read(vec![(410, r#"{"status":410,"code":"PRUNED"}"#)]).unwrap(), None);
+        assert_eq!(read(vec![uncertified, (200, &revision)]).unwrap().unwrap(), r#"{"n":1}"#);
+        let error = read(vec![uncertified; 2]).unwrap_err();
         assert_eq!(error.code(), Some(&crate::ErrorCode::NotCertified));
     }
 
