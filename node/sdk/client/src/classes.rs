@@ -162,10 +162,18 @@ impl Client {
 
     /// The rules of a register in a version of a class, as two of several validators have them.
     pub fn register_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        if !self.has_registers()? {
-            return Ok(RegisterRules::default());
+        match self.has_registers()? {
+            true => self.agreed_rules(name, version),
+            false => Ok(RegisterRules::default()),
         }
+    }
+
+    /// The same, and two validators must also agree that the chain has no registers.
+    pub(crate) fn agreed_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
         self.agreed("the rules of the class", |node| {
+            if !node.has_registers()? {
+                return Ok(RegisterRules::default());
+            }
             let found = node.listed_class(name, Some(version))?;
             found
                 .register_rules()

@@ -228,20 +228,11 @@ mod tests {
     use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::{Share, SigningKey, client_of};
+    use crate::{Share, SigningKey, client_of, status_of};
 
     #[test]
     fn an_earlier_protocol_is_believed_only_of_a_validator_that_is_current() {
-        let status = |protocol: u16, is_current: bool| {
-            serde_json::json!({
-                "protocol": protocol, "ready": is_current, "quorum": is_current, "lag": 0,
-                "chain_id": "", "chain": "", "validator": "", "height": 0, "block_id": "", "time_ms": 0,
-                "peers": [], "voting": false, "leads": false, "round": 0, "order": "", "search_height": 0,
-                "pending": 0, "version": "", "versions": {"cairn": "", "api": [], "bigchaindb": ""},
-            })
-            .to_string()
-        };
-        let texts = [status(2, true), status(2, false), status(3, false)];
+        let texts = [status_of(2, true), status_of(2, false), status_of(3, false)];
         let [current, starting, upgraded] = texts.each_ref().map(String::as_str);
         #[rustfmt::skip]
         let table = [

@@ -66,7 +66,7 @@ impl Split {
             // Without its class, a part would escape the rules of a register, such as its authority.
             if let Some(class) = class.filter(|_| part.class.is_none())
                 && !(is_other_kind(part, class)
-                    && client.register_rules(&class.name, class.version)?.is_empty())
+                    && client.agreed_rules(&class.name, class.version)?.is_empty())
             {
                 part.class = Some(class.name.clone());
             }
@@ -156,5 +156,32 @@ impl Client {
             members.push(part.earlier(self)?.ok_or(used)?.sent);
         }
         Ok(Some(members))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{ClassDefinition, client_of, status_of};
+
+    #[test]
+    fn one_validator_that_denies_registers_takes_no_part_out_of_its_class() {
+        let owner = SigningKey::from_seed([1; 32]).public();
+        let definition = ClassDefinition {
+            unique: vec!["serial".to_owned()],
+            ..ClassDefinition::new("stone", owner)
+        };
+        let class = Class::parse(definition.to_json().as_bytes()).unwrap();
+        let split =
+            Split::of(TransactionId([1; 32]), 1).part(Create::new(r#"{"dust":1}"#).to(owner, 3));
+        let denying = || Stub::start(vec![(200, &status_of(3, true))]);
+        let class_of_part = |other: Stub| {
+            let split = split.inheriting(&client_of(&[&denying(), &other]), owner, Some(&class));
+            split.map(|it| it.parts[0].class.clone())
+        };
+        assert_eq!(class_of_part(denying()).unwrap(), None);
+        assert!(class_of_part(Stub::silent()).unwrap_err().is_transient());
     }
 }
