@@ -81,7 +81,7 @@ const OPERATOR_RECONCILE_ERRORS: Alert = Alert {
     name: "CairnOperatorReconcileErrors",
     severity: Severity::Warning,
     hold: "15m",
-    // `lost` is normal after the Lease was lost. Refused writes are retried every five minutes.
+    // `lost` is normal after the Lease was lost. A refused write is retried until it succeeds.
     expression: "sum by (namespace, kind) (increase(cairn_operator_errors_total{kind!=\"lost\"}[15m])) > 1",
     cluster_expression: None,
     summary: "Reconciliations of the Cairn operator in {{ $labels.namespace }} fail ({{ $labels.kind }})",
