@@ -1,8 +1,8 @@
 //! Four validators turn `retention` on, one after the other.
 
-use std::{fs, ops::Range};
+use std::{fs, ops::Range, time::Duration};
 
-use cairn_client::{Height, Subscription, api::PruningStatus};
+use cairn_client::{Height, Subscription, Update, api::PruningStatus};
 use cairn_simulator::run_in_simulator;
 
 use super::{
@@ -273,4 +273,33 @@ fn a_new_observer_is_ready_only_with_all_blocks_unless_it_prunes() {
     run(&shell, "backup restore backup --genesis trusted.json --data full/data --if-empty");
     full.start();
     is_ready_with(&full, 1..kept.end);
+}
+
+#[test]
+fn a_certified_update_keeps_a_seal_whose_block_only_one_validator_has() {
+    let mut federation = Federation::found_of(4, "pruned-seal", 4, 4, &super::backend());
+    federation.start_all();
+    all_vote(&federation.nodes);
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[2].api);
+    let office = shell.key("office.key");
+    run(&shell, "reader publish --key office.key");
+    run(&shell, "class create car --unique vin --records --key office.key");
+    let data = r#"{"vin":"W1","price":700}"#;
+    let sealing = format!("--seal price --for {office} --key office.key");
+    let car = run(&shell, &format!("asset create --class car --data {data} {sealing}"));
+    let created_by = federation.nodes[2].end().unwrap();
+    (0..18).for_each(|_| _ = federation.nodes[2].commits());
+    for node in &mut federation.nodes[..2] {
+        restart_pruning(node);
+        reports(node, "relies on two others", |it| it.pruned_to > created_by);
+    }
+    all_vote(&federation.nodes);
+    federation.nodes[3].kill();
+
+    let urls = [2, 0].map(|at| format!("http://127.0.0.1:{}", federation.nodes[at].api));
+    let client = cairn_client::Client::builder(urls);
+    let client = client.certified(federation.nodes[2].trust(), Duration::MAX).build().unwrap();
+    let update = Update::new(text(&car, "asset_id").parse().unwrap(), 1, data);
+    let error = client.prepare_update(&update, &[office.parse().unwrap()]).unwrap_err();
+    assert!(error.to_string().contains("this update would publish it"), "{error}");
 }

@@ -23,7 +23,8 @@ use serde_json::value::RawValue;
 pub use self::transaction::RecordTransaction;
 use crate::{
     Client, Condition, Error, Height, Pages, PaymentError, Prepared, PublicKey, Query,
-    RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId, Unspent,
+    RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId, Transient,
+    Unspent,
     http::BodyKind,
     moves::public_keys,
     sending::{checked_metadata, has_members, is_overtaken},
@@ -194,21 +195,27 @@ impl Client {
         Err(TermsError::ClassField(path.join("."), why).into())
     }
 
-    /// The data of the revision that an update replaces, unless it is erased or pruned.
+    /// The data of the revision that an update replaces, unless it is erased, or each node that answers has pruned it.
     fn replaced_data(&self, update: &Update) -> Result<Option<String>> {
         let read = |node: &Self| {
             node.advance_to(self.seen_height());
-            node.record_revision(&update.record, update.replaces)
+            let revision = node.record_revision(&update.record, update.replaces)?;
+            Ok(revision.data.map(|it| it.get().to_owned()))
         };
-        let revision = match read(self) {
-            Err(error) if error.is_pruned() => return Ok(None),
-            // Too few validators may have kept the block to certify it.
-            Err(error) if error.needs_blocks() => {
-                self.each_alone().find_map(|it| read(&it).ok()).ok_or(error)?
+        let mut error = match read(self) {
+            Err(error) if Error::needs_blocks(&error) => error,
+            outcome => return outcome,
+        };
+        // The error is the last node's. Another may keep the block, and be busy or unable to have it certified.
+        for node in self.each_alone() {
+            match read(&node) {
+                Ok(data) => return Ok(data),
+                Err(Error::Transient(Transient::NoAnswer(_))) => {}
+                Err(other) if other.is_pruned() => {}
+                Err(other) => error = other,
             }
-            revision => revision?,
-        };
-        Ok(revision.data.map(|it| it.get().to_owned()))
+        }
+        if error.is_pruned() { Ok(None) } else { Err(error) }
     }
 
     /// The output of a record. The next revision goes to its condition, so one with other keys is read from its transaction.
@@ -310,10 +317,10 @@ mod tests {
     #[test]
     fn the_replaced_revision_is_skipped_only_if_it_is_pruned() {
         let id = TransactionId([1; 32]);
-        let read = |answers| {
-            let stub = Stub::start(answers);
-            let client = Client::builder([&stub.url]).retries(0).build().unwrap();
-            client.replaced_data(&Update::new(id, 1, "{}"))
+        let read = |nodes: &[&[(u16, &str)]]| {
+            let stubs = Vec::from_iter(nodes.iter().map(|it| Stub::start(it.to_vec())));
+            let client = Client::builder(stubs.iter().map(|it| &it.url)).retries(0).build();
+            client.unwrap().replaced_data(&Update::new(id, 1, "{}"))
         };
         let revision = serde_json::json!({
             "id": id, "class": null, "revision": 1, "revision_id": id, "data": {"n": 1}, "deleted": false,
@@ -321,9 +328,16 @@ mod tests {
         })
         .to_string();
         let uncertified = (503, r#"{"status":503,"code":"NOT_CERTIFIED"}"#);
-        assert_eq!(read(vec![(410, r#"{"status":410,"code":"PRUNED"}"#)]).unwrap(), None);
-        assert_eq!(read(vec![uncertified, (200, &revision)]).unwrap().unwrap(), r#"{"n":1}"#);
-        let error = read(vec![uncertified; 2]).unwrap_err();
+        let pruned = [(410, r#"{"status":410,"code":"PRUNED"}"#); 2];
+        let (kept, data) = ([uncertified, (200, &revision)], Some(r#"{"n":1}"#.to_owned()));
+        assert_eq!(read(&[&pruned, &pruned]).unwrap(), None);
+        assert_eq!(read(&[&kept]).unwrap(), data);
+        assert_eq!(read(&[&kept, &pruned]).unwrap(), data);
+        assert_eq!(read(&[&pruned, &kept]).unwrap(), data);
+        assert_eq!(read(&[&[], &pruned]).unwrap(), None);
+        let behind = [(503, r#"{"status":503,"code":"HEIGHT_NOT_REACHED"}"#); 2];
+        assert!(read(&[&behind, &pruned]).unwrap_err().is_transient());
+        let error = read(&[&[uncertified; 2]]).unwrap_err();
         assert_eq!(error.code(), Some(&crate::ErrorCode::NotCertified));
     }
 
