@@ -13,8 +13,8 @@ use std::{
 use bytes::Bytes;
 use cairn_base::clock::unix_ms;
 use cairn_client::{
-    Client, Create, Error, Query, SigningKey, TransactionId, Transfer, Trust, keys,
-    read::Confirmation,
+    ClassDefinition, Client, Create, Error, Query, SigningKey, Split, TransactionId, Transfer,
+    Trust, keys, read::Confirmation,
 };
 use cairn_ledger::encoding::Writer;
 use cairn_mesh::{AskError, Channel, Mesh, Peer, Service};
@@ -231,4 +231,20 @@ fn certified(urls: &[String], trust: &Trust) -> Client {
 
 fn url(node: &Node) -> String {
     format!("http://127.0.0.1:{}", node.api)
+}
+
+#[test]
+fn a_certified_split_needs_no_second_node_to_answer() {
+    let mut federation = Federation::found_changing("certified-split", 4, 4);
+    federation.start_all();
+    let (node, key) = (&federation.nodes[0], SigningKey::from_seed([7; 32]));
+    let client = certified(&[url(node), Stub::silent().url], &node.trust());
+    let unique = vec!["serial".to_owned()];
+    let class = ClassDefinition { unique, ..ClassDefinition::new("stone", key.public()) };
+    client.declare_class(&class, &[&key]).unwrap();
+    let stone = client.create(&Create::new(r#"{"serial":1}"#).class("stone"), &key).unwrap().asset;
+
+    let dust = Create::new(r#"{"dust":1}"#).to(key.public(), 3);
+    let sent = client.split(&Split::of(stone, 1).part(dust), &key, &key).unwrap();
+    assert!(client.origin(&sent[1].asset).unwrap().class.is_none());
 }

@@ -160,7 +160,8 @@ impl Client {
         self.prepare_register(class, &self.rules_to_keep(class)?, signers)
     }
 
-    /// The rules of a register in a version of a class, as two of several validators have them.
+    /// The rules of a register in a version of a class: none if the validator reports an earlier protocol, and
+    /// otherwise those that are certified, or that two of several validators have.
     pub fn register_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
         match self.has_registers()? {
             true => self.agreed_rules(name, version),
@@ -168,17 +169,15 @@ impl Client {
         }
     }
 
-    /// The same, and two validators must also agree that the chain has no registers.
+    /// The same from the class's definition alone, because a node may report an outdated protocol.
     pub(crate) fn agreed_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        self.agreed("the rules of the class", |node| {
-            if !node.has_registers()? {
-                return Ok(RegisterRules::default());
-            }
+        let ask = |node: &Self| {
             let found = node.listed_class(name, Some(version))?;
             found
                 .register_rules()
                 .map_err(|_| Error::invalid(node.url(), Fault::OtherName(found.id)))
-        })
+        };
+        if self.is_certified() { ask(self) } else { self.agreed("the rules of the class", ask) }
     }
 
     fn rules_to_keep(&self, class: &ClassDefinition) -> Result<RegisterRules> {

@@ -108,7 +108,7 @@ fn client_of(stubs: &[&cairn_testing::stub::Stub]) -> Client {
 fn status_of(protocol: u16, is_current: bool) -> String {
     serde_json::json!({
         "protocol": protocol, "ready": is_current, "quorum": is_current, "lag": 0,
-        "chain_id": "", "chain": "", "validator": "", "height": 0, "block_id": "", "time_ms": 0,
+        "chain_id": "0".repeat(64), "chain": "", "validator": "", "height": 0, "block_id": "", "time_ms": 0,
         "peers": [], "voting": false, "leads": false, "round": 0, "order": "", "search_height": 0,
         "pending": 0, "version": "", "versions": {"cairn": "", "api": [], "bigchaindb": ""},
     })

@@ -63,12 +63,16 @@ impl Split {
     ) -> Result<Self> {
         let mut split = self.clone();
         for part in &mut split.parts {
-            // Without its class, a part would escape the rules of a register, such as its authority.
-            if let Some(class) = class.filter(|_| part.class.is_none())
-                && !(is_other_kind(part, class)
-                    && client.agreed_rules(&class.name, class.version)?.is_empty())
-            {
-                part.class = Some(class.name.clone());
+            if let Some(class) = class.filter(|_| part.class.is_none()) {
+                // Without its class, a part would escape the rules of a register, such as its authority.
+                if is_other_kind(part, class)
+                    && client.agreed_rules(&class.name, class.version)?.is_empty()
+                {
+                    // One node may have invented the definition by which the part is of another kind.
+                    client.confirm_version(class)?;
+                } else {
+                    part.class = Some(class.name.clone());
+                }
             }
             part.class.take_if(|it| it.is_empty());
             if part.shares.is_empty() {
@@ -166,22 +170,54 @@ mod tests {
     use super::*;
     use crate::{ClassDefinition, client_of, status_of};
 
+    fn owner() -> PublicKey {
+        SigningKey::from_seed([1; 32]).public()
+    }
+
+    fn stone() -> String {
+        let unique = vec!["serial".to_owned()];
+        ClassDefinition { unique, ..ClassDefinition::new("stone", owner()) }.to_json()
+    }
+
+    /// A node that lists the class with one field of its definition set.
+    fn listing(field: &str, value: &str) -> Stub {
+        let mut definition: serde_json::Value = serde_json::from_str(&stone()).unwrap();
+        definition[field] = value.parse().unwrap();
+        let class = serde_json::json!({
+            "name": "stone", "version": 1, "current_version": 1, "as_of": 1,
+            "id": TransactionId([1; 32]), "definition": definition,
+        })
+        .to_string();
+        Stub::start(vec![(200, &status_of(4, true)), (200, &class), (200, &class)])
+    }
+
+    /// The class of a part that inherits none unless its parent is in a register.
+    fn class_of_part(client: &Client) -> Result<Option<String>> {
+        let class = Class::parse(stone().as_bytes()).unwrap();
+        let part = Create::new(r#"{"dust":1}"#).to(owner(), 3);
+        let split = Split::of(TransactionId([1; 32]), 1).part(part);
+        Ok(split.inheriting(client, owner(), Some(&class))?.parts[0].class.clone())
+    }
+
     #[test]
-    fn one_validator_that_denies_registers_takes_no_part_out_of_its_class() {
-        let owner = SigningKey::from_seed([1; 32]).public();
-        let definition = ClassDefinition {
-            unique: vec!["serial".to_owned()],
-            ..ClassDefinition::new("stone", owner)
-        };
-        let class = Class::parse(definition.to_json().as_bytes()).unwrap();
-        let split =
-            Split::of(TransactionId([1; 32]), 1).part(Create::new(r#"{"dust":1}"#).to(owner, 3));
-        let denying = || Stub::start(vec![(200, &status_of(3, true))]);
-        let class_of_part = |other: Stub| {
-            let split = split.inheriting(&client_of(&[&denying(), &other]), owner, Some(&class));
-            split.map(|it| it.parts[0].class.clone())
-        };
-        assert_eq!(class_of_part(denying()).unwrap(), None);
-        assert!(class_of_part(Stub::silent()).unwrap_err().is_transient());
+    fn one_validator_that_denies_a_register_takes_no_part_out_of_its_class() {
+        let (plain, register) = (|| listing("version", "1"), || listing("decimals", "2"));
+        let ask = |stubs: &[&Stub]| class_of_part(&client_of(stubs));
+        assert_eq!(ask(&[&plain(), &plain()]).unwrap(), None);
+        assert_eq!(ask(&[&plain(), &register(), &register()]).unwrap().unwrap(), "stone");
+        assert!(ask(&[&plain(), &Stub::silent()]).unwrap_err().is_transient());
+    }
+
+    #[test]
+    fn a_definition_that_no_two_validators_have_takes_no_part_out_of_its_class() {
+        let stubs = [(); 2].map(|()| listing("unique", r#"["dust"]"#));
+        class_of_part(&client_of(&stubs.each_ref())).unwrap_err();
+    }
+
+    #[test]
+    fn validators_that_stopped_before_the_upgrade_take_no_part_out_of_its_class() {
+        let behind = (503, r#"{"status":503,"code":"HEIGHT_NOT_REACHED"}"#);
+        let stubs = [(); 2].map(|()| Stub::start(vec![(200, &status_of(3, false)), behind]));
+        class_of_part(&client_of(&stubs.each_ref())).unwrap_err();
     }
 }
