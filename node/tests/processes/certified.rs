@@ -238,7 +238,8 @@ fn a_certified_split_needs_no_second_node_to_answer() {
     let mut federation = Federation::found_changing("certified-split", 4, 4);
     federation.start_all();
     let (node, key) = (&federation.nodes[0], SigningKey::from_seed([7; 32]));
-    let client = certified(&[url(node), Stub::silent().url], &node.trust());
+    let down = Stub::silent();
+    let client = certified(&[url(node), down.url.clone()], &node.trust());
     let unique = vec!["serial".to_owned()];
     let class = ClassDefinition { unique, ..ClassDefinition::new("stone", key.public()) };
     client.declare_class(&class, &[&key]).unwrap();

@@ -293,7 +293,7 @@ fn a_certified_update_keeps_a_seal_whose_block_only_one_validator_has() {
         restart_pruning(node);
         reports(node, "relies on two others", |it| it.pruned_to > created_by);
     }
-    all_vote(&federation.nodes);
+    federation.nodes.iter().for_each(Node::votes_again);
     federation.nodes[3].kill();
 
     let urls = [2, 0].map(|at| format!("http://127.0.0.1:{}", federation.nodes[at].api));

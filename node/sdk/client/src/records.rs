@@ -203,15 +203,14 @@ impl Client {
             Ok(revision.data.map(|it| it.get().to_owned()))
         };
         let mut error = match read(self) {
-            Err(error) if Error::needs_blocks(&error) => error,
+            Err(error) if Error::needs_blocks(&error) || is_down(&error) => error,
             outcome => return outcome,
         };
         // The error is the last node's. Another may keep the block, and be busy or unable to have it certified.
         for node in self.each_alone() {
             match read(&node) {
                 Ok(data) => return Ok(data),
-                Err(Error::Transient(Transient::NoAnswer(_))) => {}
-                Err(other) if other.is_pruned() => {}
+                Err(other) if is_down(&other) || other.is_pruned() && !is_down(&error) => {}
                 Err(other) => error = other,
             }
         }
@@ -248,6 +247,17 @@ impl Client {
             .expect("all names are texts");
         let path = format!("/api/v2/claims?min_height={}", self.current_height()?);
         Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
+    }
+}
+
+/// Whether no node answered, or only a proxy in front of it.
+fn is_down(error: &Error) -> bool {
+    match error {
+        Error::Transient(Transient::NoAnswer(_)) => true,
+        Error::Transient(Transient::Unavailable(answer)) => {
+            answer.code.is_none() && matches!(answer.status, 502..=504)
+        }
+        _ => false,
     }
 }
 
@@ -335,6 +345,10 @@ mod tests {
         assert_eq!(read(&[&kept, &pruned]).unwrap(), data);
         assert_eq!(read(&[&pruned, &kept]).unwrap(), data);
         assert_eq!(read(&[&[], &pruned]).unwrap(), None);
+        let proxy = [(502, "Bad Gateway"); 2];
+        assert_eq!(read(&[&proxy, &pruned]).unwrap(), None);
+        assert_eq!(read(&[&pruned, &proxy]).unwrap(), None);
+        assert!(read(&[&proxy]).unwrap_err().is_transient());
         let behind = [(503, r#"{"status":503,"code":"HEIGHT_NOT_REACHED"}"#); 2];
         assert!(read(&[&behind, &pruned]).unwrap_err().is_transient());
         let error = read(&[&[uncertified; 2]]).unwrap_err();
