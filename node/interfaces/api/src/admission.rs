@@ -52,8 +52,8 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy, a link, a vote, the target of an erasure, a change of observers, or a numbered entry
-    /// of a register.
+    /// A class, an asset, a policy, a link, a vote, the target of an erasure, a change of observers, a numbered entry
+    /// of a register, or an upgrade of the protocol.
     Entry,
 }
 

@@ -120,6 +120,15 @@ pub fn refusal_of(bytes: &[u8], refusal: Refusal, electorate: &Electorate) -> Re
     refusal_in_earlier_protocol(bytes, electorate).unwrap_or(refusal)
 }
 
+/// The refusal of a transaction that only a later protocol can parse.
+#[inline]
+pub fn refusal_until_upgrade(transaction: &Parsed, electorate: &Electorate) -> Option<Refusal> {
+    if electorate.rules().includes(transaction.earliest_protocol()) {
+        return None;
+    }
+    refusal_in_earlier_protocol(transaction.bytes(), electorate)
+}
+
 /// The refusal by the protocol in force, where the parser has the rules of a later one.
 fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<Refusal> {
     let rules = electorate.rules();
@@ -199,9 +208,7 @@ impl Checker<'_, '_> {
     /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
     fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let (electorate, terms) = (self.electorate, transaction.terms());
-        if !electorate.rules().includes(transaction.earliest_protocol())
-            && let Some(refusal) = refusal_in_earlier_protocol(transaction.bytes(), electorate)
-        {
+        if let Some(refusal) = refusal_until_upgrade(transaction, electorate) {
             return Err(refusal);
         }
         if planted!(ExpiredBeforeDuplicate) {

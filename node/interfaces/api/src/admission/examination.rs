@@ -152,7 +152,13 @@ impl Examination<'_, '_, '_> {
         checked: &[Result<(), Refusal>],
     ) -> Vec<RejectedTransaction> {
         let are_signed = members.iter().all(|member| member.unsigned_input().is_none());
-        let missing = refusals(checked).find_map(Missing::of).filter(|_| are_signed);
+        let lacks_upgrade = || {
+            let refusal =
+                |it: &&Parsed| rules::refusal_until_upgrade(it, self.checks.rules.electorate);
+            members.iter().find_map(refusal).map(|_| Missing::Entry)
+        };
+        let missing =
+            refusals(checked).find_map(Missing::of).or_else(lacks_upgrade).filter(|_| are_signed);
         let because_of_another = || {
             let cause = checked.iter().take_while(|result| result.is_ok()).count();
             let why =

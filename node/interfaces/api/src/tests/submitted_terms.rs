@@ -427,3 +427,19 @@ async fn api_v1_lists_no_locked_output_under_the_key_of_its_receiver() {
         assert_eq!(reply.json(), Value::Array(rows.collect()), "{filter}");
     }
 }
+
+/// A validator that fetches the chain again passes through the protocols that the chain has left.
+#[tokio::test]
+async fn the_syntax_of_a_later_protocol_is_refused_only_by_a_validator_that_is_current() {
+    let mut world = World::new();
+    world.set_timeout(Duration::from_millis(20));
+    let later = signed(creation(json!({"note": "later"}), json!({"until": FAR})));
+    let (sure, unsure) = ((400, "KEY_NAME"), (503, "NOT_CURRENT"));
+    let stands = world.api.query.height();
+    for (others, want) in [(None, unsure), (Some(Height(99)), unsure), (Some(stands), sure)] {
+        *world.others.0.lock() = others;
+        let alone = world.post(COMMIT, text(&later)).await;
+        assert_eq!((alone.status.as_u16(), &alone.json()["code"]), (want.0, &json!(want.1)));
+        assert_eq!(reports(&world, COMMIT, &[&later]).await[0]["reason"]["code"], want.1);
+    }
+}
