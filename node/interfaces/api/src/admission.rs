@@ -13,14 +13,16 @@ mod undecided;
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use cairn_api_types::NodeStatus;
 use cairn_ledger::{
     ids::{Height, TransactionId},
+    protocol::Protocol,
     refusal::{Refusal, RegisterRule, Rule},
     transaction::{Admitted, RespelledNumber},
 };
 use tokio::{
     runtime::Handle,
-    sync::{Semaphore, mpsc, oneshot},
+    sync::{Semaphore, mpsc, oneshot, watch},
 };
 
 use self::{
@@ -52,9 +54,11 @@ pub(super) struct RejectedTransaction {
 enum Missing {
     /// The transaction of an input.
     Input(TransactionId),
-    /// A class, an asset, a policy, a link, a vote, the target of an erasure, a change of observers, a numbered entry
-    /// of a register, or an upgrade of the protocol.
+    /// A class, an asset, a policy, a link, a vote, the target of an erasure, a change of observers, or a numbered entry
+    /// of a register.
     Entry,
+    /// The upgrade to the protocol that has its syntax.
+    Upgrade,
 }
 
 impl Missing {
@@ -112,6 +116,8 @@ pub(super) enum Behind {
     Alone,
     /// A quorum reports this height, which is not stored here yet.
     Below(Height),
+    /// The last block may have upgraded the protocol, and its epoch has not begun here yet.
+    Changing,
 }
 
 impl fmt::Display for Behind {
@@ -119,6 +125,7 @@ impl fmt::Display for Behind {
         match self {
             Self::Alone => write!(f, "no quorum of them answers"),
             Self::Below(height) => write!(f, "they decide block {height}, which is not here yet"),
+            Self::Changing => write!(f, "the federation is changing"),
         }
     }
 }
@@ -135,7 +142,7 @@ impl From<RejectedTransaction> for ApiError {
             } => Self::Unmet { input, have, need },
             RejectedTransaction {
                 fault: Some(FaultDetail::Behind(why)),
-                missing: Some(Missing::Entry),
+                missing: Some(Missing::Entry | Missing::Upgrade),
                 refusal,
                 ..
             } => Self::NotCurrent(format!("here {refusal}, and {why}")),
@@ -190,6 +197,7 @@ pub(super) struct Admission {
     lists: ListPlaces,
     catching_up: Semaphore,
     quorum_height: Arc<dyn QuorumHeight>,
+    status: watch::Receiver<NodeStatus>,
     /// Maximum time to wait until this validator has reached the quorum's height.
     input_timeout: Duration,
 }
@@ -201,6 +209,7 @@ impl Admission {
         mempool: Arc<Mempool>,
         metrics: Arc<Metrics>,
         quorum_height: Arc<dyn QuorumHeight>,
+        status: watch::Receiver<NodeStatus>,
         input_timeout: Duration,
     ) -> Self {
         let (requests, arriving) = mpsc::channel(QUEUE_MAX);
@@ -214,7 +223,7 @@ impl Admission {
         checker.mempool.checks().register(Lane::Clients, &checker);
         tokio::spawn(enqueue(arriving, checker));
         let (lists, catching_up) = (ListPlaces::default(), Semaphore::new(CATCH_UP_MAX));
-        Self { requests, query, metrics, lists, catching_up, quorum_height, input_timeout }
+        Self { requests, query, metrics, lists, catching_up, quorum_height, status, input_timeout }
     }
 
     /// Checks one transaction.
@@ -230,18 +239,18 @@ impl Admission {
         bytes: Arc<[u8]>,
         wait: Wait,
     ) -> Result<AdmissionResult, ApiError> {
-        let looked_at = self.query.height();
+        let looked_at = self.position();
         let ask = async |bytes, may_wait| {
             let mut answers = self.ask(client, Items::One(bytes), may_wait).await?;
             Ok::<_, ApiError>(answers.pop().expect("an answer for each item"))
         };
         let mut answer = ask(Arc::clone(&bytes), wait != Wait::Accepted).await?;
         if missing(&answer).is_some() {
-            match self.catch_up().await? {
-                Ok(()) if self.query.height() > looked_at => answer = ask(bytes, false).await?,
-                Ok(()) => (),
-                Err(why) => mark_undecided(&mut answer, why),
+            let doubts = self.doubts().await?;
+            if doubts.state.is_none() && self.position() != looked_at {
+                answer = ask(bytes, false).await?;
             }
+            doubts.mark(&mut answer);
         }
         self.count(&answer);
         Ok(answer)
@@ -270,6 +279,25 @@ impl Admission {
         Ok(if reached { Ok(()) } else { Err(Behind::Below(highest)) })
     }
 
+    /// Catches up, and returns what remains uncertain.
+    async fn doubts(&self) -> Result<Doubts, ApiError> {
+        let state = self.catch_up().await?.err();
+        let (height, changed) = self.query.last_change();
+        let status = self.status.borrow();
+        let protocol = match state {
+            _ if self.query.history().tip().changed() < changed => Some(Behind::Changing),
+            // Clients learn from this refusal that a chain takes no salt, also while it has no quorum.
+            Some(Behind::Alone) if status.voting && status.best_peer <= height.0 => None,
+            behind => behind,
+        };
+        Ok(Doubts { state, protocol })
+    }
+
+    /// What the result of a check depends on.
+    fn position(&self) -> (Height, Protocol) {
+        (self.query.height(), self.query.history().tip().rules())
+    }
+
     /// Checks many transactions together; returns the results in the given order.
     pub(super) async fn many(
         &self,
@@ -277,21 +305,17 @@ impl Admission {
         items: Vec<Arc<[u8]>>,
     ) -> Result<Vec<AdmissionResult>, ApiError> {
         let _place = self.lists.take(client).ok_or(ApiError::Overloaded)?;
-        let looked_at = self.query.height();
+        let looked_at = self.position();
         let mut answers = self.ask(client, Items::List(items.clone()), false).await?;
         let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
-            match self.catch_up().await? {
-                Ok(()) if self.query.height() > looked_at => {
-                    // All are checked, because each may spend what stands before it.
-                    let again = self.ask(client, Items::List(items), false).await?;
-                    catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
-                }
-                Ok(()) => (),
-                Err(why) => {
-                    catching_up.iter().for_each(|at| mark_undecided(&mut answers[*at], why))
-                }
+            let doubts = self.doubts().await?;
+            if doubts.state.is_none() && self.position() != looked_at {
+                // All are checked, because each may spend what stands before it.
+                let again = self.ask(client, Items::List(items), false).await?;
+                catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
             }
+            catching_up.iter().for_each(|at| doubts.mark(&mut answers[*at]));
         }
         for answer in &answers {
             self.count(answer);
@@ -324,7 +348,7 @@ fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<usize> {
     for (at, answer) in answers.iter().enumerate() {
         let place = match missing(answer) {
             None => continue,
-            Some(Missing::Entry) => None,
+            Some(Missing::Entry | Missing::Upgrade) => None,
             Some(Missing::Input(id)) => answers.iter().position(|other| id_of(other) == Some(id)),
         };
         if place.is_none_or(|place| waiting.contains(&place)) {
@@ -334,10 +358,26 @@ fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<usize> {
     waiting
 }
 
-/// Marks a result as undecided: another validator may accept the transaction.
-fn mark_undecided(answer: &mut AdmissionResult, why: Behind) {
-    if let Err(rejected) = answer {
-        rejected.fault = Some(FaultDetail::Behind(why));
+/// Why this validator may still lack something after it has tried to catch up.
+#[derive(Clone, Copy)]
+struct Doubts {
+    /// About an input or an entry.
+    state: Option<Behind>,
+    /// About an upgrade.
+    protocol: Option<Behind>,
+}
+
+impl Doubts {
+    /// Marks a result as undecided if another validator may accept the transaction.
+    fn mark(self, answer: &mut AdmissionResult) {
+        let why = match missing(answer) {
+            None => None,
+            Some(Missing::Upgrade) => self.protocol,
+            Some(Missing::Input(_) | Missing::Entry) => self.state,
+        };
+        if let (Err(rejected), Some(why)) = (answer, why) {
+            rejected.fault = Some(FaultDetail::Behind(why));
+        }
     }
 }
 

@@ -269,6 +269,7 @@ impl Api {
             Arc::clone(&mempool),
             Arc::clone(&metrics),
             Arc::clone(&quorum_height),
+            status.clone(),
             settings.input_timeout,
         );
         let bodies = BodyBudget::of(settings.access.settings().body_bytes);

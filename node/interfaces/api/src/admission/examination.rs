@@ -155,7 +155,7 @@ impl Examination<'_, '_, '_> {
         let lacks_upgrade = || {
             let refusal =
                 |it: &&Parsed| rules::refusal_until_upgrade(it, self.checks.rules.electorate);
-            members.iter().find_map(refusal).map(|_| Missing::Entry)
+            members.iter().find_map(refusal).map(|_| Missing::Upgrade)
         };
         let missing =
             refusals(checked).find_map(Missing::of).or_else(lacks_upgrade).filter(|_| are_signed);

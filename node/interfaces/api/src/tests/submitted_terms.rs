@@ -436,10 +436,25 @@ async fn the_syntax_of_a_later_protocol_is_refused_only_by_a_validator_that_is_c
     let later = signed(creation(json!({"note": "later"}), json!({"until": FAR})));
     let (sure, unsure) = ((400, "KEY_NAME"), (503, "NOT_CURRENT"));
     let stands = world.api.query.height();
-    for (others, want) in [(None, unsure), (Some(Height(99)), unsure), (Some(stands), sure)] {
+    #[rustfmt::skip]
+    let table = [
+        (Some(stands),     true,  0,  sure,   "it has the blocks of a quorum"),
+        (Some(Height(99)), true,  0,  unsure, "a quorum has more"),
+        (None,             true,  99, unsure, "no quorum answers, and peers have more"),
+        (None,             false, 0,  unsure, "no quorum answers, and it does not vote"),
+        (None,             true,  0,  sure,   "no quorum answers, and nothing says that it is behind"),
+    ];
+    for (others, voting, best_peer, want, why) in table {
         *world.others.0.lock() = others;
+        world.status.send_modify(|it| (it.voting, it.best_peer) = (voting, best_peer));
         let alone = world.post(COMMIT, text(&later)).await;
-        assert_eq!((alone.status.as_u16(), &alone.json()["code"]), (want.0, &json!(want.1)));
-        assert_eq!(reports(&world, COMMIT, &[&later]).await[0]["reason"]["code"], want.1);
+        assert_eq!(
+            (alone.status.as_u16(), &alone.json()["code"]),
+            (want.0, &json!(want.1)),
+            "{why}"
+        );
+        assert_eq!(reports(&world, COMMIT, &[&later]).await[0]["reason"]["code"], want.1, "{why}");
+        let certified = world.post(CERTIFY, text(&later)).await.json();
+        assert_eq!(certified["code"], if others.is_some() { want.1 } else { unsure.1 }, "{why}");
     }
 }
