@@ -247,10 +247,11 @@ impl Admission {
         let mut answer = ask(Arc::clone(&bytes), wait != Wait::Accepted).await?;
         if missing(&answer).is_some() {
             let doubts = self.doubts().await?;
-            if doubts.state.is_none() && self.position() != looked_at {
+            if self.position() != looked_at {
                 answer = ask(bytes, false).await?;
             }
-            doubts.mark(&mut answer);
+            let cause = missing(&answer);
+            doubts.mark(&mut answer, cause);
         }
         self.count(&answer);
         Ok(answer)
@@ -310,12 +311,14 @@ impl Admission {
         let catching_up = waiting_for_blocks(&answers);
         if !catching_up.is_empty() {
             let doubts = self.doubts().await?;
-            if doubts.state.is_none() && self.position() != looked_at {
+            if self.position() != looked_at {
                 // All are checked, because each may spend what stands before it.
                 let again = self.ask(client, Items::List(items), false).await?;
-                catching_up.iter().for_each(|at| answers[*at].clone_from(&again[*at]));
+                catching_up.iter().for_each(|(at, _)| answers[*at].clone_from(&again[*at]));
             }
-            catching_up.iter().for_each(|at| doubts.mark(&mut answers[*at]));
+            for (at, cause) in waiting_for_blocks(&answers) {
+                doubts.mark(&mut answers[at], Some(cause));
+            }
         }
         for answer in &answers {
             self.count(answer);
@@ -341,19 +344,21 @@ async fn enqueue(mut arriving: mpsc::Receiver<AdmissionRequest>, checker: Arc<Ch
     }
 }
 
-/// The indexes of the results that a block of other validators could change: their unknown input is
-/// not part of the request, or is such a transaction before them.
-fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<usize> {
-    let mut waiting = Vec::new();
+/// The indexes of the results that a block of other validators could change, each with what it lacks. One that spends
+/// a transaction of the request lacks what that one lacks.
+fn waiting_for_blocks(answers: &[AdmissionResult]) -> Vec<(usize, Missing)> {
+    let mut waiting: Vec<(usize, Missing)> = Vec::new();
     for (at, answer) in answers.iter().enumerate() {
-        let place = match missing(answer) {
-            None => continue,
-            Some(Missing::Entry | Missing::Upgrade) => None,
-            Some(Missing::Input(id)) => answers.iter().position(|other| id_of(other) == Some(id)),
+        let Some(own) = missing(answer) else { continue };
+        let maker = match own {
+            Missing::Entry | Missing::Upgrade => None,
+            Missing::Input(id) => answers.iter().position(|other| id_of(other) == Some(id)),
         };
-        if place.is_none_or(|place| waiting.contains(&place)) {
-            waiting.push(at);
-        }
+        let cause = match maker {
+            None => Some(own),
+            Some(maker) => waiting.iter().find(|it| it.0 == maker).map(|it| it.1),
+        };
+        waiting.extend(cause.map(|it| (at, it)));
     }
     waiting
 }
@@ -369,8 +374,8 @@ struct Doubts {
 
 impl Doubts {
     /// Marks a result as undecided if another validator may accept the transaction.
-    fn mark(self, answer: &mut AdmissionResult) {
-        let why = match missing(answer) {
+    fn mark(self, answer: &mut AdmissionResult, cause: Option<Missing>) {
+        let why = match cause {
             None => None,
             Some(Missing::Upgrade) => self.protocol,
             Some(Missing::Input(_) | Missing::Entry) => self.state,

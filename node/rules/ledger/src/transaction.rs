@@ -28,7 +28,8 @@ pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
 pub use reserved::Declaration;
-pub(crate) use reserved::{RESERVED, Reserved, is_only_salt, refusal_without_reserved_name};
+pub use reserved::RESERVED;
+pub(crate) use reserved::{Reserved, is_only_salt, refusal_without_reserved_name};
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 pub use stored::{parse_all_stored, parse_stored};
 

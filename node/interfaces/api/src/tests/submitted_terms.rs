@@ -454,6 +454,8 @@ async fn the_syntax_of_a_later_protocol_is_refused_only_by_a_validator_that_is_c
             "{why}"
         );
         assert_eq!(reports(&world, COMMIT, &[&later]).await[0]["reason"]["code"], want.1, "{why}");
+        let spender = &reports(&world, COMMIT, &[&later, &given(&later, 2)]).await[1];
+        assert_eq!(spender["reason"]["code"] == unsure.1, want == unsure, "{why}: {spender}");
         let certified = world.post(CERTIFY, text(&later)).await.json();
         assert_eq!(certified["code"], if others.is_some() { want.1 } else { unsure.1 }, "{why}");
     }

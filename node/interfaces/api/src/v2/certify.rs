@@ -11,7 +11,7 @@ use cairn_ledger::{
     ids::Height,
     refusal::{Refusal, Rule},
     rules,
-    transaction::Admitted,
+    transaction::{Admitted, RESERVED},
 };
 
 use crate::{
@@ -95,11 +95,10 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Certifiable {
         api.read(move |query| Ok(At { height: query.height(), found: check(query, bytes)? }))
     };
     let first = ask(Arc::clone(&bytes)).await?.found;
-    if !matches!(
-        first,
-        Err(ApiError::NotCertifiable(_) | ApiError::Refused(Refusal::KeyName { .. }))
-    ) {
-        return first;
+    match &first {
+        Err(ApiError::NotCertifiable(_)) => {}
+        Err(ApiError::Refused(Refusal::KeyName { key, .. })) if key == RESERVED => {}
+        _ => return first,
     }
     // A block that is not here yet may have committed it, or upgraded the chain to a protocol with terms.
     api.admission.catch_up().await?.map_err(|why| ApiError::NotCurrent(why.to_string()))?;

@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// The reserved name in the metadata.
-pub(crate) const RESERVED: &str = "$cairn";
+pub const RESERVED: &str = "$cairn";
 
 /// The reserved member of a transaction, and what follows from it.
 #[derive(Clone, Debug, Default, PartialEq)]
