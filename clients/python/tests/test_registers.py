@@ -10,7 +10,7 @@ from decimal import Decimal, localcontext
 from enum import Enum
 from pathlib import Path
 from typing import Annotated, Any, Literal
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import httpx
 import pytest
@@ -89,6 +89,24 @@ def lie(monkeypatch: pytest.MonkeyPatch, url: str, route: str, change: Callable[
     monkeypatch.setattr(transport, "_response", response)
 
 
+def fail(monkeypatch: pytest.MonkeyPatch, url: str, route: str, status: int, code: str | None = None) -> None:
+    """Replaces the answers that one URL gives for a route by an error. That of a proxy has no code."""
+    honest = transport._response
+
+    def response(request: Request, answer: httpx.Response, body: bytes) -> Response:
+        if request.url == url and route in request.path:
+            return Response(url, status, json.dumps({"code": code}).encode())
+        return honest(request, answer, body)
+
+    monkeypatch.setattr(transport, "_response", response)
+
+
+def twice(url: str, monkeypatch: pytest.MonkeyPatch) -> Client:
+    """A client of two URLs, which are the same validator."""
+    monkeypatch.setenv("no_proxy", "127.0.0.1,localhost")
+    return patient([url, url.replace("127.0.0.1", "localhost")])
+
+
 def test_the_page_runs(url: str) -> None:
     exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{url!r}, retries=100"), {})  # noqa: S102
 
@@ -132,6 +150,38 @@ def test_a_later_version_keeps_the_rules_and_lists_dropped_powers(client: Client
     assert not client.change_class("deed", {"authority": None}, alice)
 
 
+def test_a_version_keeps_its_rules_whatever_protocol_one_validator_reports(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.declare_class({"name": "stone", "one_share": True}, alice)
+    second = {"name": "stone", "version": 2, "administrators": [alice.public], "issuers": [alice.public]}
+    lie(monkeypatch, url, "status", lambda it: it | {"protocol": 3})
+    with pytest.raises(PaymentError, match="one_share.* needs protocol 4"):
+        patient(url).prepare_class(second, alice.public)
+    lie(monkeypatch, url, "classes/", lambda it: it | {"definition": {"name": "stone"}})
+    with pytest.raises(Transient, match="confirms the rules of stone"):
+        twice(url, monkeypatch).prepare_class(second, alice.public)
+    fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "classes/", 429)
+    with pytest.raises(Transient, match="confirms the rules of stone"):
+        twice(url, monkeypatch).prepare_class(second, alice.public)
+    for route in ("classes/", "current=true"):
+        fail(monkeypatch, url, route, 503, "NOT_CURRENT")
+    with pytest.raises(Transient, match="NOT_CURRENT"):
+        patient(url).prepare_class(second, alice.public)
+
+
+def test_one_validator_is_enough_for_a_version_before_protocol_4(monkeypatch: pytest.MonkeyPatch) -> None:
+    urls, name = URLS[:2], f"old-{uuid4().hex}"
+    old, owners = patient(urls), {"administrators": [alice.public], "issuers": [alice.public]}
+    old.declare_class({"name": name}, alice)
+    fail(monkeypatch, urls[1], "classes/", 502)
+    old.declare_class({"name": name, "version": 2, **owners}, alice)
+    fail(monkeypatch, urls[0], "classes/", 403, "FORBIDDEN")
+    old.declare_class({"name": name, "version": 3, **owners}, alice)
+    monkeypatch.undo()
+    assert old.current_class(name)["version"] == 3
+
+
 def test_amounts_are_never_rounded(client: Client) -> None:
     with localcontext(prec=3):
         assert client.to_shares("eur", Decimal("12345678901234.560")) == 1_234_567_890_123_456
@@ -150,8 +200,7 @@ def test_one_validator_falsifies_neither_a_scale_nor_a_record_nor_a_freeze(
     client: Client, url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     money, id, other = euros(client, 1), note(client, n=1), note(client, n=7)
-    monkeypatch.setenv("no_proxy", "127.0.0.1,localhost")
-    both = patient([url, url.replace("127.0.0.1", "localhost")])
+    both = twice(url, monkeypatch)
     lie(monkeypatch, url, "/standing", lambda it: it | {"rules": it["rules"] | {"decimals": 9}})
     lie(monkeypatch, url, "/freezes", lambda it: it | {"frozen": True})
     lie(monkeypatch, url, "records/", lambda it: it | {"data": {"n": 1000}})

@@ -9,7 +9,7 @@ import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { ownMembers } from './options.js'
 import { Prepared } from './prepared.js'
-import { agreed, currentIfAbsent, type Reads } from './reads.js'
+import { agreed, currentIfAbsent, Reads } from './reads.js'
 import { type RegisterRules, RULES, withKeptRules } from './registers.js'
 import type { Terms } from './terms.js'
 
@@ -92,12 +92,28 @@ export async function declaration(client: Client, declares: Terms['declares'], d
 
 /** Those of the version before. One validator alone could add a key to the authority. */
 async function formerRules(client: Client, { name, version = 1 }: ClassDefinition): Promise<RegisterRules> {
-  if (version <= 1 || !(await client.hasRegisters())) return {}
+  if (version <= 1) return {}
   const former = async (at: Reads) => {
     const found = await unlessAbsent(currentIfAbsent(at, () => at.class(name, { version: version - 1 })))
     return Object(found?.definition)
   }
-  return agreed(client, `version ${version - 1} of ${name}`, former)
+  try {
+    return await agreed(client, `version ${version - 1} of ${name}`, former)
+  } catch (error) {
+    // Before protocol 4 no class has rules, so a new version needs no second validator, and no right to read.
+    if (await isBeforeRegisters(client)) return {}
+    throw error
+  }
+}
+
+/** Whether a validator that has caught up lacks protocol 4, and so does each other that answers. */
+async function isBeforeRegisters(client: Client): Promise<boolean> {
+  const { http } = client
+  await client.chainForTerms()
+  await client.currentHeight()
+  if (await client.hasRegisters()) return false
+  const ask = (url: string) => new Reads(http.alone(url)).hasRegisters().catch(() => http.signal?.throwIfAborted())
+  return !(await Promise.all(http.others(http.url).map(ask))).includes(true)
 }
 
 /** The current version, if two of several validators have it. One alone could invent an issuer. */

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { Client, Decimals, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
 import { z } from 'zod'
-import { client as ofProtocol3, newOwner, problem, run, sparePort, until } from './harness.mjs'
+import { client as ofProtocol3, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
 
 const start = `dev --data cairn-registers --protocol 4 --validators 1 --shards 2 --base-port ${sparePort + 10}`
 const dev = spawn(process.env.CAIRN, start.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -30,14 +30,15 @@ async function register(rules) {
   return { key, wallet, name, create }
 }
 
-/** A client of three validators, which are the same one. The answers of the first pass through `lie`. */
-function withLiar(lie) {
+/** A client of several validators, which are the same one. The answers of the liar pass through `lie`. */
+function withLiar(lie, hosts = ['liar', 'b', 'c']) {
   const ask = async (address, init) => {
     const { host, pathname, search } = new URL(address)
     const response = await fetch(url + pathname + search, init)
     return (host === 'liar.invalid' && (await lie({ ...init, pathname, response }))) || response
   }
-  const faulty = new Client('http://liar.invalid,http://b.invalid,http://c.invalid', { fetch: ask, retries: 100 })
+  const roots = hosts.map((it) => `http://${it}.invalid`)
+  const faulty = new Client(roots, { fetch: ask, retries: 100 })
   faulty.advanceTo(client.seenHeight)
   return faulty
 }
@@ -99,6 +100,35 @@ test('a later version keeps the rules, and lists the dropped powers', async () =
     authority: { keys: [], may: [], dropped: may },
   })
   await assert.rejects(wallet.changeClass(name, changes), /never return/)
+})
+
+test('a version keeps its rules whatever protocol one validator reports', async () => {
+  const { key, name } = await register({ one_share: true })
+  const second = { name, version: 2, administrators: [key.publicKey], issuers: [key.publicKey], reissuable: false }
+  const earlier = changing(/status/, (it) => ({ ...it, protocol: 3 }))
+  const declare = (lie, hosts) => {
+    const faulty = withLiar(async (it) => (await earlier(it)) || lie(it), hosts)
+    return new Wallet(faulty, key).declareClass(second)
+  }
+  const without = changing(/classes/, (it) => ({ ...it, definition: { name } }))
+  await assert.rejects(declare(without), /one_share.* needs protocol 4/)
+  await assert.rejects(declare(without, ['liar', 'b']), /no second validator confirms version 1/)
+  const denied = ({ pathname }) => pathname.includes('/classes/') && problem(403, 'FORBIDDEN')
+  await assert.rejects(declare(denied, ['liar', 'b']), /no second validator confirms version 1/)
+})
+
+test('one validator is enough for a version before protocol 4', async () => {
+  const [key, name] = [SigningKey.generate(), 'of-protocol-3']
+  const keys = { administrators: [key.publicKey], issuers: [key.publicKey], reissuable: false }
+  const declare = (version, status, fails) => {
+    const change = ({ url }) => (url.includes('/classes/') && fails(url) ? problem(status) : undefined)
+    return new Wallet(through(change), key).declareClass({ name, version, ...keys })
+  }
+  await new Wallet(ofProtocol3, key).declareClass({ name })
+  await declare(2, 502, (url) => !url.startsWith(urls[0]))
+  await declare(3, 403, () => true)
+  await ofProtocol3.currentHeight()
+  assert.equal((await ofProtocol3.class(name)).version, 3)
 })
 
 test('eight workers each add one to a record', async () => {

@@ -15,7 +15,7 @@ from .conditions import all_of
 from .definitions import check_fields, lacks_compare, later_part, normalised
 from .demands import confirmed_current
 from .effects import Flow, Sleep, call
-from .errors import NotFound, PaymentError, Pruned, Transient
+from .errors import CairnError, NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
@@ -173,13 +173,31 @@ def _former(session: Session, definition: Json) -> Flow[Json]:
     path = with_query(f"classes/{quote(definition['name'], '')}", {"version": version - 1})
 
     def former(at: Session) -> Flow[Json]:
-        return {**(yield from reads.current_if_absent(at, path))["definition"]}
-
-    if (yield from session.has_registers()):
         # The ledger says why it refuses a version that follows none.
         with suppress(NotFound):
-            return (yield from session.agreed(former, f"the rules of {definition['name']}"))
-    return {}
+            return {**(yield from reads.current_if_absent(at, path))["definition"]}
+        return {}
+
+    try:
+        return (yield from session.agreed(former, f"the rules of {definition['name']}"))
+    except CairnError:
+        # Before protocol 4 no class has rules, so a new version needs no second validator, and no right to read.
+        if (yield from _is_before_registers(session)):
+            return {}
+        raise
+
+
+def _is_before_registers(session: Session) -> Flow[bool]:
+    """Whether a validator that has caught up lacks protocol 4, and so does each other that answers."""
+    yield from session.chain_for_terms()
+    yield from session.current_height()
+    if (yield from session.has_registers()):
+        return False
+    for url in session.others(session.url):
+        with suppress(CairnError):
+            if (yield from session.alone(url).has_registers()):
+                return False
+    return True
 
 
 def newest_class(session: Session, name: str) -> Flow[Json]:

@@ -55,6 +55,12 @@ class Session:
         at = self.urls.index(url)
         return self.urls[at + 1 :] + self.urls[:at]
 
+    def alone(self, url: str) -> "Session":
+        """For the opinion of one validator, whose answers change nothing in this session."""
+        alone = Session([url], self.retries, self.request_timeout, self.decision_timeout)
+        alone.height = self.height
+        return alone
+
     def fail_over(self, failed: str) -> str:
         """The next URL. Many threads that see the same failure advance by one."""
         following = [*self.others(failed), failed][0]
@@ -130,11 +136,9 @@ class Session:
         seen: list[object] = []
         errors: list[CairnError] = []
         for url in [self.url, *self.others(self.url)]:
-            alone = Session([url], self.retries, self.request_timeout, self.decision_timeout)
-            alone.height = self.height
             try:
                 with answer_of(url):
-                    seen.append(essence(found := (yield from ask(alone))))
+                    seen.append(essence(found := (yield from ask(self.alone(url)))))
             except CairnError as error:
                 errors.append(error)
                 continue

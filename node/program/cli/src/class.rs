@@ -207,7 +207,8 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
         note!("{} is no issuer of version {}", names::shown(key), current.version);
     }
-    let rules = client.library().register_rules(&current.name, current.version).map_err(failure)?;
+    let rules =
+        client.library().rules_before(&current.name, current.version + 1).map_err(failure)?;
     let mut class = version.applied_to(current.clone())?;
     class.issuers.retain(|key| !remove_issuer.contains(key));
     class.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));

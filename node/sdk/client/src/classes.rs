@@ -126,9 +126,9 @@ impl ClassDefinition {
 
 impl Client {
     /// Signs and sends a version of a class. Repeating the call for a first version adds nothing. A later version keeps
-    /// the rules of a register that the current one has.
+    /// the rules of a register that the version before it has.
     pub fn declare_class(&self, class: &ClassDefinition, keys: &[&SigningKey]) -> Result<Sent> {
-        self.declare_register(class, &self.rules_to_keep(class)?, keys)
+        self.declare_register(class, &self.rules_before(&class.name, class.version)?, keys)
     }
 
     /// The same with these rules of a register. They need protocol 4.
@@ -157,7 +157,7 @@ impl Client {
         class: &ClassDefinition,
         signers: &[PublicKey],
     ) -> Result<Prepared> {
-        self.prepare_register(class, &self.rules_to_keep(class)?, signers)
+        self.prepare_register(class, &self.rules_before(&class.name, class.version)?, signers)
     }
 
     /// The rules of a register in a version of a class: none if the validator reports an earlier protocol, and
@@ -171,20 +171,48 @@ impl Client {
 
     /// The same from the class's definition alone, because a node may report an outdated protocol.
     pub(crate) fn agreed_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        let ask = |node: &Self| {
-            let found = node.listed_class(name, Some(version))?;
-            found
-                .register_rules()
-                .map_err(|_| Error::invalid(node.url(), Fault::OtherName(found.id)))
+        self.confirmed_rules(|node| node.defined_rules(name, version))
+    }
+
+    /// The rules of a register that this version of a class takes over from the version before it. They are read whatever
+    /// protocol a validator reports, because one that lags or lies would make the new version lose them.
+    ///
+    /// # Errors
+    /// [`crate::Transient::Unconfirmed`] unless two of several validators agree. One is enough before protocol 4.
+    pub fn rules_before(&self, name: &str, version: u32) -> Result<RegisterRules> {
+        if version < 2 {
+            return Ok(RegisterRules::default());
+        }
+        let ask = |node: &Self| match node.defined_rules(name, version - 1) {
+            // The ledger says why it refuses a version that follows none.
+            Err(Error::Terms(it)) if matches!(*it, TermsError::UnknownClass(_)) => {
+                Ok(RegisterRules::default())
+            }
+            found => found,
         };
+        match self.confirmed_rules(ask) {
+            Err(_) if self.is_before_registers()? => Ok(RegisterRules::default()),
+            found => found,
+        }
+    }
+
+    /// Whether a validator that has caught up lacks protocol 4, and so does each other that answers.
+    fn is_before_registers(&self) -> Result<bool> {
+        self.current_height()?;
+        Ok(!self.has_registers()?
+            && !self.each_alone().any(|it| it.has_registers().unwrap_or(false)))
+    }
+
+    fn confirmed_rules(
+        &self,
+        ask: impl Fn(&Self) -> Result<RegisterRules>,
+    ) -> Result<RegisterRules> {
         if self.is_certified() { ask(self) } else { self.agreed("the rules of the class", ask) }
     }
 
-    fn rules_to_keep(&self, class: &ClassDefinition) -> Result<RegisterRules> {
-        match class.version > 1 && self.has_registers()? {
-            true => self.register_rules(&class.name, self.current_class(&class.name)?.version),
-            false => Ok(RegisterRules::default()),
-        }
+    fn defined_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
+        let found = self.listed_class(name, Some(version))?;
+        found.register_rules().map_err(|_| Error::invalid(self.url(), Fault::OtherName(found.id)))
     }
 
     /// Signs with all keys, and waits for the commit.
@@ -382,7 +410,39 @@ mod tests {
     use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::client_of;
+    use crate::{client_of, status_of};
+
+    #[test]
+    fn a_version_keeps_its_rules_whatever_protocol_one_validator_reports() {
+        let class = ClassDefinition::new("a", SigningKey::from_seed([1; 32]).public());
+        let (none, mut rules) = (RegisterRules::default(), RegisterRules::default());
+        rules.one_share = true;
+        let version = |rules: &RegisterRules| {
+            let definition = RawValue::from_string(class.to_json_with(rules)).unwrap();
+            let version = serde_json::json!({
+                "name": "a", "version": 1, "current_version": 1, "id": TransactionId([1; 32]),
+                "definition": definition, "as_of": 1,
+            });
+            (200, version.to_string())
+        };
+        // A node answers for its status, for the class, and then for its status again.
+        let node = |protocol, (code, class): (u16, String)| {
+            let status = status_of(protocol, true);
+            let mut answers = vec![(200, status.as_str()); 5];
+            answers[1] = (code, &class);
+            Stub::start(answers)
+        };
+        let kept = |stubs: &[Stub]| client_of(&Vec::from_iter(stubs)).rules_before("a", 2);
+        let (denying, honest) = (|| node(3, version(&none)), || node(4, version(&rules)));
+        let busy = |protocol| node(protocol, (429, "{}".to_owned()));
+        assert_eq!(kept(&[node(3, version(&rules))]).unwrap(), rules);
+        assert_eq!(kept(&[denying(), honest(), honest()]).unwrap(), rules);
+        assert!(kept(&[denying(), honest()]).unwrap_err().is_transient());
+        assert!(kept(&[denying(), busy(4)]).unwrap_err().is_transient());
+        assert!(kept(&[node(4, version(&none)), Stub::silent()]).unwrap_err().is_transient());
+        assert_eq!(kept(&[denying(), Stub::silent()]).unwrap(), none);
+        assert_eq!(kept(&[busy(3), Stub::silent()]).unwrap(), none);
+    }
 
     #[test]
     fn a_class_is_changed_only_from_a_version_that_two_validators_have() {
