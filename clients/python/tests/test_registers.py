@@ -153,16 +153,16 @@ def test_a_later_version_keeps_the_rules_and_lists_dropped_powers(client: Client
 def test_a_version_keeps_its_rules_whatever_protocol_one_validator_reports(
     client: Client, url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client.declare_class({"name": "stone", "one_share": True}, alice)
-    second = {"name": "stone", "version": 2, "administrators": [alice.public], "issuers": [alice.public]}
+    client.declare_class({"name": "badge", "one_share": True}, alice)
+    second = {"name": "badge", "version": 2, "administrators": [alice.public], "issuers": [alice.public]}
     lie(monkeypatch, url, "status", lambda it: it | {"protocol": 3})
     with pytest.raises(PaymentError, match="one_share.* needs protocol 4"):
         patient(url).prepare_class(second, alice.public)
-    lie(monkeypatch, url, "classes/", lambda it: it | {"definition": {"name": "stone"}})
-    with pytest.raises(Transient, match="confirms the rules of stone"):
+    lie(monkeypatch, url, "classes/", lambda it: it | {"definition": {"name": "badge"}})
+    with pytest.raises(Transient, match="confirms the rules of badge"):
         twice(url, monkeypatch).prepare_class(second, alice.public)
     fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "classes/", 429)
-    with pytest.raises(Transient, match="confirms the rules of stone"):
+    with pytest.raises(Transient, match="confirms the rules of badge"):
         twice(url, monkeypatch).prepare_class(second, alice.public)
     for route in ("classes/", "current=true"):
         fail(monkeypatch, url, route, 503, "NOT_CURRENT")
@@ -399,6 +399,23 @@ def test_an_update_does_not_publish_what_was_sealed(client: Client) -> None:
     client.update_record(id, 4, data, alice, seal=seal)
     client.update_record(id, 5, {"home": {}}, alice)
     client.update_record(id, 6, data, alice)
+    assert client.record(id)["data"] == data
+
+
+def test_a_sealed_field_is_checked_unless_each_validator_that_answers_has_pruned(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reader, data = SigningKey.generate(), {"home": "secret"}
+    client.publish_reader_key(ReaderKeys.add_to("pruned.reader"), reader)
+    id = client.create(Create(data, class_="note", seal={"home": [reader.public]}), alice).asset
+    fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "revision=1", 410, "PRUNED")
+
+    for status, code in [(503, "HEIGHT_NOT_REACHED"), (429, None)]:
+        fail(monkeypatch, url, "revision=1", status, code)
+        with pytest.raises(Transient, match=str(code or status)):
+            twice(url, monkeypatch).update_record(id, 1, data, alice)
+    fail(monkeypatch, url, "revision=1", 502)
+    twice(url, monkeypatch).update_record(id, 1, data, alice)
     assert client.record(id)["data"] == data
 
 

@@ -47,6 +47,11 @@ export class Answer {
     return this.status === 410
   }
 
+  /** Whether only a proxy in front of the validator has answered. */
+  get isDown(): boolean {
+    return this.status >= 502 && this.status <= 504 && !this.problem.code
+  }
+
   get isDenied(): boolean {
     return this.status === 401 || this.status === 403
   }

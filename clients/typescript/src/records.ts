@@ -1,14 +1,15 @@
 // Updates and deletes records. A creation in their class makes them.
 import { claimsOf } from './claims.js'
 import { canSpend, conditionOf } from './conditions.js'
-import { hasCode, isOvertaken, PaymentError, Rejected, unlessPruned } from './errors.js'
+import { hasCode, isOvertaken, PaymentError, Rejected, unlessPruned, unlessTransient } from './errors.js'
 import { envelopesOf, fieldsOf } from './fields.js'
+import { route } from './http.js'
 import { copiedObject } from './json.js'
 import { type PublicKey, publicKeys, type Signer } from './keys.js'
 import { checkOptions, ownMembers, ownMetadata } from './options.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
-import { madeOutputs, noRecord, type Reads } from './reads.js'
+import { madeOutputs, noRecord, type Reads, type Revision } from './reads.js'
 import { type RegisterTerms, repeatedRules } from './registers.js'
 import type { Seal } from './seal-paths.js'
 import { type Sent, signAndSend } from './sending.js'
@@ -115,7 +116,7 @@ export function isDeleted(record: string): PaymentError {
 /** Validators accept a field in clear that only its writer had chosen to seal. */
 async function checkStillSealed(client: Reads, update: Update, { readers }: Protection): Promise<void> {
   const { record, revision, data } = update
-  const former = await unlessPruned(client.record(record, { revision }))
+  const former = await revisionUnlessPruned(client, record, revision)
   if (!former?.data) return
   const values = fieldsOf({ asset: { data }, metadata: null })
   for (const path of envelopesOf({ asset: { data: former.data }, metadata: null }).keys()) {
@@ -126,6 +127,18 @@ async function checkStillSealed(client: Reads, update: Update, { readers }: Prot
         'seal it again, or remove the field in one revision before you write it in clear',
     )
   }
+}
+
+/** A revision, unless each validator that answers has pruned it. */
+async function revisionUnlessPruned(client: Reads, record: string, revision: number) {
+  const found = await unlessPruned(client.record(record, { revision }))
+  if (found) return found
+  // The error is the last validator's. Another may keep the block, and be busy or behind.
+  const { http } = client
+  const request = { path: route`records/${record}`, query: { revision, min_height: http.state.seenHeight } }
+  const answers = await Promise.all(http.state.urls.map((url) => unlessTransient(http.alone(url).request(request))))
+  const others = answers.filter((it) => it && !it.isPruned && !it.isDown)
+  return (others.find((it) => it?.isSuccess) ?? others[0])?.json<Revision>()
 }
 
 /** The next revision goes to the condition of this output, so one with other keys is read from its transaction. */

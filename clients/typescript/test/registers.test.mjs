@@ -236,6 +236,29 @@ test('an update does not publish what was sealed', async () => {
   assert.deepEqual((await client.record(record)).data, data)
 })
 
+test('a sealed field is checked unless each validator that answers has pruned', async () => {
+  const [reader, data] = [newWallet(), { home: 'secret' }]
+  await reader.publishReaderKey(ReaderKeys.generate())
+  const { key, create } = await register({ records: true })
+  const record = await create(data, { seal: { home: [reader.publicKey] } })
+  // The first validator keeps the block, and fails so many times. The second has pruned it.
+  const update = (times, status, code) => {
+    const change = (asked) => {
+      if (!asked.includes('revision=1')) return undefined
+      if (!asked.startsWith(url)) return problem(410, 'PRUNED')
+      return times-- > 0 ? problem(status, code) : undefined
+    }
+    const ask = async (asked, init) => change(asked) ?? fetch(asked.replace('http://b.invalid', url), init)
+    const faulty = new Client([url, 'http://b.invalid'], { fetch: ask, retries: 100 })
+    return new Wallet(faulty, key).updateRecord({ record, revision: 1, data })
+  }
+  await assert.rejects(update(1, 500, 'INTERNAL'), /`home` was sealed in revision 1/)
+  await assert.rejects(update(2, 503, 'HEIGHT_NOT_REACHED'), { code: 'HEIGHT_NOT_REACHED' })
+  await assert.rejects(update(2, 429), /429/)
+  await update(2, 502)
+  assert.deepEqual((await client.record(record)).data, data)
+})
+
 test('one validator changes neither a scale, nor a record, nor the outcome of a freeze', async () => {
   const regulator = SigningKey.generate()
   const euro = await (await register({ decimals: 2, authority: { keys: [regulator.publicKey], may } })).create({ n: 1 })

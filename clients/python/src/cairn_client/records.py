@@ -16,7 +16,7 @@ from .errors import Insufficient, NotFound, PaymentError, Pruned, Rejected
 from .fields import envelopes_of, fields_of
 from .keys import Signer
 from .protection import protection_of
-from .response import answer_of
+from .response import PRUNED, answer_of
 from .rivals import until_first
 from .rules import repeated
 from .seal_paths import Seal, covering
@@ -208,9 +208,7 @@ def _check_still_sealed(
 ) -> Flow[None]:
     """Validators accept a field in clear that only its writer had chosen to seal."""
     id, number = last
-    try:
-        former = yield from record(session, id, revision=number)
-    except Pruned:
+    if (former := (yield from _unless_pruned(session, id, number))) is None:
         return
     with answer_of(session.url):
         # An erased revision has no data.
@@ -221,6 +219,17 @@ def _check_still_sealed(
                 f"`{path.removeprefix('data.')}` was sealed in revision {number}, and this update would "
                 "publish it: seal it again, or remove the field in one revision before you write it in clear"
             )
+
+
+def _unless_pruned(session: Session, id: str, number: int) -> Flow[Data | None]:
+    """A revision, unless each validator that answers has pruned it."""
+    with suppress(Pruned):
+        return (yield from record(session, id, revision=number))
+    # The error is the last validator's. Another may keep the block, and be busy or behind.
+    path = with_query(f"records/{id}", {"revision": number, "min_height": session.height})
+    last_answers = {it.url: it for it in (yield from session.request(path))}
+    others = [it for it in last_answers.values() if it.status != PRUNED and not it.is_down]
+    return max(others, key=lambda it: it.is_success).json() if others else None
 
 
 def _in_revision(path: str) -> str:

@@ -34,6 +34,11 @@ class Response:
         return self.status in (UNREACHABLE, LOST, 408, 429) or self.status >= 500
 
     @property
+    def is_down(self) -> bool:
+        """Whether no validator has answered, or only a proxy in front of it."""
+        return self.status in (UNREACHABLE, LOST) or (502 <= self.status <= 504 and not self.error().code)
+
+    @property
     def hides_outcome(self) -> bool:
         """Whether a write may have an effect in spite of this error."""
         return self.status == LOST or (self.status >= 500 and self.error().code != "NOT_A_VALIDATOR")

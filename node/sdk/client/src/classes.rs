@@ -174,8 +174,8 @@ impl Client {
         self.confirmed_rules(|node| node.defined_rules(name, version))
     }
 
-    /// The rules of a register that this version of a class takes over from the version before it. They are read whatever
-    /// protocol a validator reports, because one that lags or lies would make the new version lose them.
+    /// The rules of a register that this version of a class takes over from the version before it. They are read
+    /// whatever protocol a validator reports, because one that lags or lies would make the new version lose them.
     ///
     /// # Errors
     /// [`crate::Transient::Unconfirmed`] unless two of several validators agree. One is enough before protocol 4.
