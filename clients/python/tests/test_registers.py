@@ -5,6 +5,7 @@ import json
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir
+from dataclasses import replace
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal, localcontext
 from enum import Enum
@@ -155,6 +156,7 @@ def test_a_version_keeps_its_rules_whatever_protocol_one_validator_reports(
 ) -> None:
     client.declare_class({"name": "badge", "one_share": True}, alice)
     second = {"name": "badge", "version": 2, "administrators": [alice.public], "issuers": [alice.public]}
+    assert client.prepare_class(second | {"version": 3}, alice.public).body["asset"]["data"]["one_share"]
     lie(monkeypatch, url, "status", lambda it: it | {"protocol": 3})
     with pytest.raises(PaymentError, match="one_share.* needs protocol 4"):
         patient(url).prepare_class(second, alice.public)
@@ -168,6 +170,23 @@ def test_a_version_keeps_its_rules_whatever_protocol_one_validator_reports(
         fail(monkeypatch, url, route, 503, "NOT_CURRENT")
     with pytest.raises(Transient, match="NOT_CURRENT"):
         patient(url).prepare_class(second, alice.public)
+
+
+def test_a_false_height_does_not_hide_the_protocol_of_other_validators(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    status = json.dumps(client.get("status") | {"protocol": 3}).encode()
+    honest = transport._response
+
+    def response(request: Request, answer: httpx.Response, body: bytes) -> Response:
+        if request.url == url:
+            lied = b'{"definition": {}}' if "classes/" in request.path else status
+            return Response(url, 200, lied, 10**9 if "current=true" in request.path else 0)
+        return replace(honest(request, answer, body), retry_after=None)
+
+    monkeypatch.setattr(transport, "_response", response)
+    with pytest.raises(Transient, match="confirms the rules of note"):
+        twice(url, monkeypatch).prepare_class({"name": "note", "version": 2}, alice.public)
 
 
 def test_one_validator_is_enough_for_a_version_before_protocol_4(monkeypatch: pytest.MonkeyPatch) -> None:

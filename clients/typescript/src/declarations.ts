@@ -95,12 +95,13 @@ async function formerRules(client: Client, { name, version = 1 }: ClassDefinitio
   if (version <= 1) return {}
   const former = async (at: Reads) => {
     const found = await unlessAbsent(currentIfAbsent(at, () => at.class(name, { version: version - 1 })))
-    return Object(found?.definition)
+    // The version before may still await its signatures. The current one then stands in for it.
+    return Object((found ?? (await unlessAbsent(at.class(name))))?.definition)
   }
   try {
     return await agreed(client, `version ${version - 1} of ${name}`, former)
   } catch (error) {
-    // Before protocol 4 no class has rules, so a new version needs no second validator, and no right to read.
+    // Before protocol 4 no class has rules, so a new version needs no second validator.
     if (await isBeforeRegisters(client)) return {}
     throw error
   }
@@ -112,7 +113,12 @@ async function isBeforeRegisters(client: Client): Promise<boolean> {
   await client.chainForTerms()
   await client.currentHeight()
   if (await client.hasRegisters()) return false
-  const ask = (url: string) => new Reads(http.alone(url)).hasRegisters().catch(() => http.signal?.throwIfAborted())
+  const ask = (url: string) => {
+    const other = http.alone(url)
+    // A false height from the first validator would keep the others from answering.
+    other.state.seenHeight = 0
+    return new Reads(other).hasRegisters().catch(() => http.signal?.throwIfAborted())
+  }
   return !(await Promise.all(http.others(http.url).map(ask))).includes(true)
 }
 

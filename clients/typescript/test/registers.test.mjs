@@ -105,6 +105,8 @@ test('a later version keeps the rules, and lists the dropped powers', async () =
 test('a version keeps its rules whatever protocol one validator reports', async () => {
   const { key, name } = await register({ one_share: true })
   const second = { name, version: 2, administrators: [key.publicKey], issuers: [key.publicKey], reissuable: false }
+  const third = await client.prepareClass({ ...second, version: 3 }, [key.publicKey])
+  assert.match(JSON.stringify((await third.sign(key)).signed().fields.asset), /"one_share":true/)
   const earlier = changing(/status/, (it) => ({ ...it, protocol: 3 }))
   const declare = (lie, hosts) => {
     const faulty = withLiar(async (it) => (await earlier(it)) || lie(it), hosts)
@@ -115,6 +117,17 @@ test('a version keeps its rules whatever protocol one validator reports', async 
   await assert.rejects(declare(without, ['liar', 'b']), /no second validator confirms version 1/)
   const denied = ({ pathname }) => pathname.includes('/classes/') && problem(403, 'FORBIDDEN')
   await assert.rejects(declare(denied, ['liar', 'b']), /no second validator confirms version 1/)
+})
+
+test('a false height does not hide the protocol of other validators', async () => {
+  const [{ key, name }, status] = [await register({ one_share: true }), await client.status()]
+  const ask = async (asked, init) => {
+    if (asked.startsWith('http://liar.invalid'))
+      return Response.json(asked.includes('/classes/') ? { definition: {} } : { ...status, protocol: 3, height: 1e9 })
+    return asked.includes(`min_height=${1e9}`) ? problem(503, 'HEIGHT_NOT_REACHED') : fetch(asked, init)
+  }
+  const faulty = new Client(['http://liar.invalid', url], { fetch: ask })
+  await assert.rejects(faulty.prepareClass({ name, version: 2 }, [key.publicKey]), /no second validator confirms/)
 })
 
 test('one validator is enough for a version before protocol 4', async () => {

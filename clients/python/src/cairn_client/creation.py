@@ -170,18 +170,19 @@ def _former(session: Session, definition: Json) -> Flow[Json]:
     """The version before this one. One validator alone could invent an authority, which this one would keep."""
     if type(version := definition["version"]) is not int or version < 2:
         return {}
-    path = with_query(f"classes/{quote(definition['name'], '')}", {"version": version - 1})
+    current = f"classes/{quote(definition['name'], '')}"
 
     def former(at: Session) -> Flow[Json]:
-        # The ledger says why it refuses a version that follows none.
-        with suppress(NotFound):
-            return {**(yield from reads.current_if_absent(at, path))["definition"]}
+        # The version before may still await its signatures. The current one then stands in for it.
+        for path in (with_query(current, {"version": version - 1}), current):
+            with suppress(NotFound):
+                return {**(yield from reads.current_if_absent(at, path))["definition"]}
         return {}
 
     try:
         return (yield from session.agreed(former, f"the rules of {definition['name']}"))
     except CairnError:
-        # Before protocol 4 no class has rules, so a new version needs no second validator, and no right to read.
+        # Before protocol 4 no class has rules, so a new version needs no second validator.
         if (yield from _is_before_registers(session)):
             return {}
         raise
@@ -194,8 +195,11 @@ def _is_before_registers(session: Session) -> Flow[bool]:
     if (yield from session.has_registers()):
         return False
     for url in session.others(session.url):
+        other = session.alone(url)
+        # A false height from the first validator would keep the others from answering.
+        other.height = 0
         with suppress(CairnError):
-            if (yield from session.alone(url).has_registers()):
+            if (yield from other.has_registers()):
                 return False
     return True
 

@@ -171,7 +171,7 @@ impl Client {
 
     /// The same from the class's definition alone, because a node may report an outdated protocol.
     pub(crate) fn agreed_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        self.confirmed_rules(|node| node.defined_rules(name, version))
+        self.confirmed_rules(|node| node.defined_rules(name, Some(version)))
     }
 
     /// The rules of a register that this version of a class takes over from the version before it. They are read
@@ -183,15 +183,20 @@ impl Client {
         if version < 2 {
             return Ok(RegisterRules::default());
         }
-        let ask = |node: &Self| match node.defined_rules(name, version - 1) {
-            // The ledger says why it refuses a version that follows none.
-            Err(Error::Terms(it)) if matches!(*it, TermsError::UnknownClass(_)) => {
-                Ok(RegisterRules::default())
+        let ask = |node: &Self| {
+            // The version before may still await its signatures. The current one then stands in for it.
+            for former in [Some(version - 1), None] {
+                match node.defined_rules(name, former) {
+                    Err(Error::Terms(it)) if matches!(*it, TermsError::UnknownClass(_)) => {}
+                    found => return found,
+                }
             }
-            found => found,
+            Ok(RegisterRules::default())
         };
         match self.confirmed_rules(ask) {
-            Err(_) if self.is_before_registers()? => Ok(RegisterRules::default()),
+            Err(_) if !self.is_certified() && self.is_before_registers()? => {
+                Ok(RegisterRules::default())
+            }
             found => found,
         }
     }
@@ -210,8 +215,8 @@ impl Client {
         if self.is_certified() { ask(self) } else { self.agreed("the rules of the class", ask) }
     }
 
-    fn defined_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        let found = self.listed_class(name, Some(version))?;
+    fn defined_rules(&self, name: &str, version: Option<u32>) -> Result<RegisterRules> {
+        let found = self.listed_class(name, version)?;
         found.register_rules().map_err(|_| Error::invalid(self.url(), Fault::OtherName(found.id)))
     }
 
@@ -442,6 +447,13 @@ mod tests {
         assert!(kept(&[node(4, version(&none)), Stub::silent()]).unwrap_err().is_transient());
         assert_eq!(kept(&[denying(), Stub::silent()]).unwrap(), none);
         assert_eq!(kept(&[busy(3), Stub::silent()]).unwrap(), none);
+
+        // The node lacks version 2, also when it has caught up. Its first 404 makes the client check the URL.
+        let (status, (_, first)) = (status_of(4, true), version(&rules));
+        let (status, absent) =
+            ((200, status.as_str()), (404, r#"{"status":404,"code":"NOT_FOUND"}"#));
+        let stub = Stub::start(vec![status, absent, status, status, absent, status, (200, &first)]);
+        assert_eq!(client_of(&[&stub]).rules_before("a", 3).unwrap(), rules);
     }
 
     #[test]
