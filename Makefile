@@ -40,31 +40,31 @@ demo: $(if $(filter tikv,$(BACKEND)),tikv-build) ## Shows a federation of four v
 
 .PHONY: test-alerts
 test-alerts: # what the rules mean, by promtool: every alert fires when it should, and not when it should not
-	@promtool=$$(e2e/monitoring/prometheus.sh promtool) || { \
+	@promtool=$$(e2e/suites/monitoring/prometheus.sh promtool) || { \
 	  echo "SKIPPED, not tested: the meaning of alerts, because there is no promtool" >&2; test "$$CI" != true; exit; }; \
 	cd dashboards/rules && "$$promtool" check rules cairn-validators.yaml cairn-operator.yaml one-cluster/rules.yaml && \
 	"$$promtool" test rules tests.yaml tests-hourly.yaml one-cluster/tests.yaml
 
 .PHONY: test-costs
 test-costs: # instructions and allocations of a transaction in the ledger's rules, against what is written down
-	@e2e/costs.py || { test $$? = 75 -a "$$CI" != true && echo "SKIPPED, not tested: what a transaction costs" >&2; }
+	@e2e/bench/costs.py || { test $$? = 75 -a "$$CI" != true && echo "SKIPPED, not tested: what a transaction costs" >&2; }
 
 .PHONY: chaos
 chaos: debug ## Breaks a real federation under load and holds the alerts of a real Prometheus against it; SPEED=, ONLY=, KEEP=1. As root
-	@e2e/monitoring/chaos.py --cairn $(TARGET)/debug/cairn --operator $(TARGET)/debug/cairn-operator \
+	@e2e/suites/monitoring/chaos.py --cairn $(TARGET)/debug/cairn --operator $(TARGET)/debug/cairn-operator \
 	  $(if $(ONLY),--only $(ONLY)) $(if $(SPEED),--speed $(SPEED)) $(if $(KEEP),--keep)
 
 .PHONY: tikv-build
 tikv-build: # PD and stores that speak TiKV's protocol, for tests and development; some minutes, once
-	@$(once) sh -c 'e2e/tikv/build.sh >/dev/null && ln -sfn "$$(e2e/tikv/build.sh --where)" "$(TOOLS)/tikv"'
+	@$(once) sh -c 'e2e/servers/tikv/build.sh >/dev/null && ln -sfn "$$(e2e/servers/tikv/build.sh --where)" "$(TOOLS)/tikv"'
 
 .PHONY: s3-build
 s3-build: # an S3 server for tests; some minutes, once
-	@$(once) e2e/backup/server.sh >/dev/null
+	@$(once) e2e/suites/backup/server.sh >/dev/null
 
 .PHONY: released-build
 released-build: # the released program, for the scenario that upgrades it; 75 means that the clone lacks its commit
-	@e2e/released.sh >/dev/null || test $$? = 75
+	@e2e/servers/released.sh >/dev/null || test $$? = 75
 
 .PHONY: tikv
 tikv: tikv-build ## Starts a PD and three stores of unistore, the stand-in for TiKV, on 127.0.0.1:23790, until Ctrl-C
@@ -94,7 +94,7 @@ docs: $(MDBOOK) ## Builds the manual as a site with search, in target/docs, and 
 	@python3 -B packages/manual.py $(MDBOOK) $(TARGET)/docs
 
 $(MDBOOK):
-	@mkdir -p "$(TOOLS)" && flock "$(TOOLS)/mdbook.lock" sh -c 'test -x $@ || e2e/prebuilt.sh $(@D) mdbook=$(MDBOOK_VERSION) mdbook || \
+	@mkdir -p "$(TOOLS)" && flock "$(TOOLS)/mdbook.lock" sh -c 'test -x $@ || e2e/servers/prebuilt.sh $(@D) mdbook=$(MDBOOK_VERSION) mdbook || \
 	  cargo install --quiet --debug --locked mdbook --version $(MDBOOK_VERSION) --root $(TOOLS)/mdbook-$(MDBOOK_VERSION)'
 
 REGISTRY ?= ghcr.io/cairndb
@@ -166,7 +166,7 @@ test-workflows: $(ACTIONLINT) # actionlint accepts the workflows for GitHub, and
 	  grep -q "^$$target:" Makefile || { echo "a workflow calls make $$target, which does not exist" >&2; exit 1; }; done
 
 $(ACTIONLINT):
-	@e2e/prebuilt.sh $(@D) actionlint=$(ACTIONLINT_VERSION) actionlint || \
+	@e2e/servers/prebuilt.sh $(@D) actionlint=$(ACTIONLINT_VERSION) actionlint || \
 	  GOBIN=$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@v$(ACTIONLINT_VERSION)
 
 .PHONY: cluster
@@ -291,19 +291,19 @@ test-kubernetes-versions: debug ## Tests the operator against the API servers of
 
 .PHONY: test-dashboards
 test-dashboards: debug kubernetes-build # what the dashboards ask is answered by a Prometheus that read a federation and operators in use
-	@$(LINTED) e2e/monitoring/run.sh $(TARGET)/debug
+	@$(LINTED) e2e/suites/monitoring/run.sh $(TARGET)/debug
 
 .PHONY: pictures
 pictures: debug kubernetes-build ## Draws the dashboards of docs/guides/monitoring.md anew; some ten minutes, and chromium
-	@$(LINTED) e2e/monitoring/pictures.sh $(TARGET)/debug
+	@$(LINTED) e2e/suites/monitoring/pictures.sh $(TARGET)/debug
 
 .PHONY: lint-launcher
 lint-launcher: tikv-build
-	cd e2e/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
+	cd e2e/servers/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
 
 .PHONY: test-launcher
 test-launcher: lint-launcher # the launcher of unistore, its pure parts
-	cd e2e/tikv/launcher && CGO_ENABLED=0 GOWORK=off go test -mod=readonly -trimpath \
+	cd e2e/servers/tikv/launcher && CGO_ENABLED=0 GOWORK=off go test -mod=readonly -trimpath \
 	  -ldflags "-checklinkname=0 -X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore" .
 
 # SEEDS=0..2000 runs those, however long it takes.
@@ -334,28 +334,28 @@ debug:
 
 .PHONY: test-driver
 test-driver: debug # the official BigchainDB driver from npm against a running federation
-	e2e/driver/run.sh target/debug/cairn
+	e2e/suites/driver/run.sh target/debug/cairn
 
 .PHONY: test-explorer
 test-explorer: debug # the explorer in a real Chromium
-	e2e/explorer/run.sh target/debug/cairn
+	e2e/suites/explorer/run.sh target/debug/cairn
 
 .PHONY: explorer-pictures
 explorer-pictures: debug ## Draws the pictures of docs/guides/explorer.md anew; needs chromium
-	e2e/explorer/run.sh target/debug/cairn docs/images
+	e2e/suites/explorer/run.sh target/debug/cairn docs/images
 
 .PHONY: test-driver-python
 test-driver-python: debug # the official BigchainDB driver from PyPI; ends with 75 where it cannot be installed
-	e2e/driver-python/run.sh target/debug/cairn
+	e2e/suites/driver-python/run.sh target/debug/cairn
 
 .PHONY: test-examples
 test-examples: debug # the applications in examples/; ends with 75 where their packages cannot be installed
-	e2e/examples/run.sh target/debug/cairn
+	e2e/suites/examples/run.sh target/debug/cairn
 
 .PHONY: test-tutorials
 test-tutorials: debug # the tutorials that need no cluster, as written, with the output that they show
-	python3 -B e2e/tutorials/test_page.py
-	$(TUTORIAL_PORTS) e2e/tutorials/run.py --cairn $(TARGET)/debug/cairn
+	python3 -B e2e/suites/tutorials/test_page.py
+	$(TUTORIAL_PORTS) e2e/suites/tutorials/run.py --cairn $(TARGET)/debug/cairn
 
 .PHONY: test-clients
 test-clients: debug # the libraries for Python and TypeScript, built and installed into empty projects
@@ -372,22 +372,22 @@ test-installs: debug # the libraries from a git URL, with the programs of the la
 
 .PHONY: test-sinks
 test-sinks: debug # the sinks and the outbox with real PostgreSQL, PgBouncer and NATS
-	e2e/sinks/run.sh target/debug/cairn
+	e2e/suites/sinks/run.sh target/debug/cairn
 
 .PHONY: test-backup
 test-backup: debug s3-build # backups in a real S3 server; ends with 75 where it cannot be installed
-	e2e/backup/run.sh target/debug/cairn
-	python3 -B e2e/backup/history.py "$$(realpath target/debug/cairn)" 30184
+	e2e/suites/backup/run.sh target/debug/cairn
+	python3 -B e2e/suites/backup/history.py "$$(realpath target/debug/cairn)" 30184
 
 .PHONY: test-upgrade
 test-upgrade: debug tikv-build # a federation of commit 89aec61a, or of the program RELEASED, upgrades under writes; in no suite
-	released=$(or $(RELEASED),$$(e2e/released.sh 89aec61a)) && venv=$$(clients/python/tests/environment.sh) && \
-	  CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" PYTHONPATH=clients/python/src:clients/spec:e2e/backup \
-	  "$$venv/bin/python" -uB e2e/upgrade.py "$$released" target/debug/cairn
+	released=$(or $(RELEASED),$$(e2e/servers/released.sh 89aec61a)) && venv=$$(clients/python/tests/environment.sh) && \
+	  CAIRN_TIKV_DEV="$(TOOLS)/tikv/cairn-tikv-dev" PYTHONPATH=clients/python/src:clients/spec:e2e/suites/backup \
+	  "$$venv/bin/python" -uB e2e/suites/upgrade.py "$$released" target/debug/cairn
 
 .PHONY: test-openapi
 test-openapi: debug # API v2 does what its OpenAPI document says, asked properly and improperly
-	e2e/openapi/run.sh target/debug/cairn
+	e2e/suites/openapi/run.sh target/debug/cairn
 
 .PHONY: test-demo-tikv
 test-demo-tikv: debug tikv-build # the same story on TiKV, and a store that is killed
@@ -413,7 +413,7 @@ verify-page: wasm ## Writes docs/verify.html, a page that verifies receipts with
 .PHONY: test-wasm
 test-wasm: debug # the module in Node: the vectors, and a receipt of a running federation
 	@if test -d "$$(rustc --print target-libdir --target $(WASM_TARGET))" || rustup target add $(WASM_TARGET); \
-	  then $(MAKE) --no-print-directory wasm && e2e/receipts/run.sh target/debug/cairn $(WASM) docs/verify.html; \
+	  then $(MAKE) --no-print-directory wasm && e2e/suites/receipts/run.sh target/debug/cairn $(WASM) docs/verify.html; \
 	  else echo "SKIPPED, not tested: the verifier as WebAssembly, because rustup cannot fetch $(WASM_TARGET) here" >&2; fi
 
 .PHONY: check
@@ -438,16 +438,16 @@ bench: ## Measures committed transactions per second with four validators on thi
 	target/release/cairn-bench --cairn target/release/cairn $(BENCH)
 
 .PHONY: flames
-flames: # Draws where validators spend their time into docs/internals/bench; FLAMES="--workload W3"
-	@e2e/flames.py $(FLAMES)
+flames: # Draws where validators spend their time into target/bench; FLAMES="--workload W3"
+	@e2e/bench/flames.py $(FLAMES)
 
 .PHONY: peers
 peers: ## Measures what that is compared with: etcd, PostgreSQL and CometBFT, on this machine; PEERS="--seconds 20 etcd"
-	@e2e/peers/run.sh $(PEERS)
+	@e2e/bench/peers/run.sh $(PEERS)
 
 $(DENY):
 	@echo "installing cargo-deny $(CARGO_DENY_VERSION) into $(TOOLS) (once; without micromamba some minutes) ..."
-	@e2e/prebuilt.sh $(@D) cargo-deny=$(CARGO_DENY_VERSION) cargo-deny || \
+	@e2e/servers/prebuilt.sh $(@D) cargo-deny=$(CARGO_DENY_VERSION) cargo-deny || \
 	  cargo install --quiet --debug --locked cargo-deny --version $(CARGO_DENY_VERSION) --root $(TOOLS)/cargo-deny-$(CARGO_DENY_VERSION)
 
 CARGO_FUZZ_VERSION := 0.13.2

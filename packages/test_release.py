@@ -98,7 +98,7 @@ class Folder(unittest.TestCase):
         self.assertEqual(run("node", "--eval", program, cwd=project), "function")
 
     def test_the_first_tutorials_work_with_the_package_and_the_wheel(self) -> None:
-        runner = [sys.executable, ROOT / "e2e/tutorials/run.py"]
+        runner = [sys.executable, ROOT / "e2e/suites/tutorials/run.py"]
         options = ["--cairn", self.cairn, "--release", self.release]
         tutorials = ["first-steps", "first-application"]
         subprocess.check_call([*runner, *options, *tutorials], cwd=self.release)

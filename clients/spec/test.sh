@@ -10,5 +10,5 @@ trap 'rm -rf "$work"' EXIT
 venv=$(../python/tests/environment.sh)
 ../typescript/project.sh "$work" >/dev/null
 cp runners/typescript.mjs "$work/project"
-export PYTHONPATH=$PWD/../python/src:$PWD/../../e2e/backup PYTHONPYCACHEPREFIX=$work/cache no_proxy=127.0.0.1
+export PYTHONPATH=$PWD/../python/src:$PWD/../../e2e/suites/backup PYTHONPYCACHEPREFIX=$work/cache no_proxy=127.0.0.1
 "$venv/bin/python" run_spec.py "$cairn" "$work/project/typescript.mjs" "${@:2}"

@@ -1,7 +1,7 @@
 //! Runs every query of the dashboards in a Prometheus that has scraped a federation and an operator. No
 //! query may fail, and results that should have data must not be empty.
 //!
-//! `make test-dashboards` starts these programs (`e2e/monitoring/run.sh`) and then this test.
+//! `make test-dashboards` starts these programs (`e2e/suites/monitoring/run.sh`) and then this test.
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 use std::{collections::BTreeMap, env, thread, time::Duration};

@@ -66,7 +66,7 @@ is_chosen() { # SCENARIO
 prepare_previous_release() {
   local commit=89aec61a version=0.1.0 name program
   for name in cairn cairn-operator; do
-    program=$(e2e/released.sh $commit $name) || return
+    program=$(e2e/servers/released.sh $commit $name) || return
     "$scripts/image.py" --at /usr/local/bin/$name ghcr.io/cairndb/$name:$version "$work/$name-previous.tar" "$program" || return
   done
   git archive $commit charts | tar -x -C "$work" || return
@@ -90,7 +90,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     if is_chosen tikv || is_chosen prometheus || is_chosen release; then "$scripts/install.sh" servers; fi
     if is_chosen backup || is_chosen pruning; then
       # On a line of its own, so that the script ends if it fails.
-      s3=$(e2e/backup/server.sh)
+      s3=$(e2e/suites/backup/server.sh)
       "$scripts/image.py" cairn.test/versitygw:1 "$work/versitygw.tar" "$s3"
     fi
     if ! is_chosen auditor; then
@@ -103,7 +103,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     # It takes minutes to build, and only one scenario runs it.
     if ! is_chosen protocol; then
       :
-    elif released=$(e2e/released.sh); then
+    elif released=$(e2e/servers/released.sh); then
       export CAIRN_RELEASED_REPOSITORY=cairn.test/cairn
       "$scripts/image.py" --at /usr/local/bin/cairn "$CAIRN_RELEASED_REPOSITORY:released" "$work/released.tar" "$released"
     else

@@ -119,8 +119,8 @@ push() { # ARCHIVE
 give_servers() {
   local servers=$archives/servers prometheus server image
   step "the images of PD, of ${CAIRN_TIKV_SERVERS:+TiKV from }${CAIRN_TIKV_SERVERS:-unistore as a stand-in for TiKV}, and of Prometheus"
-  e2e/tikv/images.sh "$servers"
-  prometheus=$(e2e/monitoring/prometheus.sh)
+  e2e/servers/tikv/images.sh "$servers"
+  prometheus=$(e2e/suites/monitoring/prometheus.sh)
   if [ ! "$servers/prometheus.tar" -nt "$prometheus" ]; then
     "$scripts/image.py" --at /prometheus cairn.test/prometheus:1 "$servers/prometheus.tar" "$prometheus"
   fi

@@ -22,7 +22,7 @@ ln -sf "$usual/helm" "$out/"
     -ldflags "-s -w" -o "$out/etcd" go.etcd.io/etcd/server/v3
 }
 
-if [ ! -e "$out/stamp" ] && "$(dirname "$0")/../prebuilt.sh" "$out" \
+if [ ! -e "$out/stamp" ] && "$(dirname "$0")/../servers/prebuilt.sh" "$out" \
   "kubernetes-server=$version kubernetes-client=$version" kube-apiserver kube-controller-manager kubectl; then
   echo "$version" >"$out/stamp"
 fi

@@ -1,4 +1,4 @@
-// The outbox with pg and a real PostgreSQL. e2e/sinks tests the faults.
+// The outbox with pg and a real PostgreSQL. e2e/suites/sinks tests the faults.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -56,7 +56,7 @@ fn drive(scenario: &Scenario, service: &str) -> anyhow::Result<()> {
 
 fn driver(scenario: &Scenario, access: &str, url: &str) -> anyhow::Result<()> {
     let begun = Instant::now();
-    let script = root().join("e2e/driver/run.sh");
+    let script = root().join("e2e/suites/driver/run.sh");
     run_program(Command::new(script).arg("--against").arg(url), None)
         .with_context(|| format!("the official driver through {access}"))?;
     scenario.print(format!(

@@ -1,4 +1,4 @@
-//! Nodes with `history = "backup"`, whose backup is a directory. `e2e/backup/history.py` compares all routes, with S3.
+//! Nodes with `history = "backup"`, whose backup is a directory. `e2e/suites/backup/history.py` compares all routes, with S3.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! The Rust library's outbox, with a real PostgreSQL. `e2e/sinks` tests the faults.
+//! The Rust library's outbox, with a real PostgreSQL. `e2e/suites/sinks` tests the faults.
 
 use std::process::{Command, Stdio};
 

@@ -1,4 +1,4 @@
-//! Runs operators under load for `e2e/monitoring`, where Prometheus reads their metrics.
+//! Runs operators under load for `e2e/suites/monitoring`, where Prometheus reads their metrics.
 
 use std::{env, fs, io::Read, path::PathBuf, time::Duration};
 
@@ -18,7 +18,7 @@ const CALM: Duration = Duration::from_secs(45);
 const OUTAGE: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "stays until its standard input ends: e2e/monitoring"]
+#[ignore = "stays until its standard input ends: e2e/suites/monitoring"]
 async fn operators_under_load() {
     let targets = PathBuf::from(env::var_os("CAIRN_TARGETS").expect("a file for Prometheus"));
     let environment = Environment::new("watched").await;

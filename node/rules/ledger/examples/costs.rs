@@ -3,7 +3,7 @@
 //! class with a schema and a unique field.
 //!
 //! Each step is a function that is not inlined, so that a profiler can attribute instructions to
-//! it: `e2e/costs.py` does that.
+//! it: `e2e/bench/costs.py` does that.
 
 use std::{collections::BTreeMap, convert::Infallible, hint::black_box, sync::Arc};
 

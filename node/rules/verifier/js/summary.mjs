@@ -1,5 +1,5 @@
 // Says in words what a verified receipt proves: who gave what to whom. `cairn verify receipt` has the same
-// sentences (node/program/cli/src/verify/summary.rs), and e2e/driver compares both.
+// sentences (node/program/cli/src/verify/summary.rs), and e2e/suites/driver compares both.
 
 /** Takes the parsed file of a receipt that is valid. Returns rows of a name and a text, which is never markup. */
 export function summary(receipt) {

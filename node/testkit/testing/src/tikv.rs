@@ -217,7 +217,7 @@ fn path() -> PathBuf {
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR"))
         .ancestors()
-        .map(|folder| folder.join("e2e/tikv/build.sh"))
+        .map(|folder| folder.join("e2e/servers/tikv/build.sh"))
         .find(|script| script.exists())
         .expect("a package of this repository");
     let folder = Command::new(script).arg("--where").output().expect("build.sh runs").stdout;

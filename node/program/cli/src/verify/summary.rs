@@ -1,6 +1,6 @@
 //! Says in words what a verified receipt proves: who gave what to whom.
 //!
-//! `node/rules/verifier/js/summary.mjs` has the same sentences for browsers, and `e2e/driver` compares both.
+//! `node/rules/verifier/js/summary.mjs` has the same sentences for browsers, and `e2e/suites/driver` compares both.
 
 use std::collections::BTreeSet;
 
