@@ -14,7 +14,8 @@ fn root() -> PathBuf {
 }
 
 fn text() -> String {
-    let (validator, operator) = lists();
+    let (validator, mut operator) = lists();
+    operator.retain(|metric| !metric.name.starts_with("process_"));
     let most: usize = validator.iter().map(Described::series_max).sum();
     format!(
         "# Metrics\n\n\
@@ -30,7 +31,7 @@ fn text() -> String {
          the id of the slowest transaction of a block.\n\n\
          {}\n\
          ## Operator\n\n\
-         `GET /metrics` on its port 8080.\n\n\
+         `GET /metrics` on its port 8080. It also has the `process_` metrics of a validator.\n\n\
          {}",
         document(&validator),
         document(&operator)

@@ -60,7 +60,8 @@ The fields of [BlockchainCluster](#blockchaincluster) (`bcc`), [LedgerBackup](#l
 `operator/src/crd` by `make crds`. `kubectl explain bcc.spec` shows the same descriptions;
 `examples/` has a commented manifest for each common setup.
 
-A field of an object or a list stands below it: `validators[].name` is the name of one validator.
+`validators[].name` is the field `name` of each item of `validators`. The type \"like `api.service`\" has the same
+fields as `api.service`, which lists them.
 ";
 
 /// Fields whose content Kubernetes or another section defines, with the name of the type there, and open objects, whose schema
@@ -98,41 +99,129 @@ fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// A row for each field below `schema`, which is at `path`.
-fn rows(path: &str, schema: &Value, table: &mut String) {
-    let required = schema["required"].as_array().cloned().unwrap_or_default();
-    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
-        let path = format!("{path}{name}");
-        let default = match &field["default"] {
-            Value::Null if required.iter().any(|it| it == name) => "required".to_owned(),
+/// A field as the reference shows it.
+#[derive(Clone, PartialEq)]
+struct Field {
+    name: String,
+    kind: String,
+    default: String,
+    description: String,
+    is_list: bool,
+    /// The fields of the object, or of each item of the list.
+    children: Vec<Self>,
+}
+
+impl Field {
+    fn new(name: &str, schema: &Value, is_required: bool) -> Self {
+        let default = match &schema["default"] {
+            Value::Null if is_required => "required".to_owned(),
             Value::Null | Value::Object(_) => String::new(),
             default => format!("`{}`", plain(default)),
         };
-        let description = field["description"].as_str().unwrap_or_default();
-        let description = description.replace('|', "\\|").replace('\n', " ");
-        let elsewhere = DEFINED_ELSEWHERE.iter().find(|(known, _)| known == name);
-        let kind = elsewhere.map_or_else(|| type_of(field), |(_, kind)| (*kind).to_owned());
-        writeln!(table, "| `{path}` | {kind} | {default} | {description} |").unwrap();
-        if elsewhere.is_none() {
-            rows(&format!("{path}."), field, table);
-            rows(&format!("{path}[]."), &field["items"], table);
+        let description = schema["description"].as_str().unwrap_or_default();
+        let is_list = schema["type"] == "array";
+        let object = if is_list { &schema["items"] } else { schema };
+        let elsewhere = DEFINED_ELSEWHERE.iter().find(|(known, _)| *known == name);
+        let mut field = Self {
+            name: name.to_owned(),
+            kind: elsewhere.map_or_else(|| type_of(schema), |(_, kind)| (*kind).to_owned()),
+            default,
+            description: description.replace('|', "\\|").replace('\n', " "),
+            is_list,
+            children: if elsewhere.is_some() { Vec::new() } else { fields_of(object) },
+        };
+        field.move_default_to_its_column();
+        field
+    }
+
+    /// Descriptions have a sentence such as "20Gi by default." for `kubectl explain`. It stays if the column differs.
+    fn move_default_to_its_column(&mut self) {
+        let mut kept = String::new();
+        for sentence in self.description.split_inclusive(". ") {
+            match sentence.trim().strip_suffix(" by default.") {
+                Some(value) if self.default.is_empty() => self.default.push_str(value),
+                Some(value) if value.eq_ignore_ascii_case(self.default.trim_matches('`')) => {}
+                _ => kept.push_str(sentence),
+            }
+        }
+        kept.trim_end().clone_into(&mut self.description);
+    }
+}
+
+fn fields_of(object: &Value) -> Vec<Field> {
+    let required = object["required"].as_array().cloned().unwrap_or_default();
+    let mut fields = Vec::new();
+    for (name, schema) in object["properties"].as_object().into_iter().flatten() {
+        fields.push(Field::new(name, schema, required.iter().any(|it| it == name)));
+    }
+    fields
+}
+
+/// An object whose fields the page has listed.
+struct ListedType {
+    /// The kind of the custom resource in whose section they are.
+    resource: String,
+    path: String,
+    fields: Vec<Field>,
+}
+
+impl ListedType {
+    /// How a row in the section of `resource` refers to this type.
+    fn reference(&self, resource: &str) -> String {
+        if self.resource == resource {
+            format!("like `{}`", self.path)
+        } else {
+            format!("like [`{}`](#{})", self.path, self.resource.to_lowercase())
         }
     }
 }
 
-fn page() -> String {
-    INTRODUCTION.to_owned() + &crd::crds().map(|crd| section(&crd)).concat()
+/// A row for each field and for the fields below it. The fields of a type are listed only at its first use.
+fn rows(resource: &str, prefix: &str, fields: &[Field], listed: &mut Vec<ListedType>) -> String {
+    let mut table = String::new();
+    for Field { name, kind, default, description, is_list, children } in fields {
+        let earlier = listed.iter().find(|it| it.fields == *children);
+        let kind = match earlier {
+            Some(earlier) if *is_list => format!("list, each {}", earlier.reference(resource)),
+            Some(earlier) => earlier.reference(resource),
+            None => kind.clone(),
+        };
+        writeln!(table, "| `{prefix}{name}` | {kind} | {default} | {description} |").unwrap();
+        if earlier.is_none() && !children.is_empty() {
+            let brackets = if *is_list { "[]" } else { "" };
+            let path = format!("{prefix}{name}{brackets}");
+            table.push_str(&rows(resource, &format!("{path}."), children, listed));
+            listed.push(ListedType {
+                resource: resource.to_owned(),
+                path,
+                fields: children.clone(),
+            });
+        }
+    }
+    table
 }
 
-fn section(crd: &Value) -> String {
-    let mut page = format!("\n## {}\n", plain(&crd["spec"]["names"]["kind"]));
+fn page() -> String {
+    let mut page = INTRODUCTION.to_owned();
+    let mut listed = Vec::new();
+    for crd in crd::crds() {
+        page.push_str(&section(&crd, &mut listed));
+    }
+    page
+}
+
+fn section(crd: &Value, listed: &mut Vec<ListedType>) -> String {
+    let resource = plain(&crd["spec"]["names"]["kind"]);
+    let mut page = format!("\n## {resource}\n");
     for part in ["spec", "status"] {
         write!(
             page,
             "\n### {part}\n\n| field | type | default | description |\n|---|---|---|---|\n"
         )
         .unwrap();
-        rows("", &root(crd)["properties"][part], &mut page);
+        let fields = fields_of(&root(crd)["properties"][part]);
+        page.push_str(&rows(&resource, "", &fields, listed));
+        listed.push(ListedType { resource: resource.clone(), path: part.to_owned(), fields });
     }
     page.push_str(
         "\n### Columns of `kubectl get`\n\n| column | shown | description |\n|---|---|---|\n",

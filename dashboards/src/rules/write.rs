@@ -89,14 +89,13 @@ pub fn table() -> String {
         let _ =
             writeln!(text, "| {} | severity | after | meaning |\n|---|---|---|---|", group.name);
         for alert in group.alerts {
-            let Alert { name, severity, hold, summary, description, .. } = alert;
+            let Alert { name, severity, hold, summary, .. } = alert;
             let _ = writeln!(
                 text,
-                "| [{name}](../runbooks/{name}.md) | {} | {} | **{}.** {} |",
+                "| [{name}](../runbooks/{name}.md) | {} | {} | {} |",
                 severity.label(),
                 if *hold == "0m" { "at once" } else { hold },
-                untemplated(summary).trim_end_matches('.'),
-                untemplated(description)
+                untemplated(summary).replace(" of *namespace*/*cluster*", "").trim_end_matches('.')
             );
         }
         text.push('\n');

@@ -8,25 +8,10 @@ use crate::{commands::program, help::with_subcommands, markdown::from_help, root
 const INTRODUCTION: &str = "\
 # The `cairn` command
 
-Every command of `cairn`, with its arguments and examples. `cairn COMMAND --help` prints the same text.
-[Use the command](../guides/command.md) explains what all commands share: profiles, keys, names of assets, amounts,
-dates, output and exit codes.
-
-In the examples, words in capitals such as `ID` are placeholders, and names such as `alice` are
-[names of public keys](../guides/command.md#names-for-keys) from your [profile](#cairn-profile), the file with your
-default settings.
-
-The [glossary](../concepts/glossary.md) defines every term of Cairn. These are the main ones on this page:
-
-| subject | terms |
-|---|---|
-| assets | [share, output](../concepts/ledger.md#assets-and-outputs); [class, issuer, administrator, unique field](../concepts/ledger.md#classes); [record, revision, authority](../concepts/ledger.md#records-and-registers) |
-| transactions | [idempotency key, deadline, group, swap, escrow, attestation](../concepts/ledger.md#terms); [committed, refused](../concepts/ledger.md#outcomes) |
-| privacy | [sealed field, reader](../concepts/privacy.md#sealed-fields); [erasure](../concepts/privacy.md#erasure); [salt](../concepts/privacy.md#salt) |
-| proofs | [trust file, checkpoint](../concepts/trust.md#trust-files); [certified read](../concepts/trust.md#certified-reads); [digest](../concepts/trust.md#digests); [certificate](../concepts/consensus.md#from-a-transaction-to-a-block) |
-| the federation | [member](../concepts/federation.md#members-and-validators); [member key, consensus key](../concepts/federation.md#keys); [voting power](../concepts/federation.md#voting-power-and-quorum); [election](../concepts/federation.md#elections); [protocol](../concepts/federation.md#epochs-and-protocols); [recovery](../concepts/federation.md#recovery) |
-| other ledgers | [link](../concepts/ledgers.md#links); [move](../concepts/ledgers.md#moves); [shard](../concepts/ledgers.md#shards) |
-| nodes | [observer](../concepts/federation.md#observers); [admin port](admin-port.md); [store](../concepts/ledger.md#stores); [ordered log](../concepts/consensus.md#why-there-is-both-a-log-and-a-vote); [sink](../concepts/ledger.md#copies-in-other-systems) |
+Every command of `cairn`, as `cairn COMMAND --help` describes it. [Use the command](../guides/command.md) explains
+profiles, keys, amounts, dates and output, and the [glossary](../concepts/glossary.md) defines the terms. In the
+examples, words in capitals are placeholders, and names such as `alice` are public keys from your
+[profile](#cairn-profile).
 
 Generated from the program's help by `UPDATE_GOLDENFILES=1 cargo test -p cairn-node --test docs`.
 ";
@@ -34,22 +19,19 @@ Generated from the program's help by `UPDATE_GOLDENFILES=1 cargo test -p cairn-n
 const SHARED: &str = "
 ## Shared options
 
-Every command takes `--output` and `--profile`. Many commands take further options from the table below. The section of
-such a command lists them after \"Also takes\". There, *connection options* stands for `--url`, `--shards`, `--shard`,
-`--ca` and `--api-key`.
+Every command takes `--output` and `--profile`. A command's section names the other shared options that it takes.
+There, *connection* stands for `--url`, `--shards`, `--shard`, `--ca` and `--api-key`.
 ";
 
 const CONNECTION: &str = "`--url`, `--shards`, `--shard`, `--ca`, `--api-key`";
-
-const TABLE_HEAD: &str = "\n| argument | meaning |\n|---|---|\n";
 
 /// An option that this many commands have is described under "Shared options".
 const SHARED_FROM: usize = 8;
 
 /// A command refers to an earlier one with which it has this many other options in common.
-const REFERS_FROM: usize = 4;
+const REFERS_FROM: usize = 3;
 
-/// An argument, as a row of a table.
+/// An argument, as a row of a list.
 #[derive(Clone, PartialEq)]
 struct Row {
     /// Such as `--url`, in backticks; `None` for a positional or required argument, which each command describes.
@@ -72,11 +54,7 @@ impl Row {
             (None, value) => names.extend(value),
             (Some(_), None) => {}
         }
-        let text = format!(
-            "| `{}` | {} |\n",
-            names.join("`, `").replace('|', "\\|"),
-            meaning(argument).replace('|', "\\|")
-        );
+        let text = format!("* `{}`: {}\n", names.join("`, `"), meaning(argument));
         let flag = argument.get_long().filter(|_| !argument.is_required_set());
         Self { flag: flag.map(|it| format!("`--{it}`")), text }
     }
@@ -137,11 +115,6 @@ fn flags(rows: &[Row]) -> String {
     Vec::from_iter(rows.iter().filter_map(|it| it.flag.as_deref())).join(", ")
 }
 
-fn table(rows: &[Row]) -> String {
-    let head = if rows.is_empty() { "" } else { TABLE_HEAD };
-    rows.iter().fold(head.to_owned(), |all, row| all + &row.text)
-}
-
 fn summary(command: &Command) -> String {
     from_help(&command.get_about().cloned().unwrap_or_default().to_string())
 }
@@ -163,7 +136,7 @@ fn unindented(text: &str) -> String {
 /// Writes the commands one after the other, and describes each option once.
 struct Writer {
     shared: Vec<Row>,
-    /// The commands so far, with the rows of their tables.
+    /// The commands so far, with the rows of their lists.
     earlier: Vec<(String, Vec<Row>)>,
 }
 
@@ -191,26 +164,24 @@ impl Writer {
     fn arguments(&mut self, name: &str, command: &Command) -> String {
         let (shared, mut rows): (Vec<_>, Vec<_>) =
             own_rows(command).into_iter().partition(|it| self.shared.contains(it));
-        let mut also = Vec::new();
+        let mut references = Vec::new();
         for (other, described) in &self.earlier {
             let same = Vec::from_iter(
                 rows.iter().filter(|it| it.flag.is_some() && described.contains(it)).cloned(),
             );
             if same.len() >= REFERS_FROM {
                 rows.retain(|it| !same.contains(it));
-                also.push(format!("{}, as in {}", flags(&same), link(other, other)));
+                references.push(format!("* {}: as in {}.\n", flags(&same), link(other, other)));
             }
         }
-        let shared = flags(&shared).replace(CONNECTION, "connection options");
-        also.extend((!shared.is_empty()).then(|| format!("{shared} ([shared](#shared-options))")));
-        let mut text = table(&rows);
-        match &also[..] {
-            [] => {}
-            [only] => text += &format!("\nAlso takes: {only}.\n"),
-            several => text += &format!("\nAlso takes:\n\n* {}\n", several.join("\n* ")),
+        if !shared.is_empty() {
+            let shared = flags(&shared).replace(CONNECTION, "connection");
+            references.push(format!("* [Shared](#shared-options): {shared}.\n"));
         }
+        let lines = rows.iter().map(|it| it.text.clone()).chain(references);
+        let list = String::from_iter(lines);
         self.earlier.push((name.to_owned(), rows));
-        text
+        if list.is_empty() { list } else { format!("\n{list}") }
     }
 }
 
@@ -218,9 +189,9 @@ fn page() -> String {
     let program = program();
     let mut writer = Writer { shared: shared_rows(&program), earlier: Vec::new() };
     let global = program.get_arguments().filter(|it| it.is_global_set()).map(Row::of);
-    let shared = table(&Vec::from_iter(global.chain(writer.shared.clone())));
-    let (mut contents, mut groups) =
-        ("\n| group | commands |\n|---|---|\n".to_owned(), String::new());
+    let shared = String::from_iter(global.chain(writer.shared.clone()).map(|it| it.text));
+    let mut contents = "\n| group | commands |\n|---|---|\n".to_owned();
+    let mut groups = String::new();
     for group in GROUPS {
         let links =
             Vec::from_iter(group.commands.iter().map(|it| link(&format!("cairn {it}"), it)));
@@ -233,7 +204,7 @@ fn page() -> String {
             }
         }
     }
-    [INTRODUCTION, &contents, SHARED, &shared, &groups].concat()
+    [INTRODUCTION, &contents, SHARED, "\n", &shared, &groups].concat()
 }
 
 #[test]
