@@ -3,8 +3,8 @@
 #   docker build -f images/Dockerfile --target cairn -t cairn \
 #     --build-arg REVISION=$(git rev-parse HEAD) --build-arg SECONDS=$(git log -1 --format=%ct) .
 #
-# For the operator's: --target cairn-operator. Labels and settings are also in images.toml and image.py; test.py
-# compares them.
+# For the operator's: --target cairn-operator. For a trial, --build-arg PROFILE=debug compiles in less time.
+# Labels and settings are also in images.toml and image.py; test.py compares them.
 
 FROM rust:1.95-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends python3 && rm -rf /var/lib/apt/lists/*
@@ -12,16 +12,18 @@ WORKDIR /cairn
 COPY . .
 ARG REVISION=unknown
 ARG SECONDS=0
+ARG PROFILE=dist
 ENV REVISION=$REVISION SOURCE_DATE_EPOCH=$SECONDS
-RUN images/build.py --folder --out /images
+RUN images/build.py --profile "$PROFILE" --folder --out /images
 
 FROM scratch AS cairn
 ARG VERSION=0.2.0
+ARG REPOSITORY=cairndb/cairn
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Cairn" \
       org.opencontainers.image.description="A validator of a Cairn ledger" \
-      org.opencontainers.image.source="https://github.com/cairndb/cairn" \
+      org.opencontainers.image.source="https://github.com/$REPOSITORY" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.vendor="CairnDB" \
       org.opencontainers.image.version="$VERSION" \
@@ -35,11 +37,12 @@ ENTRYPOINT ["/usr/local/bin/cairn"]
 
 FROM scratch AS cairn-operator
 ARG VERSION=0.2.0
+ARG REPOSITORY=cairndb/cairn
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Cairn operator" \
       org.opencontainers.image.description="Runs Cairn ledgers on Kubernetes" \
-      org.opencontainers.image.source="https://github.com/cairndb/cairn" \
+      org.opencontainers.image.source="https://github.com/$REPOSITORY" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.vendor="CairnDB" \
       org.opencontainers.image.version="$VERSION" \

@@ -24,7 +24,7 @@ def crates(root, package, features, profile_target):
     ]
     if features:
         command += ["--features", ",".join(features)]
-    listed = subprocess.run(command, cwd=root, capture_output=True, text=True, check=True)
+    listed = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True, check=True)
     for line in listed.stdout.splitlines():
         what, licence = line.split("|", 1)
         depth, name, version = what.split(" ")[:3]
@@ -85,18 +85,18 @@ def of_system(program):
         "purl": f"pkg:generic/rust-std@{rust}", "licenses": [{"expression": "MIT OR Apache-2.0"}],
     }
     needed = image.libraries(program)
-    packages = image.debian_packages(needed)
+    packages = image.debian_packages(needed.values())
     for name, version in sorted(set(packages.values())):
-        purl = f"pkg:deb/debian/{name}@{version.replace(':', '%3A').replace('+', '%2B')}?arch={image.MACHINES[os.uname().machine]}"
+        purl = f"pkg:deb/debian/{name}@{version.replace(':', '%3A').replace('+', '%2B')}?arch={image.MACHINES[image.machine_of(program)]}"
         yield {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl}
-    for path in needed:
-        if path not in packages:
+    for path, file in needed.items():
+        if file not in packages:
             yield {"type": "file", "bom-ref": path, "name": path}
 
 
 def sbom(root, name, package, features, program, created, revision):
     """The SBOM as bytes."""
-    target = re.search(r"^host: (\S+)", subprocess.check_output(["rustc", "-vV"], text=True), re.M)[1]
+    target = f"{image.machine_of(program)}-unknown-linux-gnu"
     own, components, edges = of_crates(root, package, features, target)
     has_explorer = any(it["name"] == "cairn-explorer" for it in components.values())
     for component in [*of_system(program), *(of_explorer(root) if has_explorer else [])]:

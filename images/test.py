@@ -16,6 +16,7 @@ import sys
 import tarfile
 import tempfile
 import unittest
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
@@ -25,7 +26,7 @@ import image  # noqa: E402
 import sbom  # noqa: E402
 
 COMMON, IMAGES = build.images()
-AT_BUILD = {"version": "$VERSION", "revision": "$REVISION", "created": "$CREATED"}
+AT_BUILD = {"source": "https://github.com/$REPOSITORY", "version": "$VERSION", "revision": "$REVISION", "created": "$CREATED"}
 
 
 def dockerfile():
@@ -66,7 +67,8 @@ class Dockerfile(unittest.TestCase):
 
     def test_takes_files_and_program_from_the_same_list(self):
         stages = dockerfile()
-        self.assertIn(("RUN", "images/build.py --folder --out /images"), stages["build"])
+        self.assertIn(("RUN", 'images/build.py --profile "$PROFILE" --folder --out /images'), stages["build"])
+        self.assertIn(("ARG", "PROFILE=dist"), stages["build"])
         for name in IMAGES:
             self.assertEqual(stages[name][0], ("FROM", f"scratch AS {name}"))
             self.assertIn(("COPY", f"--from=build /images/{name}.files/ /"), stages[name])
@@ -83,6 +85,11 @@ class Dockerfile(unittest.TestCase):
                       {**COMMON, **AT_BUILD, **{key: IMAGES[name][key] for key in ("title", "description")}}.items()}
             self.assertEqual(dict(it.split("=", 1) for it in shlex.split(labels[0])), wanted)
             self.assertIn(("ARG", f"VERSION={build.version()}"), steps)
+
+    def test_leaves_out_what_git_ignores(self) -> None:
+        ignored = Path(build.ROOT, ".gitignore").read_text().splitlines()
+        wanted = {it[1:] if it.startswith("/") else f"**/{it}" for it in ignored if it and not it.startswith("#")}
+        self.assertLessEqual({".git", *wanted}, set(Path(build.ROOT, ".dockerignore").read_text().splitlines()))
 
     def test_builds_with_the_rust_that_the_workspace_asks_for(self):
         with open(os.path.join(build.ROOT, "Cargo.toml")) as file:
@@ -115,6 +122,26 @@ class Image(unittest.TestCase):
         self.assertEqual(config["config"]["Entrypoint"], ["/it"])
         self.assertEqual((files["/etc/hello"].mode, files["/it"].mode), (0o644, 0o755))
 
+    def test_has_a_manifest_for_docker_and_so_has_a_variant(self) -> None:
+        made(self.folder, self.program)
+        variant = Path(build.IMAGE).with_name("variant.py")
+        subprocess.check_output([variant, "out.tar", "example.test/it:2", "next.tar"], cwd=self.folder)
+        for name, reference in [("out.tar", "example.test/it:1"), ("next.tar", "example.test/it:2")]:
+            with tarfile.open(Path(self.folder, name)) as tar:
+                [manifest] = json.load(tar.extractfile("manifest.json"))
+                config = json.load(tar.extractfile(manifest["Config"]))
+                layers = [gzip.decompress(tar.extractfile(it).read()) for it in manifest["Layers"]]
+            self.assertEqual(manifest["RepoTags"], [reference])
+            self.assertEqual(config["rootfs"]["diff_ids"], ["sha256:" + hashlib.sha256(it).hexdigest() for it in layers])
+
+    def test_folder_has_the_files_and_modes_of_the_archive(self) -> None:
+        wanted = {path: it.mode for path, it in made(self.folder, self.program)[3].items()}
+        # The Dockerfile uses the system's Python.
+        for python in {sys.executable, shutil.which("/usr/bin/python3") or sys.executable}:
+            root = Path(tempfile.mkdtemp(dir=self.folder))
+            subprocess.check_call([python, build.IMAGE, "--folder", "it:1", root, self.program])
+            self.assertEqual({f"/{it.relative_to(root)}": it.stat().st_mode & 0o7777 for it in root.rglob("*")}, wanted)
+
     def test_is_the_same_from_another_folder_and_time(self):
         elsewhere = os.path.join(self.folder, "else/where")
         os.makedirs(elsewhere)
@@ -136,6 +163,59 @@ class Image(unittest.TestCase):
             with open(program, "rb") as file:
                 programs.append(file.read())
         self.assertEqual(*programs)
+
+
+class Build(unittest.TestCase):
+    """Runs build.py with a `cargo build` that prints its arguments and fails."""
+
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.stub("cargo", f'[ "$1" = build ] || exec "{shutil.which("cargo")}" "$@"; echo "$@"; exit 1')
+
+    def stub(self, name: str, script: str) -> None:
+        (self.folder / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.folder / name).chmod(0o755)
+
+    def build(self, *options: str) -> subprocess.CompletedProcess[str]:
+        command = [build.__file__, "--out", self.folder / "out", *options, "cairn"]
+        variables = os.environ | {"PATH": f"{self.folder}:{os.environ['PATH']}"}
+        return subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+
+    def test_compiles_with_the_profile(self) -> None:
+        self.assertIn("--profile dist ", self.build().stdout)
+        self.assertIn("--profile dev ", self.build("--profile=debug").stdout)
+
+    def test_does_not_compile_if_it_cannot_pack(self) -> None:
+        self.stub("strip", "exit 1")
+        result = self.build()
+        self.assertEqual((result.returncode, result.stdout), (1, ""))
+        self.assertIn("strip", result.stderr)
+
+    def test_names_the_remedy_for_an_old_python_and_for_macos(self) -> None:
+        for change, remedy in [("version_info = (3, 10)", "Python 3.11"), ("platform = 'darwin'", "Dockerfile")]:
+            script = f"import sys; sys.{change}; import build"
+            result = subprocess.run([sys.executable, "-Bc", script], cwd=build.HERE, capture_output=True, text=True, check=False)
+            self.assertIn(remedy, result.stderr)
+
+    def test_refuses_a_program_of_another_architecture(self) -> None:
+        shutil.copy(shutil.which("true"), self.folder / "cairn")
+        other = "arm64" if os.uname().machine == "x86_64" else "amd64"
+        self.assertIn(f"is not a program for {other}", self.build(f"--arch={other}", f"--built={self.folder}").stderr)
+
+    def test_image_for_arm64_runs_with_its_own_libraries(self) -> None:
+        if not (shutil.which("aarch64-linux-gnu-gcc") and shutil.which("qemu-aarch64")):
+            reason = "the image for ARM64: apt-get install gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
+            self.assertNotEqual(os.environ.get("CAIRN_NO_SKIPS"), "1", reason)
+            print(f"SKIPPED, not tested: {reason}", file=sys.stderr)
+            self.skipTest(reason)
+        compiler = ["aarch64-linux-gnu-gcc", "-xc", "-", "-o", self.folder / "cairn", "-Wl,--no-as-needed", "-lm", "-lgcc_s"]
+        subprocess.run(compiler, input=b"int main(void) { return 42; }", check=True)
+        result = self.build("--arch=arm64", f"--built={self.folder}", "--folder")
+        self.assertEqual(result.returncode, 0, result.stderr)
+        root = self.folder / "out/cairn.files"
+        self.assertEqual(subprocess.call(["qemu-aarch64", "-L", root, root / "usr/local/bin/cairn"]), 42)
+        self.assertIn("?arch=arm64", (self.folder / "out/cairn.cdx.json").read_text())
+        self.assertEqual(made(self.folder, self.folder / "cairn")[2]["architecture"], "arm64")
 
 
 class Sbom(unittest.TestCase):

@@ -10,8 +10,10 @@
   --folder           writes the image's files into the folder OUT instead, for a Dockerfile
 
 The program is the entry point. The image also has the shared libraries that it needs, their copyright files, two users
-and /tmp, and nothing else. The archive can be used with `ctr images import OUT.tar`,
-`skopeo copy oci-archive:OUT.tar docker://…` and similar. The same program and options give the same bytes."""
+and /tmp, and nothing else. The archive can be used with `ctr images import OUT.tar`, `docker load`,
+`skopeo copy oci-archive:OUT.tar docker://…` and similar. The same program and options give the same bytes.
+
+The image has the program's architecture. If that is not this machine's, the libraries are those of Debian's cross compiler."""
 
 import argparse
 import gzip
@@ -21,10 +23,12 @@ import json
 import os
 import re
 import subprocess
+import sys
 import tarfile
 
 MEDIA = "application/vnd.oci.image."
 MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
+ELF_MACHINES = {62: "x86_64", 183: "aarch64"}
 USER = "65532:65532"
 # The label with the time of creation, which is also in the image's configuration.
 CREATED = "org.opencontainers.image.created"
@@ -62,12 +66,43 @@ def read(path):
         return file.read()
 
 
+def machine_of(program: str) -> str:
+    """The architecture of a program, as `uname -m` names it."""
+    with open(program, "rb") as file:
+        header = file.read(20)
+    machine = ELF_MACHINES.get(int.from_bytes(header[18:], "little"))
+    if not header.startswith(b"\x7fELF") or not machine:
+        sys.exit(f"image.py: {program} is not a Linux program for x86-64 or ARM64")
+    return machine
+
+
+def cross_libraries(program: str) -> dict[str, str]:
+    """As `libraries`, for a program of another architecture, which ldd cannot load."""
+    system = f"{machine_of(program)}-linux-gnu"
+    found: dict[str, str] = {}
+    unread = [program]
+    while unread:
+        command = ["readelf", "--program-headers", "--dynamic", unread.pop()]
+        headers = subprocess.check_output(command, text=True, env={**os.environ, "LC_ALL": "C"})
+        for name in re.findall(r"(?:interpreter: |Shared library: \[)(.*)\]", headers):
+            source = f"/usr/{system}/lib/{os.path.basename(name)}"
+            if not os.path.exists(source):
+                sys.exit(f"image.py: {program} needs {source}, which is not installed")
+            if source not in found.values():
+                # The loader is listed first, with an absolute path.
+                found[os.path.join("/lib", system, name)] = source
+                unread.append(source)
+    return found
+
+
 def libraries(program):
-    """Paths of the shared libraries that a program needs."""
+    """Path in the image -> path on this machine, of the shared libraries that a program needs."""
+    if machine_of(program) != os.uname().machine:
+        return cross_libraries(program)
     listed = subprocess.run(["ldd", program], capture_output=True, text=True)
     if listed.returncode != 0:  # static: it needs none
-        return []
-    return sorted(re.findall(r"(/\S+) \(0x", listed.stdout))
+        return {}
+    return {path: path for path in sorted(re.findall(r"(/\S+) \(0x", listed.stdout))}
 
 
 def debian_packages(paths):
@@ -94,17 +129,23 @@ def contents(program, at, added):
     """path -> (bytes, mode) of all files of the image."""
     needed = libraries(program)
     # The licence of the C library requires a copy of its text.
-    copyrights = [f"/usr/share/doc/{package}/copyright" for package, _ in debian_packages(needed).values()]
+    copyrights = [f"/usr/share/doc/{package}/copyright" for package, _ in debian_packages(needed.values()).values()]
     return {
         **{path: (data, 0o644) for path, data in USERS.items()},
-        **{path: (read(path), 0o755) for path in needed},
+        **{path: (read(file), 0o755) for path, file in needed.items()},
         **{path: (read(path), 0o644) for path in copyrights if os.path.exists(path)},
         **{path: (read(file), 0o644) for path, file in added.items()},
         at: (read(program), 0o755),
     }
 
 
-def archive(reference, files, at, labels):
+def docker_manifest(reference: str, config: str, layers: list[str]) -> bytes:
+    """manifest.json for blobs with these digests. Docker's classic image store reads it instead of index.json."""
+    paths = ["blobs/" + digest.replace(":", "/") for digest in [config, *layers]]
+    return json.dumps([{"Config": paths[0], "RepoTags": [reference], "Layers": paths[1:]}]).encode()
+
+
+def archive(reference, files, at, labels, machine):
     """The OCI archive, its compressed and its unpacked size in bytes, and its digest."""
     blobs = {}
 
@@ -120,7 +161,7 @@ def archive(reference, files, at, labels):
     packed = blob(gzip.compress(plain, 6, mtime=0), "layer.v1.tar+gzip")
     config = document({
         **({"created": labels[CREATED]} if CREATED in labels else {}),
-        "architecture": MACHINES[os.uname().machine],
+        "architecture": MACHINES[machine],
         "os": "linux",
         "config": {
             "User": USER,
@@ -143,6 +184,7 @@ def archive(reference, files, at, labels):
     with tarfile.open(fileobj=out, mode="w") as tar:
         entry(tar, "oci-layout", b'{"imageLayoutVersion":"1.0.0"}', 0o644)
         entry(tar, "index.json", json.dumps(index).encode(), 0o644)
+        entry(tar, "manifest.json", docker_manifest(reference, config["digest"], [packed["digest"]]), 0o644)
         for digest, data in blobs.items():
             entry(tar, "blobs/" + digest.replace(":", "/"), data, 0o644)
     return out.getvalue(), packed["size"], len(plain), manifest["digest"]
@@ -173,9 +215,11 @@ def main():
     if asked.folder:
         os.makedirs(asked.out, exist_ok=True)
         with tarfile.open(fileobj=io.BytesIO(layer(files))) as tar:
-            tar.extractall(asked.out, filter="tar")
+            # Python's own filters take the mode from /tmp, and Debian 12's Python lacks the argument `filter`.
+            tar.extraction_filter = lambda member, _: member
+            tar.extractall(asked.out)
         return
-    whole, fetched, unpacked, digest = archive(asked.reference, files, at, dict(sorted(asked.label)))
+    whole, fetched, unpacked, digest = archive(asked.reference, files, at, dict(sorted(asked.label)), machine_of(asked.program))
     with open(asked.out, "wb") as file:
         file.write(whole)
     print(f"{asked.reference}: {fetched / 2**20:.1f} MiB to fetch, {unpacked / 2**20:.1f} MiB unpacked; {digest}")

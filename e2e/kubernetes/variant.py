@@ -12,6 +12,10 @@ import json
 import sys
 import tarfile
 
+sys.dont_write_bytecode = True
+
+from image import docker_manifest
+
 
 def main():
     if len(sys.argv) < 4 or not all("=" in variable for variable in sys.argv[4:]):
@@ -41,6 +45,7 @@ def main():
     described["annotations"]["io.containerd.image.name"] = reference
     described["annotations"]["org.opencontainers.image.ref.name"] = reference.rsplit(":", 1)[-1]
     files["index.json"] = json.dumps(index).encode()
+    files["manifest.json"] = docker_manifest(reference, manifest["config"]["digest"], [it["digest"] for it in manifest["layers"]])
     with tarfile.open(out, "w") as tar:
         for name, data in files.items():
             info = tarfile.TarInfo(name)
