@@ -13,7 +13,7 @@
 # RELEASE=FOLDER    the scenario `release` installs this release, instead of building one
 # NODES, PROFILE, REGISTRY as for `make cluster` (install.sh)
 #
-# On a machine that cannot run a cluster, nothing is tested, and a message says so; with CI=true that is a failure.
+# On a machine that cannot run a cluster, nothing is tested, and a message says so; with CAIRN_NO_SKIPS=1 that is a failure.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 scripts=e2e/kubernetes
@@ -47,7 +47,7 @@ finish() {
 if [ "$cluster" = own ]; then
   if [ "${CI:-}" = true ]; then "$scripts/packages.sh" --install; fi
   if ! "$scripts/cluster.sh" exec cp true >/dev/null 2>&1 && ! "$scripts/cluster.sh" check "${NODES:-3}"; then
-    [ "${CI:-}" != true ] || exit 1
+    [ "${CAIRN_NO_SKIPS:-}" != 1 ] || exit 1
     echo "SKIPPED, not tested: the scenarios on a real Kubernetes, because this machine cannot run a cluster" >&2
     exit 0
   fi
@@ -98,7 +98,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     elif "$scripts/postgresql.py" cairn.test/postgresql:1 "$work/postgresql.tar"; then
       export CAIRN_POSTGRESQL_IMAGE=cairn.test/postgresql:1
     else
-      [ $? = 75 ] && [ "${CI:-}" != true ] || exit 1
+      [ $? = 75 ] && [ "${CAIRN_NO_SKIPS:-}" != 1 ] || exit 1
     fi
     # It takes minutes to build, and only one scenario runs it.
     if ! is_chosen protocol; then
@@ -117,7 +117,8 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
 # First, because this is the most likely to fail.
 make --no-print-directory scenarios-build PROFILE="$profile"
 if [ "$cluster" = own ] && is_chosen release; then
-  [ -n "${RELEASE:-}" ] || make --no-print-directory release PROFILE="$profile"
+  # With the profile of the cluster's images, both share one compilation. The scenario expects the default registry.
+  [ -n "${RELEASE:-}" ] || make --no-print-directory release PROFILE="$profile" REGISTRY=
   CAIRN_RELEASE=$(realpath -e "${RELEASE:-$(make --no-print-directory --silent release-folder PROFILE="$profile")}")
   export CAIRN_RELEASE
 fi

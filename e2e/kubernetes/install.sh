@@ -19,6 +19,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 scripts=e2e/kubernetes
 whose=${CLUSTER:-own}
+where=${CLUSTER:+ CLUSTER=$CLUSTER} # for the commands in hints
 backend=${BACKEND:-embedded}
 federation=examples/federation-of-four.yaml
 archives=${CARGO_TARGET_DIR:-target}/images
@@ -156,7 +157,7 @@ require_same_backend() {
   local store
   store=$(kubectl get bcc bikes --output 'jsonpath={.spec.store.type}' 2>/dev/null) || return 0
   [ "${store,,}" = "$backend" ] ||
-    die "the federation bikes has the store $store: use BACKEND=${store,,}, or remove it with \`make cluster-down\`"
+    die "the federation bikes has the store $store: use BACKEND=${store,,}, or remove it with \`make cluster-down$where\`"
 }
 
 install_federation_on_tikv() {
@@ -203,6 +204,7 @@ await_federation() {
 how_to_use() {
   local end="removes the federation, the operator and their charts" again="make cluster" guide=guides/kubernetes.md
   if [ "$backend" = tikv ]; then again+=" BACKEND=tikv" guide=tutorials/kubernetes.md; fi
+  local images="${REGISTRY:+ REGISTRY=$REGISTRY}${PROFILE:+ PROFILE=$PROFILE}${ARCH:+ ARCH=$ARCH}"
   step "it is ready"
   kubectl get bcc
   echo
@@ -214,9 +216,9 @@ how_to_use() {
   hint "kubectl port-forward service/bikes-api 9984" "forwards http://127.0.0.1:9984 to it"
   hint "kubectl exec bikes-alice-0 -- cairn status" "shows the status of one validator"
   hint "kubectl describe bcc bikes" "shows the federation's conditions and events"
-  hint "$again" "run again, updates what you changed"
-  hint "make e2e" "runs the end-to-end scenarios on it"
-  hint "make cluster-down" "$end"
+  hint "$again$where$images" "run again, updates what you changed"
+  hint "make e2e$where$images" "runs the end-to-end scenarios on it"
+  hint "make cluster-down$where" "$end"
   printf '\nNext steps: docs/%s\n' "$guide"
 }
 hint() { printf '  %-52s %s\n' "$1" "$2"; } # COMMAND WHAT-IT-DOES

@@ -12,7 +12,9 @@ try() { # WHAT COMMAND...
 try "no bridges" ip link add bridge type bridge
 try "no pairs of virtual interfaces" ip link add one type veth peer name other
 try "no nftables" nft -f - <<<'table inet probe { chain forward { type filter hook forward priority 0; ct state new accept; }; }'
-try "no filters on bridges (br_netfilter)" test -e /proc/sys/net/bridge/bridge-nf-call-iptables
+# The kernel loads the other modules on demand. Errors are ignored: a container may have the feature without modprobe.
+modprobe br_netfilter 2>/dev/null
+try "no filters on bridges (run \`modprobe br_netfilter\` on the host)" test -e /proc/sys/net/bridge/bridge-nf-call-iptables
 try "no tmpfs" mount -t tmpfs tmpfs /mnt
 mkdir /mnt/{below,above,work,merged}
 try "no overlayfs" mount -t overlay -o lowerdir=/mnt/below,upperdir=/mnt/above,workdir=/mnt/work overlay /mnt/merged
