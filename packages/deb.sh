@@ -17,7 +17,8 @@ architecture=$(dpkg --print-architecture)
 libc=$(objdump -T "$cairn" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | tail -n 1)
 
 install -D -m 755 "$cairn" "$root/usr/bin/cairn"
-strip --strip-debug "$root/usr/bin/cairn"
+# strip can change a program that is stripped already, and a release has the same bytes in all its files.
+if [[ $(objdump --section-headers "$cairn") == *.debug_info* ]]; then strip --strip-debug "$root/usr/bin/cairn"; fi
 install -D -m 644 packages/cairn.service "$root/usr/lib/systemd/system/cairn.service"
 install -D -m 644 LICENSE "$root/usr/share/doc/cairn/copyright"
 mkdir -p "$root/usr/share/man/man1"

@@ -1,12 +1,16 @@
 #!/usr/bin/env bash
 # `make release`: writes all files of a release into FOLDER, which appears complete or not at all.
-# Usage: [TAG=v1.2.3] release.sh FOLDER MDBOOK [PROGRAMS]
+# Usage: [TAG=v1.2.3] [PROFILE=dist] [REPOSITORY=…] [REGISTRY=…] release.sh FOLDER MDBOOK [PROGRAMS]
 # MDBOOK is the program that builds the site. PROGRAMS is a folder with built programs, for tests.
 set -euo pipefail
 folder=$(realpath -m "$1") mdbook=$(realpath "$2") built=${3:+$(realpath "$3")}
 cd "$(dirname "$0")/.."
+# shellcheck source=packages/settings.sh
+. packages/settings.sh
 version=$(packages/version.py ${TAG:+"$TAG"})
 platform=linux-$(dpkg --print-architecture)
+[ -z "${ARCH:-}" ] || [ "linux-$ARCH" = "$platform" ] ||
+  { echo "ARCH=$ARCH: this machine can build a release only for $platform" >&2 && exit 1; }
 images=${CARGO_TARGET_DIR:-target}/images
 helm=$(e2e/kubernetes/build.sh --where)/helm
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
@@ -21,10 +25,17 @@ pack() { # NAME ARGUMENTS-OF-TAR...
   tar --create --gzip --file "$out/$1.tar.gz" --sort name --owner 0 --group 0 --mtime "@$SOURCE_DATE_EPOCH" "${@:2}"
 }
 
+# The sources name the default repository and registry. This puts those of the release into a copy.
+apply_settings() { # FOLDER
+  find "$1" -type f -exec sed -i -e "s|github.com/$DEFAULT_REPOSITORY\b|github.com/$repository|g" \
+    -e "s|$DEFAULT_REGISTRY/|$registry/|g" {} +
+}
+
 # The images, the archives and the Debian package hold the same programs, so the SBOMs describe them all.
 programs() {
   local name program
-  images/build.py --out "$images" --programs "$work/programs" ${built:+--built "$built"}
+  images/build.py --profile "${PROFILE:-dist}" --repository "$repository" --registry "$registry" \
+    --out "$images" --programs "$work/programs" ${built:+--built "$built"}
   for program in "$work"/programs/*; do
     "$program" --version | grep -qwF "$version" ||
       { echo "$(basename "$program") does not have the version $version: $("$program" --version)" >&2 && exit 1; }
@@ -37,7 +48,7 @@ programs() {
   # xz takes minutes for the large programs of a debug build.
   [ -z "$built" ] || export DPKG_DEB_COMPRESSOR_TYPE=none
   packages/deb.sh "$work/programs/cairn" "$out" >/dev/null
-  URL=https://github.com/cairndb/cairn/releases/download/v$version packages/krew.sh "$work/programs" "$out" >/dev/null
+  URL=https://github.com/$repository/releases/download/v$version packages/krew.sh "$work/programs" "$out" >/dev/null
 }
 
 namespace() { printf 'apiVersion: v1\nkind: Namespace\nmetadata:\n  name: %s\n' "$1"; } # NAME
@@ -49,7 +60,10 @@ render() { # RELEASE CHART ARGUMENTS-OF-HELM...
 }
 
 kubernetes() {
-  "$helm" package --destination "$out" charts/*/ >/dev/null
+  mkdir "$work/sources"
+  cp -R --parents charts dashboards/*.json dashboards/rules/{cairn-*.yaml,one-cluster/rules.yaml} "$work/sources"
+  apply_settings "$work/sources"
+  "$helm" package --destination "$out" "$work"/sources/charts/*/ >/dev/null
   {
     echo "# The CRDs and the operator of Cairn $version: kubectl apply -f install.yaml"
     namespace cairn-system
@@ -62,7 +76,7 @@ kubernetes() {
     namespace bikes
     render bikes cairn-cluster --namespace bikes --set preset=tikv-small,tikv.enabled=true | grep -v '^# Helm cannot see'
   } >"$out/ledger-on-tikv.yaml"
-  pack "cairn-dashboards-$version" dashboards/*.json dashboards/rules/{cairn-*.yaml,one-cluster/rules.yaml}
+  pack "cairn-dashboards-$version" --directory "$work/sources" dashboards
 }
 
 clients() {
@@ -78,6 +92,7 @@ clients() {
 
 manual() {
   python3 -B packages/manual.py "$mdbook" "$work/cairn-docs-$version"
+  apply_settings "$work/cairn-docs-$version"
   pack "cairn-docs-$version" --directory "$work" "cairn-docs-$version"
   git ls-files examples | pack "cairn-examples-$version" --files-from -
 }

@@ -12,9 +12,12 @@ import unittest
 from pathlib import Path
 
 import version
+from test_scripts import stubs
 from version import ROOT
 
 VERSION = version.checked(ROOT, [])
+REGISTRY = os.environ.get("REGISTRY") or "ghcr.io/cairndb"
+REPOSITORY = os.environ.get("REPOSITORY") or "cairndb/cairn"
 
 
 def run(*command: str | Path, **options) -> str:
@@ -81,9 +84,9 @@ class Folder(unittest.TestCase):
             sbom = json.loads((self.release / f"{name}-{VERSION}.cdx.json").read_text())
             self.assertEqual(sbom["metadata"]["component"]["version"], VERSION)
         manifest = (self.release / "install.yaml").read_text()
-        used = re.findall(r"image[:=] ?(ghcr\.io\S+)", manifest)
+        used = re.findall(r"image[:=] ?(\S+/\S+)", manifest)
         self.assertEqual(set(used), references)
-        self.assertEqual({it.split(":")[1] for it in references}, {VERSION})
+        self.assertEqual({it.split(":")[-1] for it in references}, {VERSION})
 
     def test_the_site_has_a_first_page_and_a_search(self) -> None:
         site = f"cairn-docs-{VERSION}"
@@ -103,18 +106,30 @@ class Folder(unittest.TestCase):
         tutorials = ["first-steps", "first-application"]
         subprocess.check_call([*runner, *options, *tutorials], cwd=self.release)
 
-    def test_publishing_pushes_both_images_and_attaches_all_files(self) -> None:
-        stubs = folder_for(self)
-        for name in ["gh", "skopeo"]:
-            (stubs / name).write_text(f'#!/bin/sh\necho {name} "$@"\n')
-            (stubs / name).chmod(0o755)
+    def test_charts_and_rules_name_the_repository_and_the_registry(self) -> None:
+        chart = f"cairn-operator-{VERSION}.tgz"
+        values = self.read(chart, "cairn-operator/values.yaml")
+        self.assertEqual(re.findall(r"repository: (.*)/", values), [REGISTRY] * 2)
+        rules = "dashboards/rules/cairn-validators.yaml"
+        for text in [
+            self.read(chart, "cairn-operator/Chart.yaml"),
+            self.read(f"cairn-dashboards-{VERSION}.tar.gz", rules),
+            (self.release / "cairn.yaml").read_text(),
+        ]:
+            named = re.findall(r"//github\.com/([^/]+/[\w.-]+)", text)
+            self.assertEqual(set(named), {REPOSITORY})
+
+    def test_publishing_pushes_images_and_charts_and_attaches_all_files(self) -> None:
+        variables = stubs(
+            folder_for(self), gh='echo "$@"', helm='echo "$@"', skopeo='echo "$@"'
+        )
         command = [ROOT / "packages/publish.sh", self.release]
-        variables = os.environ | {"PATH": f"{stubs}:{os.environ['PATH']}"}
         *pushes, create = run(*command, f"v{VERSION}", env=variables).splitlines()
-        for name, push in zip(["cairn", "cairn-operator"], pushes, strict=True):
-            source = f"oci-archive:{name}-image-{self.platform}.tar"
-            target = f"docker://ghcr.io/cairndb/{name}:{VERSION}"
-            self.assertEqual(push.split()[-2:], [source, target])
+        images = [
+            f"docker://{REGISTRY}/{it}:{VERSION}" for it in ["cairn", "cairn-operator"]
+        ]
+        charts = [f"oci://{REGISTRY}/charts"] * 4
+        self.assertEqual([it.split()[-1] for it in pushes], images + charts)
         attached = set(re.findall(r" \./(\S+)", create))
         self.assertEqual(attached, {it.name for it in self.release.iterdir()})
         other = subprocess.run(
