@@ -8,6 +8,9 @@ on:
 permissions:
   contents: read
 
+env:
+  CAIRN_NO_SKIPS: 1
+
 jobs:
   suites:
     strategy:
@@ -47,3 +50,20 @@ jobs:
         with:
           name: support-bundles
           path: target/scenarios
+
+  dockerfile:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: |
+          for name in cairn cairn-operator; do
+            docker build --file images/Dockerfile --build-arg PROFILE=debug --target "$name" --tag "$name" .
+            docker run --rm "$name" --version
+          done

@@ -9,7 +9,12 @@ permissions:
 
 jobs:
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - {arch: amd64, runner: ubuntu-24.04}
+          - {arch: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     container:
       # The programs need the C library of the system that builds them, so this is the oldest supported one.
       image: rust:1.95-bookworm
@@ -21,12 +26,15 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/tools
+      - uses: ./.github/actions/settings
+        with:
+          registry: ${{ vars.REGISTRY }}
       - run: make needs INSTALL=1
       - run: make release TAG="$GITHUB_REF_NAME"
       - run: make test-release RELEASE="target/release-${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v6
         with:
-          name: release
+          name: ${{ matrix.arch }}
           path: target/release-*/*
           if-no-files-found: error
 
@@ -42,12 +50,19 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: ./.github/actions/settings
+        with:
+          registry: ${{ vars.REGISTRY }}
       - uses: actions/download-artifact@v7
         with:
-          name: release
           path: target
       - run: |
-          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          make publish TAG="$GITHUB_REF_NAME"
+          host=${REGISTRY%%/*}
+          if [ "$host" = ghcr.io ]; then : "${REGISTRY_USER:=$GITHUB_ACTOR}" "${REGISTRY_PASSWORD:=$GH_TOKEN}"; fi
+          skopeo login "$host" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
+          helm registry login "$host" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
+          make publish TAG="$GITHUB_REF_NAME" RELEASE="$(echo target/{amd64,arm64}/release-*)"
         env:
           GH_TOKEN: ${{ github.token }}
+          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}

@@ -13,20 +13,34 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  # Not in a container: Docker's default profile denies system calls of the whole-node simulator, which would be skipped.
   test:
-    runs-on: ubuntu-24.04
-    container:
-      image: rust:1.95-bookworm
-      # Reaps the processes that tests kill.
-      options: --init
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # tests run the programs of earlier commits
           persist-credentials: false
-      - uses: ./.github/actions/tools
-      - run: rustup component add clippy rustfmt
-      - run: make needs INSTALL=1
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: make demo
       - run: make test
+
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      CAIRN_NO_SKIPS: 1
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      - run: make lint
       - run: make test-workflows
+      - run: make check
