@@ -22,7 +22,7 @@ new_project() {
 }
 
 released_code() { # LANGUAGE PAGE...
-  for page in "${@:2}"; do git -C "$root" show "$release:$page"; done |
+  for page in "${@:2}"; do git -C "$root" show "$release:$page"; done | sed '/^## Registers$/,$d' |
     awk -v language="$1" '/^```/ { inside = index($0, language) == 4; next } inside' | sed "s/:9984/:$port/"
 }
 

@@ -22,10 +22,10 @@ mkdir "$data/project"
 cd "$data/project"
 "$venv/bin/pip" --quiet --disable-pip-version-check install --no-index --no-build-isolation --no-deps --target packages "$package"
 [ -e packages/cairn_client/py.typed ]
-code_of() { awk '/^```/ { is_code = /python/; next } is_code' "$@"; }
-code_of "$package"/{README,reference}.md >readme.py
-code_of "$package/shards.md" >sharded.py
-code_of "$package/registers.md" >registers.py
+code_of() { awk '/^```/ { is_code = /python/; next } is_code'; }
+sed '/^## Registers$/,$d' "$package"/{README,reference}.md | code_of >readme.py
+sed -n '/^## Shards$/,$p' "$package/reference.md" | code_of >sharded.py
+sed -n '/^## Registers$/,/^## Shards$/p' "$package/reference.md" | code_of >registers.py
 "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$package/src" readme.py sharded.py registers.py
 export PYTHONPATH=$PWD/packages
 "$venv/bin/pytest" --quiet -p no:cacheprovider --basetemp "$data/tests" "$package/tests" "$@"

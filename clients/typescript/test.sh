@@ -15,9 +15,9 @@ start_federation "$port"
 tools=$(./project.sh "$data")
 cp test/* "$data/project"
 code_of() { awk '/^```/ { inside = /^```ts/; next } inside' "$@"; }
-code_of README.md reference.md >"$data/project/readme.ts"
-code_of registers.md >"$data/project/registers.ts"
-code_of shards.md >"$data/project/sharded.ts"
+sed '/^## Registers$/,$d' README.md reference.md | code_of >"$data/project/readme.ts"
+sed -n '/^## Registers$/,/^## Shards$/p' reference.md | code_of >"$data/project/registers.ts"
+sed -n '/^## Shards$/,$p' reference.md | code_of >"$data/project/sharded.ts"
 code_of "$root/docs/guides/both-or-neither.md" >"$data/project/both-or-neither.ts"
 cd "$data/project"
 ln -s ../federation cairn-dev
