@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -143,10 +144,39 @@ def test_a_moment_is_a_height_a_time_or_the_end_of_a_day(story: Story) -> None:
             connection.execute("SELECT * FROM cairn.balances_at(1000000)")
 
 
-def test_the_reference_has_the_comment_of_every_column(story: Story) -> None:
-    rows, parts = story.database.rows, []
-    for title, kind in (("Views", "v"), ("Tables", "r")):
+Column = tuple[str, str, str, bool | None]  # name, type, comment, and whether it is in the primary key
+Relation = tuple[str, str, list[Column]]  # name, comment, columns
+
+
+def column_table(columns: list[Column]) -> list[str]:
+    rows = [f"| `{it[0]}` | {it[1]}{', key' if it[3] else ''} | {it[2]} |" for it in columns]
+    return ["\n| column | type | meaning |\n|---|---|---|", *rows] if rows else []
+
+
+def describe_relations(sections: dict[str, list[Relation]]) -> list[str]:
+    """A column that four or more relations describe alike is described once, under "Common columns"."""
+    counts = Counter(it[:3] for section in sections.values() for _, _, columns in section for it in columns)
+    common: dict[str, tuple[str, str, str]] = {}
+    for column, count in counts.most_common():
+        if count >= 4:
+            common.setdefault(column[0], column)
+    parts = ["\n## Common columns", *column_table([(*it, False) for it in sorted(common.values())])]
+    for title, section in sections.items():
         parts.append(f"\n## {title}")
+        for name, comment, columns in section:
+            parts.append(f"\n### {name}\n\n{comment}")
+            shared = [it for it in columns if it[:3] in common.values()]
+            if shared:
+                names = ", ".join(f"`{it[0]}`{' (key)' if it[3] else ''}" for it in shared)
+                parts.append(f"\nCommon columns: {names}.")
+            parts += column_table([it for it in columns if it not in shared])
+    return parts
+
+
+def test_the_reference_has_the_comment_of_every_column(story: Story) -> None:
+    rows = story.database.rows
+    sections: dict[str, list[Relation]] = {}
+    for title, kind in (("Views", "v"), ("Tables", "r")):
         for oid, name, comment in rows(
             "SELECT oid, relname, obj_description(oid, 'pg_class') FROM pg_class "
             f"WHERE relnamespace = 'cairn'::regnamespace AND relkind = '{kind}' ORDER BY relname"
@@ -161,8 +191,8 @@ def test_the_reference_has_the_comment_of_every_column(story: Story) -> None:
             assert kind == "v" or name == "outbox_settings" or any(it[3] for it in columns), (
                 f"{name} has no primary key"
             )
-            parts.append(f"\n### {name}\n\n{comment}\n\n| column | type | meaning |\n|---|---|---|")
-            parts += [f"| `{it[0]}` | {it[1]}{', key' if it[3] else ''} | {it[2]} |" for it in columns]
+            sections.setdefault(title, []).append((name, comment, columns))
+    parts = describe_relations(sections)
     parts.append("\n## Functions\n\n| function | arguments | result |\n|---|---|---|")
     for name, arguments, comment in rows(
         "SELECT proname, string_agg(replace(oidvectortypes(proargtypes), ' with time zone', 'tz'), ' or ' "
