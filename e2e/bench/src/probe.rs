@@ -21,6 +21,7 @@ use std::{
     time::Duration,
 };
 
+#[cfg(target_os = "linux")]
 use rustix::thread::{CpuSet, gettid, sched_setaffinity};
 use serde::Serialize;
 
@@ -109,9 +110,7 @@ impl Probe {
 }
 
 fn watch(core: usize, stop: &AtomicBool) -> CoreWakes {
-    let mut here = CpuSet::new();
-    here.set(core);
-    let first = sched_setaffinity(None, &here).is_ok() && run_first();
+    let first = run_first_on(core);
     let mut wakes = Vec::with_capacity(64 * 1024);
     let mut due = now();
     while !stop.load(Ordering::Relaxed) {
@@ -125,8 +124,19 @@ fn watch(core: usize, stop: &AtomicBool) -> CoreWakes {
     CoreWakes { first, wakes }
 }
 
-/// Requests real-time priority for this thread. Returns whether it was granted.
-fn run_first() -> bool {
+#[cfg(not(target_os = "linux"))]
+fn run_first_on(_core: usize) -> bool {
+    false
+}
+
+/// Binds this thread to a core, and requests real-time priority for it. Returns whether both were granted.
+#[cfg(target_os = "linux")]
+fn run_first_on(core: usize) -> bool {
+    let mut here = CpuSet::new();
+    here.set(core);
+    if sched_setaffinity(None, &here).is_err() {
+        return false;
+    }
     let thread = gettid().as_raw_nonzero().to_string();
     let asked = std::process::Command::new("chrt")
         .args(["--fifo", "--pid", "1", &thread])

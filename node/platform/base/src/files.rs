@@ -2,11 +2,7 @@
 
 use std::{fs::File, io, path::Path};
 
-use rustix::{
-    fs::{Advice, fadvise, statvfs},
-    io::Errno,
-    process::geteuid,
-};
+use rustix::{fs::statvfs, io::Errno, process::geteuid};
 
 /// Free space that is kept for what has to be written. With less, a validator takes no new
 /// transactions, and no file is made ahead of need.
@@ -77,15 +73,18 @@ pub fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {}", path.display(), advise(error)))
 }
 
-/// Opens a file to check it. What was read before is forgotten, so that it comes from the disk and
-/// not from memory.
+/// Opens a file to check it. Linux drops the file's cached pages, so that the bytes come from the disk. macOS only
+/// caches no further pages.
 ///
 /// # Errors
 /// When the file cannot be opened.
 pub fn open_uncached(path: &Path) -> io::Result<File> {
     let file = File::open(path)?;
     // File systems without a cache may refuse.
-    let _ = fadvise(&file, 0, None, Advice::DontNeed);
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
+    #[cfg(target_os = "macos")]
+    let _ = rustix::fs::fcntl_nocache(&file, true);
     Ok(file)
 }
 
@@ -112,15 +111,14 @@ mod tests {
 
     #[test]
     fn an_error_says_once_what_to_do_and_keeps_its_kind() {
-        // Of Linux: EACCES, ENOSPC, EFBIG, EDQUOT, EIO.
         for (number, advice, full) in [
-            (13, "this process runs as user", false),
-            (28, "free or add space", true),
-            (27, "ulimit -f", true),
-            (122, "raise the quota of user", true),
-            (5, "Input/output error", false),
+            (Errno::ACCESS, "this process runs as user", false),
+            (Errno::NOSPC, "free or add space", true),
+            (Errno::FBIG, "ulimit -f", true),
+            (Errno::DQUOT, "raise the quota of user", true),
+            (Errno::IO, "Input/output error", false),
         ] {
-            let raw = io::Error::from_raw_os_error(number);
+            let raw = io::Error::from(number);
             let kind = raw.kind();
             let error = advise(in_file(Path::new("/a/file"))(raw));
             assert_eq!((error.kind(), is_full(&error)), (kind, full), "{error}");

@@ -1,7 +1,7 @@
 //! The operating system, as the other crates use it.
 //!
 //! [`clock`] is the only source of time and random numbers, and [`backoff`] computes the pauses between retries.
-//! [`files`] makes changes to directories durable, and [`pace`] limits how fast background work reads files.
+//! [`files`] makes changes to directories durable, and [`pace`] and [`priority`] slow background work down.
 //! `http` has the settings of HTTP clients. [`text`] and [`toml_text`] read files that people write, and [`exit`]
 //! defines the exit codes. [`planted`] lets a test break the program on purpose.
 
@@ -13,6 +13,7 @@ pub mod files;
 pub mod http;
 pub mod pace;
 pub mod planted;
+pub mod priority;
 pub mod terminal;
 pub mod text;
 pub mod toml_text;

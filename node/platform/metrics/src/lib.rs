@@ -15,10 +15,7 @@ pub use prometheus::{
     Gauge as Real, GaugeVec as Reals, Histogram, HistogramVec as Histograms, IntCounter as Counter,
     IntCounterVec as Counters, IntGauge as Gauge, IntGaugeVec as Gauges,
 };
-use prometheus::{
-    HistogramOpts, Opts, Registry, TextEncoder, core::Collector,
-    process_collector::ProcessCollector,
-};
+use prometheus::{HistogramOpts, Opts, Registry, TextEncoder, core::Collector};
 
 pub use self::{document::document, exemplars::Exemplified};
 
@@ -333,12 +330,14 @@ impl MetricList {
         build.with_label_values(&[version]).set(1);
     }
 
-    /// Adds the metrics of the process (CPU, memory, file descriptors) under their usual names.
+    /// Adds the metrics of the process (CPU, memory, file descriptors) under their usual names. They have values only
+    /// on Linux.
     pub fn process(&mut self) {
         for (name, kind, unit, help) in PROCESS {
             self.described.push(describe(name, *kind, unit, help));
         }
-        self.register(Box::new(ProcessCollector::for_self()));
+        #[cfg(target_os = "linux")]
+        self.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()));
     }
 
     /// The descriptions of all metrics, in the order of their creation.
@@ -440,6 +439,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc: run it on Linux")]
     fn the_process_metrics_are_described_as_exported() {
         let mut list = MetricList::new();
         list.process();

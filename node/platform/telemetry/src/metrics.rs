@@ -457,6 +457,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc: run it on Linux")]
     fn the_process_is_resident() {
         let page = Metrics::new().page(Format::Text);
         let line = page.lines().find(|line| line.starts_with("process_resident_memory_bytes "));

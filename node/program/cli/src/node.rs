@@ -1,11 +1,12 @@
 //! `cairn node`: runs one validator in the foreground.
 
+mod parent;
+
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
 use cairn_server::config::{LogFormat, Overrides};
 use clap::Args;
-use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
 use crate::{console::print::Printed, validator_config};
 
@@ -24,7 +25,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     if let Some(parent) = arguments.end_with_parent {
-        end_with(parent)?;
+        parent::end_with(parent)?;
     }
     let config = validator_config::load(&arguments.config, &arguments.overrides)?;
     // The filter was checked with the configuration. Logs go to stderr, results to stdout.
@@ -47,16 +48,6 @@ const LIBRARY_LEVELS: &str =
 fn filter(log: &str) -> String {
     // The last directive for a library wins, so the configuration can raise its level again.
     format!("{LIBRARY_LEVELS},{},{log}", cairn_sink::LIBRARY_LEVELS)
-}
-
-fn end_with(parent: i32) -> Result<(), Failure> {
-    set_parent_process_death_signal(Some(Signal::TERM))
-        .map_err(|error| Failure::general(format!("cannot follow the parent process: {error}")))?;
-    // The parent may have exited before the call above.
-    if getppid() != Pid::from_raw(parent) {
-        return Err(Failure::general("the process that started this one has ended"));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

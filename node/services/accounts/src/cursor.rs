@@ -101,8 +101,7 @@ pub(crate) struct Cursor {
 
 impl Cursor {
     pub(crate) fn run(self) {
-        // On Linux it applies to this thread alone. Without permission, the priority stays as it is.
-        let _ = rustix::process::setpriority_process(None, NICE);
+        cairn_base::priority::set_thread_nice(NICE);
         let mut last_rebuild: Option<Stopwatch> = None;
         while self.goes_on() {
             if !self.is_in_use() {

@@ -13,8 +13,7 @@ use crate::{StoreError, files::io_error};
 /// Lowers the priority of this thread. Sorting and merging use much CPU, on all validators at the same time. The thread
 /// of the search index has an even lower priority, because no commit waits for it.
 pub(super) fn lower_priority() {
-    // Without permission, the priority stays as it is.
-    let _ = rustix::process::setpriority_process(None, 5);
+    cairn_base::priority::set_thread_nice(5);
 }
 
 /// The threads that a store has started.

@@ -12,13 +12,9 @@ use std::{
     time::Duration,
 };
 
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
-    timerfd_settime,
-};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::{TcpListener, TcpSocket, TcpStream, unix::pipe},
+    net::{TcpListener, TcpSocket, TcpStream},
     sync::watch,
     task::JoinSet,
     time::Instant,
@@ -281,7 +277,14 @@ async fn connect(
 
 /// Sleeps on a timer of the kernel. Tokio's timers round up to milliseconds, which would triple a round
 /// trip of 1 ms.
+#[cfg(target_os = "linux")]
 async fn sleep_precisely(until: Instant) -> io::Result<()> {
+    use rustix::time::{
+        Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
+        timerfd_settime,
+    };
+    use tokio::net::unix::pipe;
+
     let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
     let timer = timerfd_create(TimerfdClockId::Monotonic, flags)?;
     // Zero would disarm the timer.
@@ -291,4 +294,11 @@ async fn sleep_precisely(until: Instant) -> io::Result<()> {
     timerfd_settime(&timer, TimerfdTimerFlags::empty(), &once)?;
     // An expired timer is readable, like a pipe.
     pipe::Receiver::from_owned_fd_unchecked(timer)?.readable().await
+}
+
+/// Other kernels have no `timerfd`, so delays are rounded up there.
+#[cfg(not(target_os = "linux"))]
+async fn sleep_precisely(until: Instant) -> io::Result<()> {
+    tokio::time::sleep_until(until).await;
+    Ok(())
 }

@@ -11,9 +11,9 @@ const RESERVE: usize = 1024;
 /// fit.
 pub fn make_room(asked: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: maximum, maximum };
-    let have = match setrlimit(Resource::Nofile, raised) {
-        Ok(()) => maximum,
+    let raised = highest_soft_limit(current, maximum);
+    let have = match setrlimit(Resource::Nofile, Rlimit { current: raised, maximum }) {
+        Ok(()) => raised,
         Err(error) => {
             tracing::debug!(
                 target: LOG_TARGET, %error, "the limit of file descriptors stays as it is"
@@ -33,6 +33,12 @@ pub fn make_room(asked: usize) -> usize {
         );
     }
     fit
+}
+
+/// `None` means no limit. macOS reports that as the hard limit, but may refuse a soft limit above its `OPEN_MAX`.
+fn highest_soft_limit(soft: Option<u64>, hard: Option<u64>) -> Option<u64> {
+    const OPEN_MAX: u64 = 10_240;
+    hard.or(soft.map(|soft| soft.max(OPEN_MAX)))
 }
 
 /// With a low limit, a quarter is reserved for the rest of the process.
@@ -63,6 +69,14 @@ mod tests {
     fn the_soft_limit_is_raised_to_the_hard_one() {
         make_room(1);
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-        assert_eq!(current, maximum);
+        assert_eq!(current, highest_soft_limit(current, maximum));
+    }
+
+    #[test]
+    fn without_a_hard_limit_the_soft_one_is_raised_to_what_macos_accepts() {
+        assert_eq!(highest_soft_limit(Some(256), Some(4096)), Some(4096));
+        assert_eq!(highest_soft_limit(Some(256), None), Some(10_240));
+        assert_eq!(highest_soft_limit(Some(50_000), None), Some(50_000));
+        assert_eq!(highest_soft_limit(None, None), None);
     }
 }

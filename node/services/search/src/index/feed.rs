@@ -175,9 +175,8 @@ impl Feed {
     /// Follows the store until [`Asked::Stop`]. Retries after a failure; meanwhile searches use the
     /// last snapshot.
     pub(super) fn run(mut self) {
-        // Applies to this thread and to those that the index starts from it. Without permission,
-        // the priority stays as it is.
-        let _ = rustix::process::setpriority_process(None, self.options.nice.min(MERGE_NICE));
+        // Applies to this thread and to those that the index starts from it.
+        cairn_base::priority::set_thread_nice(self.options.nice.min(MERGE_NICE));
         while !self.is_asked_to(Asked::Stop) {
             // tantivy may panic on damaged files.
             let ended = catch_unwind(AssertUnwindSafe(|| self.open_and_follow()));
@@ -301,7 +300,7 @@ impl Feed {
         std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().name("search".to_owned());
             let following = thread.spawn_scoped(scope, || {
-                let _ = rustix::process::setpriority_process(None, self.options.nice);
+                cairn_base::priority::set_thread_nice(self.options.nice);
                 self.follow(opened, writer)
             });
             following.map_err(TantivyError::from)?.join().unwrap_or(Err(FeedError::Panic))
