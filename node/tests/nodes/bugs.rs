@@ -15,6 +15,9 @@ const RUNS_MAX: usize = 40;
 /// `needs` has names of the plan; `a|b` is either, and `!a` its absence. `failure` is a part of the line that
 /// reports the broken promise, or several with `|` between them.
 fn finds(bug: &str, needs: &[&str], failure: &str) {
+    if cairn_simulator::skipped() {
+        return;
+    }
     let has_chance = |seed: &u64| {
         let drawn = Plan::draw(&mut Random::new(*seed)).names();
         let has = |name: &str| {

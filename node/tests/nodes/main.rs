@@ -79,6 +79,9 @@ fn chosen_seeds() -> Range<u64> {
 
 #[test]
 fn every_seed_keeps_the_promises() {
+    if cairn_simulator::skipped() {
+        return;
+    }
     let (seeds, bug) = (chosen_seeds(), env::var(planted::VARIABLE).ok());
     let (is_single, covering) = (seeds.end - seeds.start == 1, pairs::covering(seeds.clone()));
     let first = covering.clone().unwrap_or_default();
@@ -123,6 +126,9 @@ fn every_seed_keeps_the_promises() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
+    if cairn_simulator::skipped() {
+        return;
+    }
     let seed = number("CAIRN_SIM_SEED").unwrap_or(0);
     let [first, second] = [seed; 2].map(|seed| run(seed, None));
     assert!(first.has_passed(), "seed {seed}: {:?}\n{}", first.result, first.output);

@@ -29,11 +29,9 @@ fn in_namespace(test: &str) {
         .args(["mount", "-t", "tmpfs", "none", "/tmp"])
         .output();
     if !probe.is_ok_and(|probe| probe.status.success()) {
-        // Written to stderr directly: the test harness hides the output of `eprintln!` if a test
-        // passes.
-        let _ = writeln!(
-            std::io::stderr(),
-            "SKIPPED, not tested: full disks, because this machine has no mount namespaces for us"
+        cairn_testing::report_skip(
+            "full disks",
+            "`unshare` cannot make a mount namespace: run it as root on Linux",
         );
         return;
     }

@@ -1,6 +1,6 @@
 //! A member key that SoftHSM has generated and never gives away.
 
-use std::{fs, io::Write, path::PathBuf, process::Command};
+use std::{fs, path::PathBuf, process::Command};
 
 use cairn_ledger::genesis::Genesis;
 use cairn_node::keys;
@@ -59,8 +59,7 @@ impl Token {
 fn found(protocol: u16, test: &str) -> Option<(Federation, Token, Shell)> {
     if !fs::exists(MODULE).unwrap() || Command::new("pkcs11-tool").output().is_err() {
         let why = "SoftHSM is missing: apt-get install softhsm2 opensc";
-        assert!(!std::env::var("CI").is_ok_and(|value| value == "true"), "{why}");
-        let _ = writeln!(std::io::stderr(), "SKIPPED, not tested: signers, because {why}");
+        cairn_testing::report_skip("signers", why);
         return None;
     }
     let mut federation = Federation::found_of(protocol, test, 2, 2, &super::backend());

@@ -89,10 +89,18 @@ fn an_import_shows_its_progress_and_continues_after_ctrl_c() {
     // `script` gives the command a terminal.
     let line = format!("'{}' {} >results", env!("CARGO_BIN_EXE_cairn"), import.join(" "));
     let mut script = Command::new("script");
-    script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).current_dir(&shell.home);
+    if cfg!(target_os = "macos") {
+        script.args(["-q", "/dev/null", "sh", "-c", &line]);
+    } else {
+        script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
+    }
+    script.current_dir(&shell.home);
     script.env("TERM", "xterm").env("HOME", &shell.home).env("CAIRN_URL", &shell.url);
     let Ok(done) = script.env_remove("XDG_CONFIG_HOME").stdin(Stdio::null()).output() else {
-        return eprintln!("SKIPPED, not tested: a progress bar, because there is no `script`");
+        return cairn_testing::report_skip(
+            "a progress bar",
+            "there is no `script`: install util-linux",
+        );
     };
     let shown = String::from_utf8_lossy(&done.stdout);
     assert!(done.status.success() && shown.contains("1000 of 1001"), "{shown}");

@@ -7,7 +7,6 @@
 //! and `ip`; without them, the test prints SKIPPED.
 
 use std::{
-    io::Write,
     process::{Command, Stdio},
     time::Duration,
 };
@@ -46,13 +45,8 @@ fn a_validator_recovers_after_it_could_not_reach_a_store() {
         Err(error) => Some(format!("unshare: {error}")),
     };
     if let Some(why) = why {
-        // Written to stderr directly: the test harness hides the output of `eprintln!` if a test
-        // passes.
-        let _ = writeln!(
-            std::io::stderr(),
-            "SKIPPED, not tested: a network cut between a validator and one store, because this \
-             machine has no network namespaces for us: {why}"
-        );
+        let cause = format!("there is no network namespace ({why}): run it as root, with iproute2");
+        cairn_testing::report_skip("a network cut between a validator and one store", &cause);
         return;
     }
     let inside = format!("{PREPARE}; exec \"$0\" --exact network::inside --ignored --nocapture");

@@ -445,9 +445,8 @@ fn programs() -> PathBuf {
     let folder = PathBuf::from(String::from_utf8(output.stdout).unwrap().trim());
     let built = folder.join("stamp").exists();
     let why = "the Kubernetes programs are not built: `make kubernetes-build` does that";
-    assert!(built || std::env::var_os("CI").is_none(), "{why}");
     if !built {
-        eprintln!("SKIPPED, not tested: the operator against a real API server, because {why}");
+        cairn_testing::report_skip("the operator against a real API server", why);
         std::process::exit(0);
     }
     folder

@@ -72,8 +72,10 @@ fn flux_and_argo_cd_tell_waiting_from_failure() {
 fn health(object: &Value) -> Option<String> {
     let lua = Command::new("lua5.1").arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let Ok(mut lua) = lua else {
-        assert!(std::env::var_os("CI").is_none(), "lua5.1 is missing");
-        eprintln!("SKIPPED, not tested: the health check for Argo CD, because lua5.1 is missing");
+        cairn_testing::report_skip(
+            "the health check for Argo CD",
+            "Lua is missing: apt-get install lua5.1",
+        );
         return None;
     };
     let program = format!(

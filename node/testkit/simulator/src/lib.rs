@@ -27,7 +27,7 @@
 //! * It is no sandbox. A system call that it does not know of reaches the real kernel.
 //! * A seed repeats its run with the same programs at the same path. Another build gives another run.
 
-use std::{env, panic, process::ExitStatus, thread, time::Duration};
+use std::{env, panic, process::ExitStatus, sync::LazyLock, thread, time::Duration};
 
 mod fault;
 
@@ -45,9 +45,6 @@ mod supported {
 use supported::{calls, disk, kernel, network, ptrace, vdso};
 
 pub use fault::{Fault, MACHINE};
-
-/// Whether this platform has the simulator.
-const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 
 /// The variable that has the seed, in every process of a simulation.
 const SEED: &str = "SIMULATED_SEED";
@@ -132,6 +129,33 @@ pub fn seed() -> Option<u64> {
     env::var(SEED).ok()?.parse().ok()
 }
 
+/// Why the simulator cannot run on this machine, with the remedy. `None`: it can.
+static OBSTACLE: LazyLock<Option<String>> = LazyLock::new(find_obstacle);
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn find_obstacle() -> Option<String> {
+    let error = ptrace::probe().err()?;
+    Some(format!(
+        "ptrace, personality or pidfd_getfd fails ({error}): use Linux 5.6 or later, and start a container with \
+         `--cap-add SYS_PTRACE --security-opt seccomp=unconfined`"
+    ))
+}
+
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+fn find_obstacle() -> Option<String> {
+    Some("this platform has no simulator: use Linux on x86-64".to_owned())
+}
+
+/// Whether a test that needs the simulator has to return on this machine. It reports the skip then.
+pub fn skipped() -> bool {
+    if seed().is_some() {
+        return false;
+    }
+    let Some(obstacle) = OBSTACLE.as_deref() else { return false };
+    cairn_testing::report_skip("a run in the simulator", obstacle);
+    true
+}
+
 /// As the first line of a test, it runs the rest of the test in the simulator: see [`ran_in_simulator`].
 #[macro_export]
 macro_rules! run_in_simulator {
@@ -144,13 +168,13 @@ macro_rules! run_in_simulator {
 
 /// Runs the calling test in the simulator, with the seed in `CAIRN_SIM_SEED` or else 0.
 ///
-/// Returns false where the rest of the test is to run: inside the simulator, with `CAIRN_REAL_TIME`, and on a platform
-/// without the simulator.
+/// Returns false where the rest of the test is to run: inside the simulator, with `CAIRN_REAL_TIME`, and on a machine
+/// where the simulator cannot run.
 ///
 /// # Panics
 /// If the test fails in the simulator.
 pub fn ran_in_simulator() -> bool {
-    if seed().is_some() || !IS_SUPPORTED || env::var_os("CAIRN_REAL_TIME").is_some() {
+    if seed().is_some() || env::var_os("CAIRN_REAL_TIME").is_some() || OBSTACLE.is_some() {
         return false;
     }
     let seed = env::var("CAIRN_SIM_SEED").map_or(0, |it| it.parse().expect("a seed is a number"));

@@ -155,6 +155,15 @@ impl Tracee {
     }
 }
 
+/// Makes the calls that containers and old kernels refuse, with a process that never runs.
+pub(crate) fn probe() -> io::Result<()> {
+    let tracee = Tracee::spawn(&mut Command::new(std::env::current_exe()?), &[])?;
+    let copied = Access::to(tracee).and_then(|access| access.file(0));
+    process::kill_process(tracee.0, process::Signal::KILL)?;
+    tracee.wait()?;
+    copied.map(drop)
+}
+
 /// The memory and the open files of a traced process.
 pub(crate) struct Access {
     memory: File,

@@ -15,7 +15,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use cairn_simulator::{Error, Fault, MACHINE, Report, Simulation, ran_in_simulator, seed};
+use cairn_simulator::{Error, Fault, MACHINE, Report, Simulation, ran_in_simulator, seed, skipped};
 use rustix::process::{Pid, Signal, kill_process};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -25,6 +25,9 @@ const ECHO: &str = "127.0.0.1:7";
 fn reports(seeds: impl IntoIterator<Item = u64>, body: impl FnOnce()) -> Option<Vec<Report>> {
     if seed().is_some() {
         body();
+        return None;
+    }
+    if skipped() {
         return None;
     }
     Some(seeds.into_iter().map(|seed| Simulation::of_this_test(seed).run()).collect())
@@ -98,7 +101,7 @@ fn a_test_that_fails_or_does_not_exist_has_not_passed() {
 
 #[test]
 fn a_wrong_clock_moves_only_the_wall_clock() {
-    if ran_in_simulator() {
+    if skipped() || ran_in_simulator() {
         return;
     }
     let (wall, monotonic) = (SystemTime::now(), Instant::now());
@@ -111,7 +114,7 @@ fn a_wrong_clock_moves_only_the_wall_clock() {
 
 #[test]
 fn bytes_are_delayed_and_wait_out_a_cut_or_a_pause() {
-    if ran_in_simulator() {
+    if skipped() || ran_in_simulator() {
         return;
     }
     assert_eq!(TcpStream::connect(ECHO).unwrap_err().kind(), ErrorKind::ConnectionRefused);
@@ -151,7 +154,7 @@ fn bytes_are_delayed_and_wait_out_a_cut_or_a_pause() {
 
 #[test]
 fn a_power_cut_keeps_what_was_synced_and_tears_the_rest() {
-    if ran_in_simulator() {
+    if skipped() || ran_in_simulator() {
         return;
     }
     let lengths = (0..30).map(|_| {
@@ -168,7 +171,7 @@ fn a_power_cut_keeps_what_was_synced_and_tears_the_rest() {
 
 #[test]
 fn a_full_disk_says_so_and_refuses_to_grow() {
-    if ran_in_simulator() {
+    if skipped() || ran_in_simulator() {
         return;
     }
     let path = env::temp_dir().join("file");

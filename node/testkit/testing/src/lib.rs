@@ -1,7 +1,7 @@
 //! Servers for the tests of several crates: [`tikv`], a trace [`collector`] and an HTTP [`stub`]. It also has a
 //! [`Scratch`] directory, [`Random`] numbers, parts of a [`chain`] and a [`closed_address`], and runs [`openssl`].
 
-use std::{net::SocketAddr, sync::LazyLock};
+use std::{io::Write, net::SocketAddr, sync::LazyLock};
 
 use tokio::net::TcpSocket;
 
@@ -14,6 +14,16 @@ pub mod tikv;
 
 pub use files::{Scratch, assert_golden, copy_all, files_below, golden};
 pub use random::Random;
+
+/// Says that this machine cannot run the calling test. The cause should end with its remedy. `.ci/no-skips` turns
+/// the message into a failure.
+pub fn report_skip(subject: &str, cause: &str) {
+    let thread = std::thread::current();
+    let test = thread.name().unwrap_or("a test");
+    let line = format!("\nSKIPPED, not tested: {subject} ({test}), because {cause}\n");
+    // The test harness hides the output of `eprintln!` if a test passes.
+    let _ = std::io::stderr().write_all(line.as_bytes());
+}
 
 /// A process that is killed when the value is dropped.
 pub struct KillOnDrop(pub std::process::Child);

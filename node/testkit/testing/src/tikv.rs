@@ -2,7 +2,7 @@
 //! exit when the value is dropped or the test is killed.
 
 use std::{
-    io::{BufRead, BufReader, Write},
+    io::{BufRead, BufReader},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::Duration,
@@ -185,16 +185,12 @@ fn send(pid: i32, signal: Signal) {
     kill_process(pid, signal).expect("it takes signals");
 }
 
-/// Whether a test has to return because the servers are not built. It prints SKIPPED then, and
-/// panics in continuous integration.
+/// Whether a test has to return because the servers are not built. It reports the skip then.
 pub fn skipped() -> bool {
     if std::env::var_os(PROGRAM_VARIABLE).is_some() || path().exists() {
         return false;
     }
-    assert!(!std::env::var("CI").is_ok_and(|value| value == "true"), "{NOT_BUILT}");
-    // Written to stderr directly: the test harness hides the output of `eprintln!` if a test
-    // passes.
-    let _ = writeln!(std::io::stderr(), "SKIPPED, not tested: TiKV, because {NOT_BUILT}");
+    crate::report_skip("TiKV", NOT_BUILT);
     true
 }
 
