@@ -1,16 +1,12 @@
 #!/usr/bin/env bash
-# Demonstrates a federation of four with the cairn command. On a terminal it keeps running until Ctrl-C.
+# Demonstrates a federation of four with the cairn command. It must run with Bash 3.2 and the tools of macOS.
 # Usage: demo.sh PATH/TO/cairn
 # BACKEND=tikv stores the log and the state in TiKV (PD and three stores are started), and also kills a store.
 set -euo pipefail
-cairn=$(realpath "$1")
-base=${BASE_PORT:-9984}
+cairn=$(cd "$(dirname "$1")" && pwd)/$(basename "$1")
 backend=${BACKEND:-embedded}
-work=$(mktemp -d)
-data=$work/federation
-federation=
 returned=
-touch "$work/dev.log"
+source "$(dirname "$0")/federation.sh"
 
 if [ -t 1 ] && [ -z "${NO_COLOR:-}" ]; then
   bold=$'\e[1m' dim=$'\e[2m' green=$'\e[32m' cyan=$'\e[36m' red=$'\e[31m' plain=$'\e[0m'
@@ -37,7 +33,6 @@ finish() {
   rm -rf "$work"
   exit "$status"
 }
-trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
@@ -57,17 +52,17 @@ reaches() {
 
 heading "Four organisations start a ledger together"
 case $backend in
-  embedded) kinds=() ;;
-  tikv) kinds=(--order tikv --store tikv) && text "PD and three TiKV stores start first, which takes some seconds" ;;
+  embedded) start_private_federation ;;
+  tikv)
+    text "PD and three TiKV stores start first, which takes some seconds"
+    start_private_federation --order tikv --store tikv
+    ;;
   *) fail "BACKEND=$backend: must be embedded or tikv" ;;
 esac
-"$cairn" dev --data "$data" --base-port "$base" "${kinds[@]}" >"$work/dev.log" 2>&1 &
-federation=$!
-until grep -qx ready "$work/dev.log"; do
-  kill -0 "$federation" 2>/dev/null || fail "the federation did not start"
-  sleep 0.1
-done
-sed -e '/^ready$/d' -e 's/^/  /' "$work/dev.log"
+work=$data
+data=$work/federation
+trap finish EXIT
+sed -e '/^ready$/d' -e '/^explorer:/d' -e 's/^/  /' "$work/dev.log"
 success "four validators run, each with its own key and its own copy of the ledger"
 
 heading "Alice creates an asset"
@@ -136,7 +131,7 @@ heading "A receipt proves the transfer to anyone, offline"
 "$cairn" asset receipt "$transfer" --url "$(url 0)" >"$work/receipt.json"
 show "verify receipt receipt.json --genesis genesis.json"
 "$cairn" verify receipt "$work/receipt.json" --genesis "$data/genesis.json" | sed 's/^/  /'
-sed 's/CREATE\|TRANSFER/TRANSFEX/' "$work/receipt.json" >"$work/forged.json"
+sed 's/TRANSFER/TRANSFEX/' "$work/receipt.json" >"$work/forged.json"
 cmp -s "$work/receipt.json" "$work/forged.json" && fail "the forgery changed nothing"
 if forged=$("$cairn" verify receipt "$work/forged.json" --genesis "$data/genesis.json" 2>&1); then
   fail "a forged receipt was accepted"
@@ -144,10 +139,5 @@ fi
 case $forged in *"proves nothing"*) ;; *) fail "the forged receipt failed for another reason: $forged" ;; esac
 success "a changed receipt is rejected"
 
-heading "The federation's APIs"
-for i in 0 1 2 3; do text "validator-$i  $(url "$i")/api/v1"; done
-if [ -t 1 ]; then
-  text "It runs until Ctrl-C, so that you can try it: docs/tutorials/first-steps.md has commands."
-  trap 'exit 0' INT
-  wait "$federation" || true
-fi
+heading "Next, start a ledger with sample data and the explorer"
+text "make sample"

@@ -3,13 +3,39 @@
 
 start_federation() {
   data=$(mktemp -d)
-  local log="$data/dev.log"
-  touch "$log"
-  "$cairn" dev --data "$data/federation" --base-port "$1" >"$log" 2>&1 &
-  federation=$!
+  federation=
   trap end_federation EXIT
+  launch_federation "$1" || { cat "$data/dev.log"; exit 1; }
+}
+
+# For a user's machine: it takes BASE_PORT or the first free ports, and sets $base. It drops the user's settings, so
+# that no later command reaches another ledger. Its arguments go to `cairn dev`.
+start_private_federation() {
+  local name status port_busy=13
+  for name in ${!CAIRN_*}; do [ "$name" = CAIRN_TIKV_DEV ] || unset "$name"; done
+  data=$(mktemp -d)
+  federation=
+  trap end_federation EXIT
+  export CAIRN_PROFILE=$data/profile.toml
+  touch "$CAIRN_PROFILE"
+  for base in ${BASE_PORT:-$(seq 9984 200 13984)}; do
+    launch_federation "$base" ${1+"$@"} && return || status=$?
+    [ "$status" = "$port_busy" ] || break
+    rm -rf "$data/federation"
+  done
+  cat "$data/dev.log" >&2
+  [ "$status" != "$port_busy" ] || echo "set BASE_PORT to the first of 40 free ports" >&2
+  exit 1
+}
+
+# Fails with the exit code of `cairn dev`.
+launch_federation() { # PORT FLAG...
+  local log="$data/dev.log"
+  : >"$log"
+  "$cairn" dev --data "$data/federation" --base-port "$@" >"$log" 2>&1 &
+  federation=$!
   until grep -qx ready "$log"; do
-    kill -0 "$federation" 2>/dev/null || { cat "$log"; exit 1; }
+    kill -0 "$federation" 2>/dev/null || { wait "$federation" || return; return 1; }
     sleep 0.1
   done
 }
