@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-"""Runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while there is time.
+"""Runs the suites of suites.toml. Make calls it, because the suites use the Makefile's variables.
 
-  suites.py SECONDS    the time that the run has taken so far
-
-It prints the time of each suite, and names those that it left out."""
+  suites.py list            names the suites
+  suites.py run NAME        runs one
+  suites.py all [NAME...]   runs these, or all that belong to `make test-all`
+  suites.py ci SECONDS      runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while
+                            there is time; SECONDS is the time that the run has taken so far
+"""
 
 import os
 import random
@@ -20,6 +23,8 @@ from tempfile import TemporaryFile
 # No suite starts after this minute, nor one that is expected to end after the second.
 LAST_START, LAST_END = 45, 53
 OVERTIME_MINUTES = 25
+# Outside CI, a suite runs with all its parts.
+WHOLE_OVERTIME_MINUTES = 120
 # A third suite would starve the others on two cores.
 AT_ONCE = 2
 SCENARIOS_AT_ONCE = 3
@@ -30,6 +35,8 @@ LONG_SCENARIOS = {
     "release": 15,
     "successors": 20,
 }
+
+TABLE = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
 
 Commits = Sequence[Sequence[str]]
 
@@ -64,17 +71,17 @@ def nearness(paths: Sequence[str], commits: Commits) -> float:
     )
 
 
+def suite_named(name: str, variables: tuple[str, ...] = ()) -> Suite:
+    row = TABLE[name]
+    return Suite(f"test-{name}", variables, row["minutes"], row.get("alone", False))
+
+
 def scenarios(names: Sequence[str], minutes: int) -> Suite:
     return Suite("e2e", (f"SCENARIO={' '.join(names)}",), minutes, alone=True)
 
 
-def plan(
-    targets: Sequence[str], names: Sequence[str], commits: Commits, seed: str
-) -> list[Suite]:
-    """Orders targets and scenarios. The seed decides among equals, so that they take turns."""
-    table = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
-    if differing := set(table) ^ set(targets):
-        sys.exit(f".ci/suites.toml and the Makefile differ in {sorted(differing)}")
+def plan(names: Sequence[str], commits: Commits, seed: str) -> list[Suite]:
+    """Orders the suites and the named scenarios. The seed decides among equals, so that they take turns."""
     turns = random.Random(seed)
     ranked: list[tuple[float, Suite]] = []
 
@@ -82,15 +89,15 @@ def plan(
         # A further part of a suite is worth less than the first part of another.
         ranked.extend(((near + 0.1) / (1 + at), it) for at, it in enumerate(parts))
 
-    for target, row in table.items():
+    for name, row in TABLE.items():
+        if "paths" not in row:
+            continue
         count = row.get("parts", 1)
         shares = [
             (f"CAIRN_SHARE={at}/{count}",) if count > 1 else () for at in range(count)
         ]
         turns.shuffle(shares)
-        parts = [
-            Suite(target, it, row["minutes"], row.get("alone", False)) for it in shares
-        ]
+        parts = [suite_named(name, it) for it in shares]
         add(nearness(row["paths"], commits), parts)
 
     def of_scenario(name: str) -> float:
@@ -141,15 +148,17 @@ def schedule(
     return passed
 
 
-def main() -> int:
-    start = time.monotonic() - int(sys.argv[1])
+def run_many(
+    suites: Sequence[Suite], minute: Callable[[], float], overtime_minutes: int
+) -> int:
+    """Prints the output and the time of each suite, and names those that it left out."""
     seconds = {}
 
     def run(suite: Suite) -> bool:
         print(f"starting {suite}", flush=True)
         begun = time.monotonic()
         # A suite that hangs fails with its output, before the whole run is cut off.
-        limit = ["timeout", "--kill-after=1m", f"{suite.minutes + OVERTIME_MINUTES}m"]
+        limit = ["timeout", "--kill-after=1m", f"{suite.minutes + overtime_minutes}m"]
         command = [
             *limit,
             "make",
@@ -169,22 +178,63 @@ def main() -> int:
             print(f"{log.read()}{suite} ended with {code}", flush=True)
         return code == 0
 
-    history = output_of("git", "log", "-60", "--name-only", "--format=%x00")
-    programs = os.environ.get("CARGO_TARGET_DIR", "target")
-    listed = output_of(f"{programs}/debug/cairn-scenarios", "--list")
-    suites = plan(
-        output_of("make", "--silent", "list-suites").split(),
-        [line.split()[0] for line in listed.splitlines()],
-        [commit.split() for commit in history.split("\0")[1:]],
-        output_of("git", "rev-parse", "HEAD"),
-    )
-    passed = schedule(suites, run, lambda: (time.monotonic() - start) / 60)
+    passed = schedule(suites, run, minute)
     for suite in suites:
         if suite not in passed:
             print(f"LEFT OUT, for lack of time: {suite}")
     for suite, has_passed in passed.items():
         print(f"{seconds[suite]:5.0f} s  {suite}{'' if has_passed else ': FAILED'}")
     return 0 if all(passed.values()) else 1
+
+
+def run_nearest(seconds_used: int) -> int:
+    start = time.monotonic() - seconds_used
+    history = output_of("git", "log", "-60", "--name-only", "--format=%x00")
+    programs = os.environ.get("CARGO_TARGET_DIR", "target")
+    listed = output_of(f"{programs}/debug/cairn-scenarios", "--list")
+    suites = plan(
+        [line.split()[0] for line in listed.splitlines()],
+        [commit.split() for commit in history.split("\0")[1:]],
+        output_of("git", "rev-parse", "HEAD"),
+    )
+    return run_many(suites, lambda: (time.monotonic() - start) / 60, OVERTIME_MINUTES)
+
+
+def run_all(names: Sequence[str]) -> int:
+    chosen = names or [name for name, row in TABLE.items() if "minutes" in row]
+    suites = [suite_named(name) for name in chosen]
+    suites.sort(key=lambda it: (it.alone, -it.minutes))
+    return run_many(suites, lambda: 0, WHOLE_OVERTIME_MINUTES)
+
+
+def run_one(name: str) -> int:
+    if name not in TABLE:
+        sys.exit(f"there is no suite {name}: `make suites` lists them")
+    row = TABLE[name]
+    builds = [f"make --no-print-directory {it}" for it in row.get("needs", [])]
+    script = "\n".join([*builds, row.get("run", "")])
+    os.execvp("bash", ["bash", "-euo", "pipefail", "-c", script])
+
+
+def print_list() -> int:
+    for name, row in TABLE.items():
+        note = "" if "minutes" in row else " (not in test-all)"
+        print(f"  make test-{name:20} {row['about']}{note}")
+    return 0
+
+
+def main() -> int:
+    match sys.argv[1:]:
+        case ["list"]:
+            return print_list()
+        case ["run", name]:
+            return run_one(name)
+        case ["all", *names]:
+            return run_all(names)
+        case ["ci", seconds]:
+            return run_nearest(int(seconds))
+        case _:
+            sys.exit(__doc__)
 
 
 if __name__ == "__main__":

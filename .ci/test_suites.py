@@ -1,28 +1,49 @@
 """The order of the suites, and the time at which they are left out."""
 
+import subprocess
 import tomllib
 import unittest
 from pathlib import Path
 
-from suites import Suite, plan, schedule
+from suites import TABLE, Suite, plan, schedule
 
-TARGETS = list(tomllib.loads(Path(__file__).with_name("suites.toml").read_text()))
+ROOT = Path(__file__).resolve().parents[1]
 
 
 class Suites(unittest.TestCase):
     def test_tikv_comes_first_and_then_what_was_changed_last(self):
         commits = [["node/interfaces/explorer/src/lib.rs"], ["packages/deb.sh"]]
-        suites = [str(it) for it in plan(TARGETS, ["install", "tikv"], commits, "")]
+        suites = [str(it) for it in plan(["install", "tikv"], commits, "")]
         self.assertEqual(suites[:3], ["e2e SCENARIO=tikv", "test-explorer", "test-deb"])
         self.assertIn("e2e SCENARIO=install", suites)
 
     def test_a_scenario_that_builds_a_release_is_not_grouped_with_others(self):
         names = ["install", "previous-release", "release", "tikv"]
-        suites = [str(it) for it in plan(TARGETS, names, [], "") if it.target == "e2e"]
+        suites = [str(it) for it in plan(names, [], "") if it.target == "e2e"]
         self.assertLessEqual({f"e2e SCENARIO={it}" for it in names}, set(suites))
 
-    def test_a_target_without_a_row_is_an_error(self):
-        self.assertRaises(SystemExit, plan, [*TARGETS, "test-new"], [], [], "")
+    def test_an_unknown_suite_is_an_error(self):
+        made = subprocess.run(["make", "test-new"], cwd=ROOT, capture_output=True)
+        self.assertNotEqual(made.returncode, 0)
+        self.assertIn(b"there is no suite new", made.stderr)
+
+    def test_ci_can_choose_each_test_program_that_cargo_leaves_out(self):
+        scripts = " ".join(it.get("run", "") for it in TABLE.values() if "paths" in it)
+        workspace = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]
+        left_out = []
+        for member in workspace["members"]:
+            manifest = tomllib.loads((ROOT / member / "Cargo.toml").read_text())
+            programs = manifest.get("test", [])
+            left_out += [it["name"] for it in programs if it.get("test") is False]
+        self.assertIn("nodes", left_out)
+        self.assertEqual([it for it in left_out if f"--test {it} " not in scripts], [])
+
+    def test_no_skips_fails_for_a_skip_and_for_a_failure(self):
+        codes = {"echo ok": 0, "echo ..SKIPPED, not tested: x >&2": 1, "exit 3": 3}
+        for script, code in codes.items():
+            command = [ROOT / ".ci/no-skips", "sh", "-c", script]
+            ran = subprocess.run(command, capture_output=True)
+            self.assertEqual(ran.returncode, code)
 
     def test_nothing_starts_too_late_and_a_failure_is_kept(self):
         minutes = {"first": 4, "too long": 12, "fails": 2, "too late": 1}

@@ -31,11 +31,11 @@ CLASS_INSTRUCTIONS_MAX = 48_900
 def build():
     """Builds the measured program, with the optimisations of a release."""
     target = os.path.join(os.environ.get("CARGO_TARGET_DIR") or os.path.join(ROOT, "target"), "costs")
-    command = ["cargo", "build", "--quiet", "--locked", "--release", "--package", "cairn-ledger", "--example", "costs"]
+    command = ["cargo", "build", "--quiet", "--locked", "--profile", "dist", "--package", "cairn-ledger", "--example", "costs"]
     # The compiler wrapper of continuous integration (.ci/clippy) leaves optimisations out.
     environment = {name: value for name, value in os.environ.items() if name != "RUSTC_WORKSPACE_WRAPPER"}
     subprocess.run([*command, "--target-dir", target], cwd=ROOT, env=environment, check=True)
-    return os.path.join(target, "release/examples/costs")
+    return os.path.join(target, "dist/examples/costs")
 
 
 def allocations(program):

@@ -120,6 +120,7 @@ def main():
         report, stacks = record(asked, flags, folder)
     name = f"{asked.workload}-{asked.per_request}"
     title = f"Validators under {asked.workload}, {asked.per_request} a request"
+    os.makedirs(asked.out, exist_ok=True)
     with open(os.path.join(asked.out, f"flames-{name}.svg"), "w", encoding="utf-8") as out:
         command = [tool("inferno-flamegraph"), "--title", title, "--minwidth", "0.3", "--hash", "--countname", "samples"]
         subprocess.run(command, input="\n".join(stacks), text=True, stdout=out, check=True)

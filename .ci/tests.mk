@@ -1,0 +1,110 @@
+# `make test`, the lints, and the measurements. The other suites are in suites.toml.
+
+SIMULATION_SEEDS ?= 100
+# `make test` runs what `cargo test` runs, except these tests, which need TiKV's servers.
+export TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv
+# It adds these tests of the program `processes`. The suite `outages` runs the others.
+export QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
+  everyday:: joining:: machines:: members:: payments:: released:: restores:: tables::
+
+# With this as the path of the servers, a test that starts them and is not listed fails on every machine.
+NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-tests.mk
+SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
+# Cargo's --all-targets leaves out the test programs with `test = false`.
+ALL_TARGETS := --lib --bins --examples --benches --test '*'
+
+.PHONY: test-quick test-units test-processes test-crate
+test-quick: compilers
+	@command -v openssl >/dev/null || { echo "the tests make certificates with openssl: install it" >&2; exit 1; }
+	cargo test --workspace --locked --no-run
+	@$(MAKE) --no-print-directory --jobs=2 test-units test-processes
+	@echo "make test: all passed"
+
+test-units:
+	@$(NO_TIKV) CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --no-fail-fast -- $(SKIP_TIKV)
+
+test-processes:
+	$(TEST) --test processes -- $(QUICK_PROCESSES)
+	e2e/demo.sh "$(DEBUG_CAIRN)"
+
+test-crate:
+	$(NO_TIKV) cargo test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)
+
+# Builds all programs and tests. SKIP_BUILD=1 uses the programs as they are.
+.PHONY: debug
+debug:
+ifndef SKIP_BUILD
+	@cargo build --workspace --locked --quiet --bins --tests
+endif
+
+# Builds the test programs with `test = false`, so that CI lints them whichever suites it runs.
+.PHONY: long-tests
+long-tests:
+	@$(TEST) --no-run $(addprefix --test ,cluster kubernetes nodes processes tikv_federation tikv_servers)
+
+test-%:
+	@.ci/suites.py run $*
+
+.PHONY: test-rest test-rust
+test-rest:
+	@.ci/suites.py all
+
+# The Rust tests that `make test` leaves out.
+test-rust:
+	@.ci/suites.py all kubernetes node-bugs node-seeds outages tikv-federation tikv tools
+
+.PHONY: lint clippy
+lint:
+	cargo fmt --all --check
+	@.ci/lint
+
+clippy:
+	cargo clippy --workspace $(ALL_TARGETS) --all-features --locked -- -D warnings
+
+.PHONY: licences
+licences: $(DENY)
+	@cargo fetch --quiet --locked
+	$(DENY) --offline check --config .deny.toml licenses bans sources
+
+.PHONY: lint-launcher
+lint-launcher: tikv-build
+	cd e2e/servers/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
+
+.PHONY: scenarios-build
+scenarios-build: $(if $(filter debug,$(PROFILE)),debug)
+	@$(if $(filter debug,$(PROFILE)),,cargo build --workspace --locked --release --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
+
+# Runs two scenarios on a cluster of its own that has only IPv6; SCENARIO= names others.
+.PHONY: e2e-ipv6
+e2e-ipv6:
+	@CAIRN_CLUSTER_DIR=/tmp/cairn-cluster-ipv6 CAIRN_CLUSTER_NETWORK=fd99:99 \
+	  SCENARIO="$(or $(SCENARIO),install access)" e2e/kubernetes/e2e.sh
+
+# Breaks a real federation under load and holds the alerts of a real Prometheus against it; SPEED=, ONLY=, KEEP=1. As root.
+.PHONY: chaos
+chaos: debug
+	@e2e/suites/monitoring/chaos.py --cairn $(TARGET)/debug/cairn --operator $(TARGET)/debug/cairn-operator \
+	  $(if $(ONLY),--only $(ONLY)) $(if $(SPEED),--speed $(SPEED)) $(if $(KEEP),--keep)
+
+# Draws where validators spend their time into target/bench; FLAMES="--workload W3".
+.PHONY: flames
+flames:
+	@e2e/bench/flames.py $(FLAMES)
+
+# Measures what `make bench` is compared with: etcd, PostgreSQL and CometBFT, on this machine; PEERS="--seconds 20 etcd".
+.PHONY: peers
+peers:
+	@e2e/bench/peers/run.sh $(PEERS)
+
+PARSER ?= json
+FUZZ_SECONDS ?= 600
+CORPUS = $(abspath $(TARGET))/fuzz/corpus/$(PARSER)
+
+# Fuzzes PARSER=json, conditions, frames, blocks, journal, packed, proofs, receipts or filters for FUZZ_SECONDS=600; needs a C++ compiler.
+# The parsers have no unsafe code, so no sanitizer is needed, and with it no nightly compiler.
+.PHONY: fuzz
+fuzz: $(CARGO_FUZZ)
+	@cp Cargo.lock node/testkit/fuzz/targets/ && mkdir -p "$(CORPUS)"
+	CAIRN_FUZZ_CORPUS="$(CORPUS)" $(CARGO_FUZZ) run --fuzz-dir node/testkit/fuzz/targets --target-dir "$(TARGET)/fuzz" \
+	  --dev --sanitizer none $(if $(filter blocks filters journal,$(PARSER)),--features storage) $(PARSER) "$(CORPUS)" \
+	  -- -max_total_time=$(FUZZ_SECONDS) -max_len=16384 -timeout=60 -print_final_stats=1

@@ -1,0 +1,41 @@
+# The parts of a release.
+
+REGISTRY ?= ghcr.io/cairndb
+IMAGES := $(TARGET)/images
+PACKAGES := $(TARGET)/packages
+VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+# A release of debug programs has another folder, so that tests never replace a real one.
+RELEASE_FOLDER := $(TARGET)/release-$(VERSION)$(if $(filter debug,$(PROFILE)),-debug)
+
+# Builds the images of validator and operator as OCI archives with their SBOMs, without Docker.
+.PHONY: images
+images: $(if $(filter debug,$(PROFILE)),debug)
+	@images/build.py --registry $(REGISTRY) --out $(IMAGES) $(if $(filter debug,$(PROFILE)),--built $(TARGET)/debug)
+
+# Builds a Debian package with the command and a systemd unit.
+.PHONY: deb
+deb:
+	@cargo build --profile dist --locked --package cairn-node --bin cairn
+	@packages/deb.sh $(TARGET)/dist/cairn $(PACKAGES)
+
+# Builds `kubectl cairn` as an archive with a manifest for krew.
+.PHONY: krew
+krew:
+	@cargo build --profile dist --locked --package cairn-node --package cairn-operator --bin cairn --bin kubectl-cairn
+	@packages/krew.sh $(TARGET)/dist $(PACKAGES)
+
+# TAG=v1.2.3 must be the version. That is checked first, because the rest takes long.
+.PHONY: release-files
+release-files:
+	@packages/version.py $(TAG) >/dev/null
+	@$(MAKE) --no-print-directory --silent $(if $(filter debug,$(PROFILE)),debug) kubernetes-build $(MDBOOK)
+	@packages/release.sh $(RELEASE_FOLDER) $(MDBOOK) $(if $(filter debug,$(PROFILE)),$(TARGET)/debug)
+
+.PHONY: release-folder
+release-folder:
+	@echo $(RELEASE_FOLDER)
+
+# Pushes the images of the folder RELEASE, and makes a draft release of TAG on GitHub.
+.PHONY: publish
+publish:
+	packages/publish.sh $(or $(RELEASE),$(RELEASE_FOLDER)) $(or $(TAG),v$(VERSION))
