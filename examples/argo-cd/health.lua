@@ -1,4 +1,4 @@
--- The health of a BlockchainCluster or ShardedLedger in Argo CD. docs/guides/kubernetes-gitops.md says how to install it.
+-- The health of a BlockchainCluster or ShardedLedger in Argo CD. docs/guides/kubernetes.md says how to install it.
 local status = obj.status or {}
 local conditions = {}
 for _, condition in ipairs(status.conditions or {}) do

@@ -1,5 +1,5 @@
 # Three PDs and three stores with mutual TLS, and no TiDB, for the TiDB operator v1.6.6. ../tikv.yaml is a ledger in it.
-# See docs/guides/tikv-production.md.
+# See docs/guides/tikv.md.
 apiVersion: pingcap.com/v1alpha1
 kind: TidbCluster
 metadata: {name: tikv, namespace: tikv}

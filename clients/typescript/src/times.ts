@@ -1,4 +1,4 @@
-// Times and periods, in the grammar of the command and the API (docs/reference/times.md).
+// Times and periods, in the grammar of the command and the API (docs/reference/api-v2.md#times-and-periods).
 
 const DAY_MS = 86_400_000
 const PERIOD_SECONDS_MAX = 10_000 * 365 * 86_400

@@ -1,4 +1,4 @@
-"""Times and periods, in the grammar of the command and the API (docs/reference/times.md)."""
+"""Times and periods, in the grammar of the command and the API (docs/reference/api-v2.md#times-and-periods)."""
 
 import re
 from datetime import UTC, date, datetime, time, timedelta, tzinfo

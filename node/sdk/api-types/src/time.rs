@@ -1,6 +1,6 @@
 //! The grammar of times and periods in the command, the API and the explorer.
 //!
-//! `docs/reference/times.md` describes it. SQL and the other libraries share `clients/time-vectors.json`.
+//! `docs/reference/api-v2.md#times-and-periods` describes it. SQL and the other libraries share `clients/time-vectors.json`.
 
 mod moment;
 mod period;

@@ -112,7 +112,7 @@ fn the_manifests_have_the_types_of_their_operators() {
 }
 
 #[test]
-#[ignore = "needs the TiDB operator's CRD in the file CAIRN_TIDB_CRD, see docs/guides/tikv-production.md"]
+#[ignore = "needs the TiDB operator's CRD in the file CAIRN_TIDB_CRD, see docs/guides/tikv.md"]
 fn the_crd_of_the_tidb_operator_accepts_the_cluster() {
     let file = env::var("CAIRN_TIDB_CRD").expect("CAIRN_TIDB_CRD names the file");
     shared().kubectl(&["create", "-f", &file]).unwrap();

@@ -1,4 +1,4 @@
--- Step 8 of a ledger's schema, and step 3 of the merged one: the grammar of docs/reference/times.md.
+-- Step 8 of a ledger's schema, and step 3 of the merged one: the grammar of docs/reference/api-v2.md#times-and-periods.
 -- clients/time-vectors.json has its cases. Nothing here catches an error, which a parallel query would not allow.
 
 -- The colon makes PostgreSQL take only the name of a zone: CET then has a summer time, and UTC+3 is not read as -03:00.

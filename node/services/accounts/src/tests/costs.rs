@@ -115,7 +115,7 @@ fn a_condition_that_repeats_one_key_is_a_holder_of_its_own() {
 }
 
 #[test]
-#[ignore = "measures for docs/internals/measurements.md"]
+#[ignore = "measures for docs/internals/benchmarks.md"]
 fn figures() {
     const MILLION: u64 = 1_000_000;
     let chain = Chain::new();

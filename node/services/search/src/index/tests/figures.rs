@@ -1,4 +1,4 @@
-//! Measures the index for docs/internals/measurements.md: the time to build it, its size, and the
+//! Measures the index for docs/internals/benchmarks.md: the time to build it, its size, and the
 //! time of a page. Ignored by default, because it takes minutes:
 //!
 //! ```text
