@@ -25,7 +25,7 @@ test-units:
 
 test-processes:
 	$(TEST) --test processes -- $(QUICK_PROCESSES)
-	e2e/demo.sh "$(DEBUG_CAIRN)"
+	BASE_PORT=25984 e2e/demo.sh "$(DEBUG_CAIRN)"
 
 test-crate:
 	$(NO_TIKV) cargo test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)

@@ -10,6 +10,9 @@ export PATH=$programs:$PATH
 cairn=$programs/cairn
 source "$examples/../e2e/federation.sh"
 
+# The user's own settings would lead the printed commands to another ledger.
+settings=$(compgen -v CAIRN_ | xargs) || true
+
 echo "starting four validators ..."
 start_private_federation
 export CAIRN_URL=http://127.0.0.1:$base
@@ -29,7 +32,7 @@ The ledger has passports for diamonds, from the mine to the buyer.
 To use the command in another terminal, with the keys of all parties:
 
   cd $(printf %q "$PWD")
-  export PATH=$(printf %q "$programs"):"\$PATH" CAIRN_URL=$CAIRN_URL CAIRN_PROFILE="\$PWD/profile.toml"
+  ${settings:+unset $settings; }export PATH=$(printf %q "$programs"):"\$PATH" CAIRN_URL=$CAIRN_URL CAIRN_PROFILE="\$PWD/profile.toml"
   cairn asset show diamond/P-1001-A
   cairn asset transfer --asset diamond/R-1002 --to buyer --key mine-a.key
 

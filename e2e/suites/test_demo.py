@@ -1,0 +1,65 @@
+"""The demo and the sample ledger, on a machine whose user already has a ledger."""
+
+import os
+import signal
+import socket
+import subprocess
+import unittest
+import urllib.request
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+CAIRN = os.environ["DEBUG_CAIRN"]
+SETTINGS = os.environ | {"CAIRN_SHARDS": "/absent", "CAIRN_PROFILE": "/absent"}
+
+
+def demo(**variables):
+    command = [ROOT / "e2e/demo.sh", CAIRN]
+    return subprocess.run(
+        command, env=SETTINGS | variables, capture_output=True, text=True, check=False
+    )
+
+
+class Demo(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(socket.create_server(("127.0.0.1", 9984)))
+
+    def test_the_demo_takes_other_ports_and_ends_with_the_next_command(self):
+        ran = demo()
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        self.assertEqual(ran.stdout.splitlines()[-1].strip(), "make sample")
+
+    def test_a_chosen_port_that_is_taken_is_an_error(self):
+        ran = demo(BASE_PORT="9984")
+        self.assertEqual(ran.returncode, 1)
+        self.assertIn("set BASE_PORT", ran.stderr)
+
+    def test_the_commands_of_the_sample_work_and_it_leaves_nothing(self):
+        command = [ROOT / "examples/sample.sh", CAIRN]
+        sample = self.enterContext(
+            subprocess.Popen(command, env=SETTINGS, stdout=subprocess.PIPE, text=True)
+        )
+        self.addCleanup(sample.terminate)
+        indented = []
+        for line in sample.stdout:
+            if line.startswith("Ctrl-C"):
+                break
+            if line.startswith("  "):
+                indented.append(line.strip())
+        url = indented[0].removeprefix("explorer: ")
+        request = urllib.request.Request(url, headers={"Accept": "text/html"})
+        self.assertIn(b"P-1001-A", urllib.request.urlopen(request).read())
+        script = "\n".join([*indented[1:], "pwd"])
+        printed = subprocess.check_output(
+            ["bash", "-ec", script], env=SETTINGS, text=True
+        )
+        self.assertIn("committed", printed)
+
+        sample.send_signal(signal.SIGTERM)
+        self.assertEqual(sample.wait(), 0)
+        self.assertFalse(Path(printed.splitlines()[-1]).exists())
+        self.assertRaises(OSError, urllib.request.urlopen, url)
+
+
+if __name__ == "__main__":
+    unittest.main()
