@@ -8,8 +8,12 @@ export DEBUG_CAIRN := $(TARGET)/debug/cairn
 export TEST := cargo test --workspace --locked --quiet
 # embedded, or tikv for log and state in TiKV.
 BACKEND ?= embedded
-# release, or debug, which builds faster and runs slower.
-PROFILE ?= release
+# Of images and releases: dist, release or debug. Each builds faster and runs slower than the one before.
+PROFILE ?= dist
+# rustc is faster when its allocator uses huge pages. Where the kernel has none, the allocator would print warnings.
+ifneq ($(wildcard /sys/kernel/mm/transparent_hugepage/enabled),)
+export MALLOC_CONF ?= thp:always,metadata_thp:always
+endif
 
 include .ci/tools.mk .ci/tests.mk .ci/generated.mk packages/release.mk
 

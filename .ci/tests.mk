@@ -72,7 +72,7 @@ lint-launcher: tikv-build
 
 .PHONY: scenarios-build
 scenarios-build: $(if $(filter debug,$(PROFILE)),debug)
-	@$(if $(filter debug,$(PROFILE)),,cargo build --workspace --locked --release --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
+	@$(if $(filter debug,$(PROFILE)),,cargo build --workspace --locked --profile $(PROFILE) --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
 
 # Runs two scenarios on a cluster of its own that has only IPv6; SCENARIO= names others.
 .PHONY: e2e-ipv6

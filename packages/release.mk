@@ -1,16 +1,18 @@
 # The parts of a release.
 
-REGISTRY ?= ghcr.io/cairndb
 IMAGES := $(TARGET)/images
 PACKAGES := $(TARGET)/packages
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
-# A release of debug programs has another folder, so that tests never replace a real one.
-RELEASE_FOLDER := $(TARGET)/release-$(VERSION)$(if $(filter debug,$(PROFILE)),-debug)
+# A release in another profile has another folder, so that tests never replace a real one.
+RELEASE_FOLDER := $(TARGET)/release-$(VERSION)$(if $(filter dist,$(PROFILE)),,-$(PROFILE))
+# Debug images for this machine take the programs of the tests.
+REUSES_DEBUG := $(if $(ARCH),,$(filter debug,$(PROFILE)))
 
 # Builds the images of validator and operator as OCI archives with their SBOMs, without Docker.
 .PHONY: images
-images: $(if $(filter debug,$(PROFILE)),debug)
-	@images/build.py --registry $(REGISTRY) --out $(IMAGES) $(if $(filter debug,$(PROFILE)),--built $(TARGET)/debug)
+images: $(if $(REUSES_DEBUG),debug)
+	@images/build.py $(if $(REGISTRY),--registry $(REGISTRY)) --out $(IMAGES) $(if $(ARCH),--arch $(ARCH)) \
+	  $(if $(REUSES_DEBUG),--built $(TARGET)/debug,--profile $(PROFILE))
 
 # Builds a Debian package with the command and a systemd unit.
 .PHONY: deb
