@@ -145,13 +145,12 @@ class Cluster(ScriptTest):
         result = self.call("e2e/kubernetes/probe.sh", variables)
         self.assertIn("loaded br_netfilter", result.stdout)
 
-    def test_a_skip_fails_only_on_request(self) -> None:
+    def test_a_machine_without_a_cluster_reports_the_skip(self) -> None:
         # Only root can run a cluster.
         variables = stubs(self.folder, id="echo 1000") | {"CI": "true"}
-        for no_skips, status in [("", 0), ("1", 1)]:
-            variables["CAIRN_NO_SKIPS"] = no_skips
-            result = self.call("e2e/kubernetes/leaves-nothing.sh", variables)
-            self.assertEqual(result.returncode, status, result.stderr)
+        result = self.call("e2e/kubernetes/leaves-nothing.sh", variables)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertIn("SKIPPED, not tested", result.stderr)
 
 
 if __name__ == "__main__":

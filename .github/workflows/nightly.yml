@@ -8,9 +8,6 @@ on:
 permissions:
   contents: read
 
-env:
-  CAIRN_NO_SKIPS: 1
-
 jobs:
   suites:
     strategy:
@@ -31,7 +28,7 @@ jobs:
       - uses: ./.github/actions/tools
       - run: rustup component add clippy rustfmt
       - run: make needs INSTALL=1
-      - run: make ${{ matrix.target }}
+      - run: .ci/no-skips make ${{ matrix.target }}
 
   # Not in a container, because it starts a Kubernetes cluster. It installs the packages that it needs.
   scenarios:
@@ -44,7 +41,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/tools
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make e2e PROFILE=debug AT_ONCE=3
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/no-skips make e2e PROFILE=debug AT_ONCE=3
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

@@ -33,14 +33,11 @@ jobs:
   lint:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    env:
-      CAIRN_NO_SKIPS: 1
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
-      - run: make lint
       - run: make test-workflows
-      - run: make check
+      - run: .ci/no-skips make check

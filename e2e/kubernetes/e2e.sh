@@ -13,7 +13,7 @@
 # RELEASE=FOLDER    the scenario `release` installs this release, instead of building one
 # NODES, PROFILE, REGISTRY as for `make cluster` (install.sh)
 #
-# On a machine that cannot run a cluster, nothing is tested, and a message says so; with CAIRN_NO_SKIPS=1 that is a failure.
+# On a machine that cannot run a cluster, nothing is tested, and a message says so.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 scripts=e2e/kubernetes
@@ -47,7 +47,6 @@ finish() {
 if [ "$cluster" = own ]; then
   if [ "${CI:-}" = true ]; then "$scripts/packages.sh" --install; fi
   if ! "$scripts/cluster.sh" exec cp true >/dev/null 2>&1 && ! "$scripts/cluster.sh" check "${NODES:-3}"; then
-    [ "${CAIRN_NO_SKIPS:-}" != 1 ] || exit 1
     echo "SKIPPED, not tested: the scenarios on a real Kubernetes, because this machine cannot run a cluster" >&2
     exit 0
   fi
@@ -98,7 +97,8 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     elif "$scripts/postgresql.py" cairn.test/postgresql:1 "$work/postgresql.tar"; then
       export CAIRN_POSTGRESQL_IMAGE=cairn.test/postgresql:1
     else
-      [ $? = 75 ] && [ "${CAIRN_NO_SKIPS:-}" != 1 ] || exit 1
+      [ $? = 75 ] || exit 1
+      echo "SKIPPED, not tested: the auditor's database, because PostgreSQL is missing: apt-get install postgresql" >&2
     fi
     # It takes minutes to build, and only one scenario runs it.
     if ! is_chosen protocol; then

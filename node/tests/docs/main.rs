@@ -28,7 +28,7 @@ fn sources(extensions: &[&str]) -> Vec<(String, String)> {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             if path.is_dir() {
                 let generated = ["target", "node_modules"].contains(&name.as_str());
-                if !generated && !name.starts_with('.') {
+                if !generated && !path.is_symlink() && !name.starts_with('.') {
                     folders.push(path);
                 }
             } else if extensions.iter().any(|end| path.extension().is_some_and(|it| it == *end)) {
