@@ -77,7 +77,7 @@ fn paths_below_docs_that_sources_name_exist() {
 const PRINTED: &str = "alerts api configuration operator tikv guides/both-or-neither guides/kubernetes
     guides/kubernetes-observers guides/kubernetes-shards guides/pruning guides/signers guides/sizing guides/tikv
     reference/alerts reference/certified-reads reference/configuration reference/errors reference/receipt
-    reference/sealing reference/digests reference/schemas";
+    reference/sealing reference/digests reference/schemas reference/times monitoring";
 
 #[test]
 fn pages_that_released_programs_name_exist() {
