@@ -40,7 +40,7 @@ suites: ## Lists the suites; `make test-NAME` runs one
 check: lint licences clippy ## Checks format, lints, types and licences
 
 fix: ## Formats, and applies what clippy can mend by itself
-	cargo clippy --workspace $(ALL_TARGETS) --fix --allow-dirty --allow-staged
+	cargo clippy --workspace $(ALL_TARGETS) --all-features --fix --allow-dirty --allow-staged
 	cargo fmt --all
 
 docs: $(MDBOOK) ## Builds the manual as a site with search, in target/docs

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Runs the suites of suites.toml. Make calls it, because the suites use the Makefile's variables.
 
-  suites.py list            names the suites
-  suites.py run NAME        runs one
-  suites.py all [NAME...]   runs these, or all that belong to `make test-all`
-  suites.py ci SECONDS      runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while
-                            there is time; SECONDS is the time that the run has taken so far
+suites.py list            names the suites
+suites.py run NAME        runs one
+suites.py all [NAME...]   runs these, or all that belong to `make test-all`
+suites.py ci SECONDS      runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while
+                          there is time; SECONDS is the time that the run has taken so far
 """
 
 import os
@@ -23,8 +23,6 @@ from tempfile import TemporaryFile
 # No suite starts after this minute, nor one that is expected to end after the second.
 LAST_START, LAST_END = 45, 53
 OVERTIME_MINUTES = 25
-# Outside CI, a suite runs with all its parts.
-WHOLE_OVERTIME_MINUTES = 120
 # A third suite would starve the others on two cores.
 AT_ONCE = 2
 SCENARIOS_AT_ONCE = 3
@@ -149,7 +147,7 @@ def schedule(
 
 
 def run_many(
-    suites: Sequence[Suite], minute: Callable[[], float], overtime_minutes: int
+    suites: Sequence[Suite], minute: Callable[[], float], *, has_timeout: bool
 ) -> int:
     """Prints the output and the time of each suite, and names those that it left out."""
     seconds = {}
@@ -158,9 +156,9 @@ def run_many(
         print(f"starting {suite}", flush=True)
         begun = time.monotonic()
         # A suite that hangs fails with its output, before the whole run is cut off.
-        limit = ["timeout", "--kill-after=1m", f"{suite.minutes + overtime_minutes}m"]
+        limit = ["timeout", "--kill-after=1m", f"{suite.minutes + OVERTIME_MINUTES}m"]
         command = [
-            *limit,
+            *(limit if has_timeout else []),
             "make",
             "--no-print-directory",
             suite.target,
@@ -197,14 +195,19 @@ def run_nearest(seconds_used: int) -> int:
         [commit.split() for commit in history.split("\0")[1:]],
         output_of("git", "rev-parse", "HEAD"),
     )
-    return run_many(suites, lambda: (time.monotonic() - start) / 60, OVERTIME_MINUTES)
+    return run_many(suites, lambda: (time.monotonic() - start) / 60, has_timeout=True)
+
+
+def is_in_all(name: str) -> bool:
+    return bool(TABLE[name].get("in_all", True))
 
 
 def run_all(names: Sequence[str]) -> int:
-    chosen = names or [name for name, row in TABLE.items() if "minutes" in row]
+    chosen = names or [name for name in TABLE if is_in_all(name)]
     suites = [suite_named(name) for name in chosen]
     suites.sort(key=lambda it: (it.alone, -it.minutes))
-    return run_many(suites, lambda: 0, WHOLE_OVERTIME_MINUTES)
+    # `timeout` would keep Ctrl-C from the suites.
+    return run_many(suites, lambda: 0, has_timeout=False)
 
 
 def run_one(name: str) -> int:
@@ -218,7 +221,7 @@ def run_one(name: str) -> int:
 
 def print_list() -> int:
     for name, row in TABLE.items():
-        note = "" if "minutes" in row else " (not in test-all)"
+        note = "" if is_in_all(name) else " (not in test-all)"
         print(f"  make test-{name:20} {row['about']}{note}")
     return 0
 

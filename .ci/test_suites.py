@@ -23,7 +23,9 @@ class Suites(unittest.TestCase):
         self.assertLessEqual({f"e2e SCENARIO={it}" for it in names}, set(suites))
 
     def test_an_unknown_suite_is_an_error(self):
-        made = subprocess.run(["make", "test-new"], cwd=ROOT, capture_output=True)
+        made = subprocess.run(
+            ["make", "test-new"], cwd=ROOT, capture_output=True, check=False
+        )
         self.assertNotEqual(made.returncode, 0)
         self.assertIn(b"there is no suite new", made.stderr)
 
@@ -42,7 +44,7 @@ class Suites(unittest.TestCase):
         codes = {"echo ok": 0, "echo ..SKIPPED, not tested: x >&2": 1, "exit 3": 3}
         for script, code in codes.items():
             command = [ROOT / ".ci/no-skips", "sh", "-c", script]
-            ran = subprocess.run(command, capture_output=True)
+            ran = subprocess.run(command, capture_output=True, check=False)
             self.assertEqual(ran.returncode, code)
 
     def test_nothing_starts_too_late_and_a_failure_is_kept(self):

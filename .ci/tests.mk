@@ -13,11 +13,13 @@ SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
 # Cargo's --all-targets leaves out the test programs with `test = false`.
 ALL_TARGETS := --lib --bins --examples --benches --test '*'
 
+# macOS allows 256 open files by default, which is too few.
 .PHONY: test-quick test-units test-processes test-crate
 test-quick: compilers
-	@command -v openssl >/dev/null || { echo "the tests make certificates with openssl: install it" >&2; exit 1; }
+	@openssl genpkey -algorithm ED25519 >/dev/null 2>&1 || \
+	  { echo "the tests make keys with OpenSSL: apt-get install openssl, or brew install openssl" >&2; exit 1; }
 	cargo test --workspace --locked --no-run
-	@$(MAKE) --no-print-directory --jobs=2 test-units test-processes
+	@[ "$$(ulimit -n)" != 256 ] || ulimit -Sn 4096; $(MAKE) --no-print-directory --jobs=2 test-units test-processes
 	@echo "make test: all passed"
 
 test-units:

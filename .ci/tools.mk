@@ -2,7 +2,7 @@
 
 export TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/cairn-tools
 # Runs a command that builds a tool; a second make waits for the first, instead of building it too.
-once = mkdir -p "$(TOOLS)" && flock "$(TOOLS)/$@.lock"
+once = mkdir -p "$(TOOLS)" && $(if $(shell command -v flock;),flock "$(TOOLS)/$@.lock")
 
 # Names the programs that are missing; INSTALL=1 installs Debian's packages of them, as root.
 .PHONY: needs

@@ -43,6 +43,10 @@ pub fn closed_address() -> SocketAddr {
         socket.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
         socket
     });
+    if cfg!(target_os = "macos") {
+        // A port that is held drops connections there, so this is one that no server uses.
+        return ([127, 0, 0, 1], 1).into();
+    }
     RESERVED.local_addr().expect("the socket is bound")
 }
 
