@@ -11,7 +11,7 @@ cairn=$programs/cairn
 source "$examples/../e2e/federation.sh"
 
 # The user's own settings would lead the printed commands to another ledger.
-settings=$(compgen -v CAIRN_ | xargs) || true
+settings=${!CAIRN_*}
 
 echo "starting four validators ..."
 start_private_federation
