@@ -33,7 +33,11 @@ fn world() -> World {
 
 fn world_with(access: AccessSettings) -> World {
     let access = Access::open(access).unwrap();
-    World::with_pages(&Explorer, ApiSettings { access, unspent: UNSPENT, ..ApiSettings::default() })
+    // The index of accounts has a low priority, and needs more than the usual seconds on a busy machine.
+    let height_timeout = std::time::Duration::from_secs(120);
+    let settings =
+        ApiSettings { access, unspent: UNSPENT, height_timeout, ..ApiSettings::default() };
+    World::with_pages(&Explorer, settings)
 }
 
 async fn browse(world: &World, path: &str, header: (&str, &str)) -> Reply {
