@@ -10,6 +10,7 @@
 mod access;
 mod accounts;
 mod address;
+mod aged;
 mod backup_claims;
 mod backups;
 mod bigchaindb;

@@ -1,0 +1,180 @@
+//! Writes years of a ledger into a data directory and a backup, without a running validator.
+//!
+//! Every block has one transaction, is executed by the ledger's rules, and has a valid certificate.
+
+use std::{path::Path, sync::Arc};
+
+use cairn_archive::{
+    Unattended,
+    backup::{self, AdminPort, Place, Upstream},
+};
+use cairn_ledger::{
+    encoding::Writer,
+    erasure::{Erasure, Ground, Target},
+    execution::Outcome,
+    ids::{Height, OutputReference, TransactionId},
+    signature::SigningKey,
+    terms::{ClassReference, Declares},
+    transaction::{
+        build::{self, Share, Spend},
+        claimed_id,
+    },
+};
+use cairn_store::{
+    DamagedBlocks, Store, StoreReader,
+    embedded::Embedded,
+    testing::{Draft, Federation, key},
+};
+use serde_json::{Value, json};
+
+/// Of so many blocks, the first creates a note and the last erases it. The others have payments and bicycles.
+const BLOCKS_PER_ERASURE: u64 = 10;
+/// A year of hourly backups for two million blocks.
+const BLOCKS_PER_BACKUP: u64 = 228;
+const PAYERS: u32 = 100;
+
+/// The size of an aged ledger.
+#[derive(Clone, Copy)]
+pub(super) struct Age {
+    pub(super) blocks: u64,
+    /// They are spread evenly over the blocks.
+    pub(super) bicycles: u64,
+}
+
+/// The issuer of all assets, who may erase those of the class `order`.
+pub(super) fn issuer() -> SigningKey {
+    key(PAYERS)
+}
+
+/// Adds the blocks to the empty store of a stopped validator, and backs them up. Returns an order that is not erased.
+pub(super) fn generate(
+    age: Age,
+    signers: &Federation,
+    data: &Path,
+    backup: &Path,
+) -> TransactionId {
+    let genesis = Arc::clone(&signers.genesis);
+    let store = Embedded::open(data, genesis, DamagedBlocks::Refuse).unwrap();
+    let chain = Chain { signers, store, issuer: Arc::new(issuer()) };
+    let place = Place::open(backup, |_, _| {}).unwrap();
+    chain.declare_class("note", &json!({"retention_seconds": 1}));
+    chain.declare_class("order", &json!({"by": ["issuer"]}));
+    let order = chain.create_in_class("order", json!({"customer": "Quillfeather"}));
+    let mut coin = Coin::create(&chain);
+    let mut note = None;
+    let mut bicycles = 0;
+    for number in 0..age.blocks {
+        let step = number % BLOCKS_PER_ERASURE;
+        if step == 0 {
+            let id = chain.create_in_class("note", json!({"text": format!("note {number}")}));
+            note = Some(Note { id, time_ms: chain.store.tip().0.time_ms });
+        } else if step == BLOCKS_PER_ERASURE - 1 {
+            chain.expire(&note.take().unwrap());
+        } else if (2 * bicycles + 1) * age.blocks < 2 * number * age.bicycles {
+            bicycles += 1;
+            let data = json!({"kind": "bicycle", "serial": bicycles, "price": bicycles * 37 % 101});
+            chain.commit(&chain.draft(data).sign().bytes);
+        } else {
+            coin.pass_on(&chain);
+        }
+        if (number + 1) % BLOCKS_PER_BACKUP == 0 {
+            chain.back_up(&place);
+        }
+    }
+    chain.back_up(&place);
+    chain.store.stop();
+    order
+}
+
+struct Chain<'a> {
+    signers: &'a Federation,
+    store: Embedded,
+    issuer: Arc<SigningKey>,
+}
+
+struct Note {
+    id: TransactionId,
+    time_ms: u64,
+}
+
+impl Chain<'_> {
+    fn commit(&self, transaction: &[u8]) -> TransactionId {
+        let block = self.signers.commit(&self.store, &[transaction.into()]);
+        assert_eq!(block.outcomes, [Outcome::Committed]);
+        claimed_id(transaction).unwrap()
+    }
+
+    fn draft(&self, data: Value) -> Draft {
+        let chain = self.signers.genesis.chain();
+        Draft::create(&self.issuer, data).with(|terms| terms.chain = Some(chain))
+    }
+
+    fn declare_class(&self, name: &str, erasure: &Value) {
+        let keys = [self.issuer.public()];
+        let class = json!({"name": name, "version": 1, "administrators": keys, "issuers": keys, "erasure": erasure});
+        let draft = self.draft(class).with(|terms| terms.declares = Some(Declares::Class));
+        self.commit(&draft.sign().bytes);
+    }
+
+    fn create_in_class(&self, name: &str, data: Value) -> TransactionId {
+        let class = ClassReference { name: name.to_owned(), version: 1, unique: Vec::new() };
+        self.commit(&self.draft(data).with(|terms| terms.class = Some(class)).sign().bytes)
+    }
+
+    fn expire(&self, note: &Note) {
+        let targets = vec![Target::new(note.id, note.id)];
+        let erasure = Erasure::split(Ground::Retention, targets, Some(note.time_ms + 1)).remove(0);
+        self.commit(&erasure.declaration(self.signers.genesis.chain(), &[&self.issuer]).unwrap());
+    }
+
+    /// One run of the backup, with the store in place of a validator's admin port.
+    fn back_up(&self, place: &Place) {
+        let height = self.store.tip().0.height.0;
+        let get = |path: &str| {
+            let body = match path.strip_prefix("/blocks?from=") {
+                Some(first) => self.records(first.parse().unwrap(), height),
+                None => self.signers.genesis.to_json().into_bytes(),
+            };
+            Ok((body, height))
+        };
+        let port = AdminPort { url: "generator".to_owned(), get: Box::new(get) };
+        let upstream = Upstream::choose(vec![port], None).unwrap();
+        backup::create(place, &upstream, &Unattended).unwrap();
+    }
+
+    fn records(&self, first: u64, last: u64) -> Vec<u8> {
+        let mut records = Writer::default();
+        for height in first..=last {
+            let block = self.store.block_to_follow(Height(height)).unwrap();
+            let (chain, certificate) = block.encode_apart(self.signers.keys.len());
+            records.bytes(&chain).bytes(&certificate);
+        }
+        records.finish()
+    }
+}
+
+/// A share that goes round the payers.
+struct Coin {
+    asset: TransactionId,
+    last_payment: TransactionId,
+    payers: Vec<SigningKey>,
+}
+
+impl Coin {
+    fn create(chain: &Chain<'_>) -> Self {
+        let payers: Vec<_> = (0..PAYERS).map(key).collect();
+        let asset =
+            chain.commit(&chain.draft(json!({"name": "coin"})).to(&payers[0], 1).sign().bytes);
+        Self { asset, last_payment: asset, payers }
+    }
+
+    fn pass_on(&mut self, chain: &Chain<'_>) {
+        let owner = &self.payers[0];
+        let spend =
+            Spend::of(owner.public(), OutputReference { transaction: self.last_payment, index: 0 });
+        let share = Share::to(self.payers[1].public(), 1);
+        let payment = build::transfer(self.asset, "null", &[spend], &[share], &[owner]).unwrap();
+        self.last_payment = chain.commit(&payment);
+        self.payers.rotate_left(1);
+    }
+}
