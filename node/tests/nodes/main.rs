@@ -14,6 +14,7 @@
 //! | `remedies` | takes the steps that nodes name, until all are well |
 //! | `probes`, `promises` | the checks during a fault, and at the end |
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
+//! | `derived_files` | damage to each kind of derived file, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
 //! `docs/internals/testing.md` says how to run it.
@@ -29,6 +30,7 @@ use parking_lot::Mutex;
 
 mod bugs;
 mod clients;
+mod derived_files;
 mod faults;
 mod ledger;
 mod node;

@@ -164,6 +164,13 @@ impl Node {
         }
     }
 
+    /// Sends SIGTERM, and waits until the process has ended without an error.
+    pub(crate) fn stop(&mut self) {
+        self.signal(Signal::TERM);
+        let status = self.child.take().expect("it was started").wait().unwrap();
+        assert!(status.success(), "{} ended with {status}", self.name);
+    }
+
     /// Ends the process, and removes its data directory.
     pub(crate) fn lose_volume(&mut self) {
         self.kill();
