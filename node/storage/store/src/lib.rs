@@ -22,6 +22,7 @@ mod chunk;
 mod copied;
 pub mod embedded;
 mod erased;
+pub mod erasure_table;
 mod error;
 mod files;
 mod findings;

@@ -1,5 +1,7 @@
-//! The LSM trees of the index of accounts and of an audit: their settings, their errors, and writes of rows as sorted files,
-//! without a journal and without inserting each row by itself.
+//! The LSM trees of the index of accounts, of an audit and of a [`Table`]: their settings, their errors, and writes of rows
+//! as sorted files, without a journal and without inserting each row by itself.
+
+mod table;
 
 use std::{
     io::{self, Read as _},
@@ -16,6 +18,7 @@ use fjall::{
 };
 use xxhash_rust::xxh3::Xxh3;
 
+pub use self::table::{Row, Table};
 use crate::{StoreError, files::io_error};
 
 /// Opens a tree, or creates an empty one.
@@ -43,6 +46,15 @@ pub fn ingest(tree: &Keyspace, mut rows: Vec<(UserKey, UserValue)>) -> Result<()
         ingestion.write(key, value)?;
     }
     ingestion.finish()
+}
+
+/// The first `most` rows, or the last ones from the end on.
+pub fn take<I: DoubleEndedIterator>(
+    mut rows: I,
+    backwards: bool,
+    most: usize,
+) -> impl Iterator<Item = I::Item> {
+    std::iter::from_fn(move || if backwards { rows.next_back() } else { rows.next() }).take(most)
 }
 
 /// Compares the files of a tree with their checksums.

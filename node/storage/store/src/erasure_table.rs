@@ -1,0 +1,188 @@
+//! Committed erasures on disk, found by their places, their ids and their targets.
+//!
+//! | key | value |
+//! |---|---|
+//! | `E` ‖ id | the [`StoredErasure`], as JSON |
+//! | `N` | the number of erasures (u64) |
+//! | `S` ‖ slot | the id |
+//! | `T` ‖ target | the slots of the erasures that name it, in order |
+//!
+//! The owner may add rows whose keys begin with a small letter.
+
+use std::{collections::HashMap, ops::RangeInclusive, path::PathBuf, sync::Arc};
+
+use cairn_ledger::{
+    erasure::{CommittedErasure, Erasure, Mark},
+    ids::{Height, PublicKey, TransactionId},
+};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::{StoreError, sorted::Table};
+
+/// The cache is emptied when its erasures have more targets. That is about 400 kB.
+const CACHED_TARGETS_MAX: usize = 4096;
+
+/// The memory of a cached erasure besides its targets, counted in targets.
+const ERASURE_OVERHEAD: usize = 4;
+
+const SLOT_BYTES: usize = 12;
+
+/// The height and the index of a transaction, which sort in the order of the chain.
+pub type Slot = (Height, u32);
+
+/// A committed erasure, as files have it.
+#[derive(Serialize, Deserialize)]
+pub struct StoredErasure {
+    id: TransactionId,
+    height: Height,
+    index: u32,
+    time_ms: u64,
+    signers: Vec<PublicKey>,
+    data: String,
+}
+
+impl StoredErasure {
+    /// The stored form of an erasure.
+    pub fn of(erasure: &CommittedErasure) -> Self {
+        let Mark { erasure: id, height, time_ms } = erasure.mark;
+        let signers = erasure.signers.clone();
+        Self { id, height, index: erasure.index, time_ms, signers, data: erasure.erasure.to_json() }
+    }
+
+    /// `None` if its data is no erasure.
+    pub fn parse(self) -> Option<CommittedErasure> {
+        let Self { id, height, index, time_ms, signers, data } = self;
+        let erasure = Erasure::parse(data.as_bytes()).ok()?;
+        let mark = Mark { erasure: id, height, time_ms };
+        Some(CommittedErasure { mark, index, signers, erasure })
+    }
+}
+
+/// One thread at a time may add, save or clear.
+pub struct ErasureTable {
+    rows: Table,
+    cache: Mutex<Cache>,
+}
+
+#[derive(Default)]
+struct Cache {
+    erasures: HashMap<TransactionId, Arc<CommittedErasure>>,
+    targets: usize,
+}
+
+impl ErasureTable {
+    /// See [`Table::open`].
+    pub fn open(path: PathBuf) -> Self {
+        Self { rows: Table::open(path), cache: Mutex::default() }
+    }
+
+    /// The table, for saving and for the owner's rows.
+    pub fn rows(&self) -> &Table {
+        &self.rows
+    }
+
+    /// Removes everything.
+    pub fn clear(&self) {
+        let mut cache = self.cache.lock();
+        self.rows.clear();
+        *cache = Cache::default();
+    }
+
+    /// Returns whether the erasure is new. After an error nothing is added.
+    pub fn add(&self, erasure: &CommittedErasure) -> Result<bool, StoreError> {
+        let slot = (erasure.mark.height, erasure.index);
+        if self.rows.get(&slot_key(b'S', slot))?.is_some() {
+            return Ok(false);
+        }
+        let count = self.count()? + 1;
+        let mut named = Vec::new();
+        for target in &erasure.erasure.targets {
+            let mut slots = self.naming(&target.transaction)?;
+            slots.insert(slots.partition_point(|it| *it < slot), slot);
+            named.push((id_key(b'T', &target.transaction), slots));
+        }
+        // In this order a reader finds each row to which another one refers.
+        let id = erasure.mark.erasure;
+        let text = serde_json::to_vec(&StoredErasure::of(erasure)).expect("it has plain fields");
+        self.rows.put(id_key(b'E', &id), text);
+        self.rows.put(slot_key(b'S', slot), id.0.to_vec());
+        for (key, slots) in named {
+            self.rows.put(key, slots.into_iter().flat_map(slot_bytes).collect());
+        }
+        self.rows.put(vec![b'N'], count.to_be_bytes().to_vec());
+        Ok(true)
+    }
+
+    /// The number of erasures.
+    pub fn count(&self) -> Result<u64, StoreError> {
+        let Some(value) = self.rows.get(b"N")? else { return Ok(0) };
+        Ok(u64::from_be_bytes(self.fixed(&value)?))
+    }
+
+    /// The erasure with an id.
+    pub fn get(&self, id: &TransactionId) -> Result<Option<Arc<CommittedErasure>>, StoreError> {
+        let mut cache = self.cache.lock();
+        if let Some(erasure) = cache.erasures.get(id) {
+            return Ok(Some(Arc::clone(erasure)));
+        }
+        let Some(text) = self.rows.get(&id_key(b'E', id))? else { return Ok(None) };
+        let erasure = serde_json::from_slice(&text).ok().and_then(StoredErasure::parse);
+        let erasure = Arc::new(erasure.ok_or_else(|| self.rows.damaged("an erasure is invalid"))?);
+        if cache.targets > CACHED_TARGETS_MAX {
+            *cache = Cache::default();
+        }
+        cache.targets += erasure.erasure.targets.len() + ERASURE_OVERHEAD;
+        cache.erasures.insert(*id, Arc::clone(&erasure));
+        Ok(Some(erasure))
+    }
+
+    /// The erasure in a slot that the table has named. It is missing only if the table was cleared since.
+    pub fn at(&self, slot: Slot) -> Result<Arc<CommittedErasure>, StoreError> {
+        let cleared = || StoreError::Unreachable("its list of erasures is made again".to_owned());
+        let id = self.rows.get(&slot_key(b'S', slot))?.ok_or_else(cleared)?;
+        self.get(&TransactionId(self.fixed(&id)?))?.ok_or_else(cleared)
+    }
+
+    /// The erasures that name a transaction, in the order of the chain.
+    pub fn naming(&self, target: &TransactionId) -> Result<Vec<Slot>, StoreError> {
+        let value = self.rows.get(&id_key(b'T', target))?.unwrap_or_default();
+        value.chunks(SLOT_BYTES).map(|bytes| self.slot_of(bytes)).collect()
+    }
+
+    /// The first `most` erasures of a range, or the last ones from the end on.
+    pub fn slots(
+        &self,
+        within: RangeInclusive<Slot>,
+        newest_first: bool,
+        most: usize,
+    ) -> Result<Vec<Slot>, StoreError> {
+        let keys = slot_key(b'S', *within.start())..=slot_key(b'S', *within.end());
+        let rows = self.rows.range(keys, newest_first, most)?;
+        rows.iter().map(|row| self.slot_of(&row.key[1..])).collect()
+    }
+
+    /// Reads a slot, as [`slot_key`] writes it after the letter.
+    pub fn slot_of(&self, bytes: &[u8]) -> Result<Slot, StoreError> {
+        let [height @ .., a, b, c, d] = self.fixed::<SLOT_BYTES>(bytes)?;
+        Ok((Height(u64::from_be_bytes(height)), u32::from_be_bytes([a, b, c, d])))
+    }
+
+    /// Reads a field of a row. Another length is damage.
+    pub fn fixed<const N: usize>(&self, bytes: &[u8]) -> Result<[u8; N], StoreError> {
+        bytes.try_into().map_err(|error| self.rows.damaged(error))
+    }
+}
+
+/// The key of a slot in a family of rows.
+pub fn slot_key(family: u8, slot: Slot) -> Vec<u8> {
+    [family].into_iter().chain(slot_bytes(slot)).collect()
+}
+
+fn slot_bytes((height, index): Slot) -> impl Iterator<Item = u8> {
+    height.0.to_be_bytes().into_iter().chain(index.to_be_bytes())
+}
+
+fn id_key(family: u8, id: &TransactionId) -> Vec<u8> {
+    [&[family][..], &id.0].concat()
+}
