@@ -10,8 +10,9 @@ use cairn_ledger::{
     limits::BLOCK_TRANSACTIONS_MAX,
 };
 
-/// The version of all keys and values, and of their meaning. An index with another version is rebuilt.
-pub(crate) const FORMAT: u8 = 3;
+/// The version of all keys and values, of their meaning, and of the options with which the tree was created. An index
+/// with another version is rebuilt.
+pub(crate) const FORMAT: u8 = 4;
 
 /// The first byte of a key. Keys and assets are named by their numbers, except in the rows of escrows and in [`Owners`].
 #[derive(Clone, Copy)]

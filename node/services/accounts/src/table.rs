@@ -19,8 +19,11 @@ use cairn_base::{
     pace::Pace,
 };
 use cairn_ledger::encoding::Reader;
-use cairn_store::{StoreError, sorted};
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Slice, config::PinningPolicy};
+use cairn_store::{
+    StoreError,
+    sorted::{self, take},
+};
+use fjall::{Database, Keyspace, PersistMode, Slice};
 use foldhash::HashMap;
 use parking_lot::RwLock;
 
@@ -244,15 +247,9 @@ impl Table {
         if let Some(tree) = self.tree.get() {
             return Ok(tree);
         }
-        // Filters and indexes of the files stay in memory, so that a row costs one read from disk.
-        let options = || {
-            KeyspaceCreateOptions::default()
-                .filter_block_pinning_policy(PinningPolicy::all(true))
-                .index_block_pinning_policy(PinningPolicy::all(true))
-        };
         let failed = |error| self.failed("opening", error);
         let database = sorted::open(directory, CACHE_BYTES).map_err(failed)?;
-        let rows = database.keyspace("rows", options).map_err(failed)?;
+        let rows = database.keyspace("rows", sorted::partitioned).map_err(failed)?;
         Ok(self.tree.get_or_init(|| (rows, database)))
     }
 
@@ -270,10 +267,27 @@ impl Table {
     }
 }
 
-fn take<I: DoubleEndedIterator>(
-    mut rows: I,
-    backwards: bool,
-    most: usize,
-) -> impl Iterator<Item = I::Item> {
-    std::iter::from_fn(move || if backwards { rows.next_back() } else { rows.next() }).take(most)
+#[cfg(test)]
+mod tests {
+    use fjall::AbstractTree as _;
+
+    use super::*;
+
+    #[test]
+    fn filters_stay_on_disk() {
+        let name = format!("cairn-accounts-filters-{}", std::process::id());
+        let directory = std::env::temp_dir().join(name);
+        let table = Table::open(Some(&directory)).unwrap();
+        let rows = (0..20_000_u32).map(|it| (it.to_be_bytes().into(), Slice::from([1])));
+        sorted::ingest(&table.open_tree(&directory).unwrap().0, rows.collect()).unwrap();
+        drop(table);
+
+        let table = Table::open(Some(&directory)).unwrap();
+        assert!(table.in_tree(&7_u32.to_be_bytes()).unwrap().is_some());
+        let tree = &table.tree.get().unwrap().0.tree;
+        let in_memory = tree.pinned_filter_size() + tree.pinned_block_index_size();
+        assert!(in_memory < 1000, "{in_memory} bytes");
+        drop(table);
+        std::fs::remove_dir_all(directory).unwrap();
+    }
 }
