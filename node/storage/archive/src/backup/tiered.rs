@@ -150,7 +150,7 @@ impl TieredStore {
         self.dropped_block(height).or_else(|error| {
             let mut copy =
                 self.own_copy(height).filter(|_| self.catch_up().is_ok()).ok_or(error)?;
-            self.erasures.with(|known| known.set.apply(Arc::make_mut(&mut copy)));
+            self.erasures.of(&copy)?.set.apply(Arc::make_mut(&mut copy));
             Ok(copy)
         })
     }
@@ -166,7 +166,9 @@ impl TieredStore {
         let is_there = |id| self.store.locate(&id).is_ok_and(|found| found == wanted);
         let is_open = history.tip().record().elections().iter().any(|it| is_there(it.id));
         let mut copy = is_open.then(|| history.copy(place.height)).flatten()?;
-        self.erasures.with(|known| known.set.apply(Arc::make_mut(&mut copy)));
+        if let Ok(known) = self.erasures.of(&copy) {
+            known.set.apply(Arc::make_mut(&mut copy));
+        }
         copy.body.get(place.index as usize).cloned()
     }
 
@@ -192,19 +194,19 @@ impl TieredStore {
         self.catch_up()?;
         let mut entry = file.entry(height);
         let mut block = self.verify(&file, &mut entry, height)?;
-        self.erasures.with(|known| {
-            let applied = Some(known.set.all().len());
-            if matches!(&*entry, Entry::Verified { erasures, .. } if *erasures == applied) {
-                return Ok(block);
-            }
-            let false_mark = known.false_marks(&block).next();
-            if let Some(mark) = false_mark {
-                return Err(self.files.reject(&file, &mark.to_string()));
-            }
-            known.set.apply(Arc::make_mut(&mut block));
-            *entry = Entry::Verified { block: Arc::clone(&block), erasures: applied };
-            Ok(block)
-        })
+        let unknown = |_| Fault::ErasuresUnknown(self.erasures.read_to().next());
+        let applied = Some(self.erasures.count().map_err(unknown)?);
+        if matches!(&*entry, Entry::Verified { erasures, .. } if *erasures == applied) {
+            return Ok(block);
+        }
+        let known = self.erasures.of(&block).map_err(unknown)?;
+        let false_mark = known.false_marks(&block).next();
+        if let Some(mark) = false_mark {
+            return Err(self.files.reject(&file, &mark.to_string()));
+        }
+        known.set.apply(Arc::make_mut(&mut block));
+        *entry = Entry::Verified { block: Arc::clone(&block), erasures: applied };
+        Ok(block)
     }
 
     /// A dropped block that may have erased data and false marks, and so must not be served.

@@ -1,15 +1,16 @@
 //! All erasures of the chain. They come from verified blocks, because the backup's own list proves nothing.
 //!
-//! The file spares a start the reading of the whole backup. Without it the list is made again.
+//! The [`ErasureTable`] in `all-erasures` spares a start the reading of the whole backup. Without it the list is made
+//! again. Earlier versions wrote one file, which a start converts:
 //!
 //! ```text
 //! SHA-256 of the rest ‖ height (u64) ‖ id of that block ‖ the erasures and recoveries up to it, as JSON
 //! ```
 
 use std::{
+    collections::{BTreeSet, HashSet},
     fs,
-    io::Write,
-    path::{Path, PathBuf},
+    path::Path,
     time::Duration,
 };
 
@@ -17,41 +18,78 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::Block,
     digest,
-    erasure::Erasable,
-    ids::{BlockId, Height},
+    erasure::{CommittedErasure, Erasable, refused_names},
+    execution::Outcome,
+    ids::{BlockId, Height, TransactionId},
+    recovery::is_recovery,
+    transaction::claimed_id,
 };
-use cairn_store::{Store, StoreError, replace};
+use cairn_store::{
+    Store, StoreError,
+    erasure_table::{ErasureTable, StoredErasure},
+};
 use parking_lot::{Mutex, RwLock};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::{backup::erasure_cache, trusted::Erasures};
+use crate::trusted::Erasures;
 
 const FILE: &str = "all-erasures";
 
-const SAVE_EVERY: Duration = Duration::from_secs(30);
+/// The pause after a save that has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(30);
 
+/// The list is saved when a start would have to read so many bytes of blocks again.
+const UNSAVED_BYTES_MAX: usize = 64 << 20;
+
+/// The cost of reading a block, apart from its transactions.
+const BLOCK_BYTES: usize = 16 << 10;
+
+/// It is also saved when so many bytes of its rows are only in memory.
+const UNSAVED_ROW_BYTES_MAX: usize = 1 << 20;
+
+/// Its locks are taken in the order of its fields.
 pub(super) struct KnownErasures {
-    path: PathBuf,
-    /// The height in the file, and the time of the last attempt to write it.
-    saved: Mutex<(Height, Stopwatch)>,
+    saved: Mutex<Saved>,
     list: RwLock<List>,
+    table: ErasureTable,
 }
 
-/// The erasures of the blocks up to a height.
 #[derive(Default)]
+struct Saved {
+    height: Height,
+    /// The value of [`List::read_bytes`] at that time.
+    read_bytes: usize,
+    failed_at: Option<Stopwatch>,
+}
+
+/// The blocks whose erasures the table has.
+#[derive(Default, Serialize, Deserialize)]
 struct List {
     height: Height,
     block: BlockId,
-    erasures: Erasures,
+    recoveries: Vec<Height>,
+    /// The cost of the blocks that were added since the start.
+    #[serde(skip)]
+    read_bytes: usize,
+    /// The height at which the table was found damaged and emptied. A reader may have seen that height.
+    #[serde(skip)]
+    lost_at: Height,
 }
 
 impl KnownErasures {
     /// The saved list if it is intact and of the store's branch, and otherwise an empty one.
     pub(super) fn read(data: &Path, store: &dyn Store) -> Self {
         let path = data.join(FILE);
-        let list = fs::read(&path).ok().and_then(|bytes| List::decode(&bytes));
-        let list = list.filter(|it| it.is_of(store)).unwrap_or_default();
-        Self { path, saved: Mutex::new((list.height, Stopwatch::start())), list: RwLock::new(list) }
+        let table = ErasureTable::open(path.clone());
+        let list = serde_json::from_slice(&table.rows().state()).ok();
+        let list = list.or_else(|| List::convert(&path, &table)).filter(|it| it.is_of(store));
+        let list = list.unwrap_or_else(|| {
+            table.clear();
+            List::default()
+        });
+        let saved = Saved { height: list.height, ..Saved::default() };
+        Self { saved: Mutex::new(saved), list: RwLock::new(list), table }
     }
 
     /// The last block whose erasures are known.
@@ -59,8 +97,33 @@ impl KnownErasures {
         self.list.read().height
     }
 
-    pub(super) fn with<T>(&self, work: impl FnOnce(&Erasures) -> T) -> T {
-        work(&self.list.read().erasures)
+    /// The number of known erasures. A block to which so many were applied needs no other.
+    pub(super) fn count(&self) -> Result<usize, StoreError> {
+        let list = self.list.read();
+        list.check_complete()?;
+        Ok(self.table.count()? as usize)
+    }
+
+    /// The known erasures that name a transaction of a block, each with only its targets in that block.
+    pub(super) fn of(&self, block: &Block) -> Result<Erasures, StoreError> {
+        let list = self.list.read();
+        list.check_complete()?;
+        let mut erasures = Erasures { recoveries: list.recoveries.clone(), ..Erasures::default() };
+        if self.table.count()? == 0 {
+            return Ok(erasures);
+        }
+        let names = names_in(block);
+        let mut slots = BTreeSet::new();
+        for name in &names {
+            slots.extend(self.table.naming(name)?);
+        }
+        for slot in slots {
+            let mut erasure = CommittedErasure::clone(&*self.table.at(slot)?);
+            erasure.erasure.targets.retain(|it| names.contains(&it.transaction));
+            erasure.erasure.targets.shrink_to_fit();
+            erasures.set.add([erasure]);
+        }
+        Ok(erasures)
     }
 
     /// Adds the erasures of the next block. Any other block is ignored, so several threads may add.
@@ -71,63 +134,93 @@ impl KnownErasures {
             return Err(StoreError::Damaged { height });
         }
         let mut list = self.list.write();
-        if height == list.height.next() {
-            list.erasures.note(block);
-            (list.height, list.block) = (height, block.header.id());
+        if height != list.height.next() {
+            return Ok(());
         }
+        for erasure in block.erasures() {
+            self.table.add(&erasure)?;
+        }
+        list.recoveries.extend(is_recovery(&block.header).then_some(height));
+        list.height = height;
+        list.block = block.header.id();
+        list.read_bytes += BLOCK_BYTES + block.body.iter().map(|it| it.len()).sum::<usize>();
         Ok(())
     }
 
+    /// Begins the list again if it is damaged, and saves it if enough is new.
     pub(super) fn save_if_due(&self) -> Result<(), StoreError> {
-        let is_due = self.saved.lock().1.elapsed() >= SAVE_EVERY;
-        if is_due { self.save() } else { Ok(()) }
+        let saved = &mut *self.saved.lock();
+        if self.table.rows().is_damaged() {
+            let mut list = self.list.write();
+            self.table.clear();
+            *list = List { lost_at: list.height.max(list.lost_at), ..List::default() };
+            *saved = Saved::default();
+        }
+        let is_due = self.list.read().read_bytes - saved.read_bytes >= UNSAVED_BYTES_MAX
+            || self.table.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX;
+        let is_due = saved.failed_at.map_or(is_due, |it| it.elapsed() >= RETRY_AFTER);
+        if is_due { self.save(saved) } else { Ok(()) }
     }
 
     /// Saves the list unless the file reaches a height. Returns the height in the file.
     pub(super) fn save_for(&self, wanted: Height) -> Height {
-        let saved = self.saved.lock().0;
-        if saved < wanted {
+        let saved = &mut *self.saved.lock();
+        if saved.height < wanted.min(self.read_to()) {
             // The returned height shows a failure, and `save_if_due` reports its cause.
-            let _ = self.save();
+            let _ = self.save(saved);
         }
-        self.saved.lock().0
+        saved.height
     }
 
-    fn save(&self) -> Result<(), StoreError> {
-        let (mut saved, list) = (self.saved.lock(), self.list.read());
-        saved.1 = Stopwatch::start();
-        if list.height > saved.0 {
-            let (height, bytes) = (list.height, list.encode());
-            drop(list);
-            replace(&self.path, |file| file.write_all(&bytes))?;
-            saved.0 = height;
-        }
+    #[cfg(test)]
+    pub(super) fn damage(&self) {
+        self.table.rows().damaged("a test says so");
+    }
+
+    fn save(&self, saved: &mut Saved) -> Result<(), StoreError> {
+        let list = self.list.read();
+        saved.failed_at = Some(Stopwatch::start());
+        list.save(&self.table)?;
+        *saved = Saved { height: list.height, read_bytes: list.read_bytes, failed_at: None };
         Ok(())
     }
 }
 
 impl List {
-    fn encode(&self) -> Vec<u8> {
-        let erasures = erasure_cache::encode(&self.erasures);
-        let rest = [&self.height.0.to_be_bytes()[..], &self.block.0[..], &erasures[..]].concat();
-        [&Sha256::digest(&rest)[..], &rest[..]].concat()
+    fn save(&self, table: &ErasureTable) -> Result<(), StoreError> {
+        table.rows().save(serde_json::to_vec(self).expect("it has plain fields"))
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    fn check_complete(&self) -> Result<(), StoreError> {
+        if self.height < self.lost_at {
+            return Err(StoreError::Unreachable("its list of erasures is made again".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Fills an empty table from the file of an earlier version.
+    fn convert(path: &Path, table: &ErasureTable) -> Option<Self> {
+        let bytes = fs::read(path).ok()?;
         let (hash, rest) = bytes.split_first_chunk::<32>()?;
         (Sha256::digest(rest)[..] == hash[..]).then_some(())?;
         let (height, rest) = rest.split_first_chunk::<8>()?;
         let (block, text) = rest.split_first_chunk::<32>()?;
+        let (erasures, recoveries): (Vec<StoredErasure>, _) = serde_json::from_slice(text).ok()?;
+        for erasure in erasures {
+            table.add(&erasure.parse()?).ok()?;
+        }
         let height = Height(u64::from_be_bytes(*height));
-        Some(Self {
-            height,
-            block: BlockId(*block),
-            erasures: erasure_cache::decode(text, height)?,
-        })
+        let list = Self { height, block: BlockId(*block), recoveries, ..Self::default() };
+        // If this fails, the earlier file stays, and has the same.
+        let _ = list.save(table);
+        Some(list)
     }
 
     /// Whether its last block is the store's. Of a dropped block only the id is left.
     fn is_of(&self, store: &dyn Store) -> bool {
+        if let Ok(Some(next)) = store.header(self.height.next()) {
+            return next.parent == self.block;
+        }
         match store.header(self.height) {
             Ok(header) => header.is_some_and(|it| it.id() == self.block),
             Err(_) => {
@@ -136,6 +229,15 @@ impl List {
             }
         }
     }
+}
+
+/// The ids by which an erasure can name a transaction of a block, whole or erased.
+fn names_in(block: &Block) -> HashSet<TransactionId> {
+    let names = block.body.iter().zip(&block.outcomes).flat_map(|(bytes, outcome)| match outcome {
+        Outcome::Committed => Vec::from_iter(claimed_id(bytes)),
+        Outcome::Refused(_) => refused_names(bytes, outcome),
+    });
+    names.collect()
 }
 
 /// Whether a transaction lacks data that no erasure can cover. It may be an erasure itself: the Merkle root is the same

@@ -5,17 +5,19 @@ use std::{fs, thread};
 use cairn_ledger::{
     block::Place,
     encoding::Writer,
-    erasure::{Erasure, Ground, Mark, Target, erased_form},
+    erasure::{CommittedErasure, Erasure, Ground, Mark, Target, erased_form},
     execution::Outcome,
     ids::TransactionId,
 };
 use cairn_store::{
     Maintenance, StoreReader,
+    erasure_table::StoredErasure,
     memory::MemoryStore,
     testing::{Federation, create, key},
 };
 use cairn_testing::Scratch;
 use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 
 use super::*;
 use crate::{
@@ -200,6 +202,51 @@ fn erased_data_never_comes_back_from_the_backup() {
     while store.fill().unwrap() {}
     assert!(!has_text(&store, 1, "Ann Lee"));
     assert_eq!(store.incomplete_because(), None);
+}
+
+#[test]
+fn the_list_of_erasures_is_converted_stays_on_disk_and_is_made_again_after_damage() {
+    let mut world = World::new();
+    let ann = world.create("Ann Lee");
+    let name = world.back_up().files[0].name.clone();
+    world.erase(ann);
+    world.back_up();
+    fs::write(world.backup().join(name), compress(&records(&world.blocks[..1]))).unwrap();
+    world.prune();
+
+    // The file of an earlier version, with many erasures that no block of this test has.
+    let erasure = world.blocks[2].erasures().remove(0);
+    let mut all = vec![StoredErasure::of(&erasure)];
+    for index in 1..1000_u32 {
+        let mut other = CommittedErasure { index, ..erasure.clone() };
+        other.mark.erasure.0[..4].copy_from_slice(&index.to_be_bytes());
+        let target = Target::new(other.mark.erasure, other.mark.erasure);
+        other.erasure = Erasure::split(Ground::Issuer, vec![target], None).remove(0);
+        all.push(StoredErasure::of(&other));
+    }
+    let text = serde_json::to_vec(&(all, [0; 0])).unwrap();
+    let rest = [&3_u64.to_be_bytes()[..], &world.blocks[2].header.id().0, &text].concat();
+    let path = world.scratch.0.join("all-erasures");
+    fs::write(&path, [&Sha256::digest(&rest)[..], &rest].concat()).unwrap();
+    assert!(!has_text(&world.open(0), 1, "Ann Lee"));
+    assert_eq!(*world.downloads.lock(), 1);
+
+    let converted = fs::read(&path).unwrap();
+    let store = world.filled(0);
+    assert_eq!(store.prunable_to(Height(3)), Height(3));
+    assert_eq!(fs::read(&path).unwrap(), converted, "nothing is new");
+    let bob = world.create("Bob Lee");
+    world.erase(bob);
+    while store.fill().unwrap() {}
+    assert_eq!(store.prunable_to(Height(7)), Height(7));
+    assert!(fs::metadata(&path).unwrap().len() < 2000);
+    assert_eq!(store.erasures.count().unwrap(), 1001);
+
+    store.erasures.damage();
+    fails(&store, 1, "first searches all blocks for erasures");
+    while store.fill().unwrap() {}
+    assert!(!has_text(&store, 1, "Ann Lee"));
+    assert_eq!(store.erasures.count().unwrap(), 2);
 }
 
 #[test]
