@@ -143,6 +143,45 @@ fn an_owner_pays_while_the_backup_is_away() {
 }
 
 #[test]
+fn a_start_repeats_no_erasure_and_a_new_one_is_confirmed_while_the_backup_is_away() {
+    let mut federation = Federation::found_changing("history-erasures", 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    shell.key("alice.key");
+    run(&shell, "class create coin --erasable-by issuer --key alice.key");
+    let create = |number: u32| {
+        let data = format!(r#"{{"name":"{NAME}","n":{number}}}"#);
+        let made = run(&shell, &format!("asset create --class coin --data {data} --key alice.key"));
+        text(&made, "asset_id").to_owned()
+    };
+    let erase = |asset: &str| {
+        run(&shell, &format!("erase --asset {asset} --key alice.key --yes --wait --timeout 60s"));
+    };
+    erase(&create(1));
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    let validator = &mut federation.nodes[0];
+    let old = validator.end().unwrap();
+    (0..17).for_each(|_| _ = validator.commits());
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+    run(&shell, "backup verify backup --genesis trusted.json");
+    validator.stop();
+    start_pruning(validator, old);
+    let new = create(2);
+    validator.stop();
+    fs::rename(home.join("backup"), home.join("away")).unwrap();
+    validator.start_and_serve();
+
+    erase(&new);
+    let listed: Value = serde_json::from_str(&answer(validator, "/api/v2/erasures")).unwrap();
+    let done = listed["items"].as_array().unwrap().iter().filter(|it| it["done"] == true);
+    assert_eq!(done.count(), 2, "{listed}");
+    let (_, metrics) = validator.asks(validator.admin, "/metrics").unwrap();
+    let mut reads = metrics.lines().filter(|it| it.starts_with("cairn_history_reads_total"));
+    assert_eq!(reads.find(|it| !it.ends_with(" 0")), None);
+}
+
+#[test]
 fn a_node_keeps_the_blocks_of_a_file_that_was_damaged_after_its_verification() {
     let mut federation = Federation::found_changing("history-damaged", 1, 1);
     federation.start_all();

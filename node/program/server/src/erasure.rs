@@ -32,6 +32,10 @@ impl ErasureHost for ErasingNode {
         purged.map_err(|error| error.to_string())
     }
 
+    fn searchable(&self, places: Vec<Place>) -> Result<Vec<Place>, String> {
+        self.purger.searchable(places).map_err(|error| error.to_string())
+    }
+
     fn is_current(&self) -> bool {
         let status = self.status.borrow();
         status.ready && status.lag_known

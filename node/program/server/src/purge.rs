@@ -81,6 +81,16 @@ impl Purger {
         Ok(self.node.query.history().erase_in_copies(self.node.store.pruned_to(), erasures)?)
     }
 
+    /// Those of these transactions whose words the search index may have.
+    pub(crate) fn searchable(&self, places: Vec<Place>) -> Result<Vec<Place>, PurgeError> {
+        if self.removes_search() { Ok(Vec::new()) } else { Ok(self.search.unerased(places)?) }
+    }
+
+    /// The index may have been on before, or may wait for blocks that no validator has.
+    fn removes_search(&self) -> bool {
+        self.search.off().is_some() || self.node.query.pruned_to() > Height(0)
+    }
+
     fn purge_journals(&self, stored: Height) -> Result<(), PurgeError> {
         let Node { config, genesis, chain_inbox, .. } = &*self.node;
         let journal = config.data.join("journal");
@@ -95,8 +105,7 @@ impl Purger {
     }
 
     fn purge_search(&self, places: impl Iterator<Item = Place>) -> Result<(), PurgeError> {
-        if self.search.off().is_some() || self.node.query.pruned_to() > Height(0) {
-            // The index may have been on before, or may wait for blocks that no validator has.
+        if self.removes_search() {
             self.search.stop();
             return Ok(cairn_search::remove_index(&self.node.config.data.join("search"))?);
         }

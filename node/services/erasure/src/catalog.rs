@@ -1,9 +1,17 @@
-//! The committed erasures, and where the copies of their targets are.
+//! The committed erasures, where the copies of their targets are, and which blocks have data that expires. All of it
+//! is on disk, in an [`ErasureTable`] with these further rows:
+//!
+//! | key | value |
+//! |---|---|
+//! | `a` ‖ beginning of an asset's id ‖ height | nothing: the block has a refused transfer of the asset |
+//! | `c` ‖ slot | the id of the committed target there |
+//! | `h` ‖ slot ‖ height | nothing: the block has a copy of a target of that erasure |
+//! | `r` ‖ beginning of a name ‖ height | nothing: the block has a refused transaction with that name |
+//! | `x` ‖ period ‖ height / 64 | a bit for each block with data that is to be erased after the period |
+//!
+//! Two ids that begin alike only make a block be read in vain.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    sync::Arc,
-};
+use std::{path::PathBuf, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Place},
@@ -11,81 +19,188 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Height, TransactionId},
 };
+pub(crate) use cairn_store::erasure_table::Slot;
+use cairn_store::{
+    StoreError,
+    erasure_table::{ErasureTable, slot_key},
+};
 
-/// The height and the index of a transaction, which sort in the order of the chain.
-pub(crate) type Slot = (Height, u32);
+use crate::notes::{bit_of, heights_in_word, word_of};
 
 pub(crate) const FIRST: Slot = (Height(0), 0);
 pub(crate) const LAST: Slot = (Height(u64::MAX), u32::MAX);
 
-pub(crate) struct Known {
-    pub(crate) erasure: Arc<CommittedErasure>,
-    /// The blocks with copies of its targets.
-    pub(crate) heights: BTreeSet<Height>,
-}
+/// The number of rows that a long search reads at a time.
+const PAGE_ROWS: usize = 32;
 
-#[derive(Default)]
+/// Only the holder of [`crate::Eraser::files`] changes it.
 pub(crate) struct Catalog {
-    pub(crate) erasures: BTreeMap<Slot, Known>,
-    pub(crate) slots: HashMap<TransactionId, Slot>,
-    /// Each target, with the erasures that name it.
-    named: BTreeSet<(TransactionId, Slot)>,
-    /// The committed targets.
-    pub(crate) committed: BTreeMap<Slot, TransactionId>,
-    /// The blocks with refused transactions, by the names under which an erasure covers these.
-    pub(crate) refusals: BlocksById,
-    /// The blocks with refused transfers, by their assets.
-    pub(crate) refused_transfers: BlocksById,
+    pub(crate) erasures: ErasureTable,
 }
 
 impl Catalog {
-    /// Returns `None` if it has the erasure already.
-    pub(crate) fn add(
-        &mut self,
-        erasure: CommittedErasure,
-    ) -> Option<(Slot, Arc<CommittedErasure>)> {
-        let (slot, erasure) = ((erasure.mark.height, erasure.index), Arc::new(erasure));
-        self.slots.insert(erasure.mark.erasure, slot).is_none().then_some(())?;
-        self.named.extend(erasure.erasure.targets.iter().map(|it| (it.transaction, slot)));
-        self.erasures
-            .insert(slot, Known { erasure: Arc::clone(&erasure), heights: BTreeSet::new() });
-        Some((slot, erasure))
+    pub(crate) fn open(path: PathBuf) -> Self {
+        Self { erasures: ErasureTable::open(path) }
     }
 
-    pub(crate) fn get(&self, id: &TransactionId) -> Option<&Known> {
-        self.erasures.get(self.slots.get(id)?)
+    /// Whether it has an erasure, or cannot be read.
+    pub(crate) fn may_have_erasures(&self) -> bool {
+        !matches!(self.erasures.count(), Ok(0))
+    }
+
+    /// The last erasure of a range.
+    pub(crate) fn last_of(
+        &self,
+        from: Slot,
+        to: Slot,
+    ) -> Result<Option<Arc<CommittedErasure>>, StoreError> {
+        let slot = self.erasures.slots(from..=to, true, 1)?.pop();
+        slot.map(|slot| self.erasures.at(slot)).transpose()
+    }
+
+    /// The number of erasures from a slot on.
+    pub(crate) fn count_from(&self, mut from: Slot) -> Result<usize, StoreError> {
+        if from == FIRST {
+            return Ok(self.erasures.count()? as usize);
+        }
+        let mut count = 0;
+        loop {
+            let page = self.erasures.slots(from..=LAST, false, PAGE_ROWS)?;
+            let Some(last) = page.last() else { return Ok(count) };
+            count += page.len();
+            from = slot_after(*last);
+        }
     }
 
     /// Records a copy of a transaction. Returns the erasures that name it.
-    pub(crate) fn add_copy(&mut self, name: TransactionId, height: Height) -> Vec<Slot> {
-        let slots: Vec<_> = self.naming(name).collect();
+    pub(crate) fn add_copy(
+        &self,
+        name: TransactionId,
+        height: Height,
+    ) -> Result<Vec<Slot>, StoreError> {
+        let slots = self.erasures.naming(&name)?;
         for slot in &slots {
-            self.erasures.entry(*slot).and_modify(|it| _ = it.heights.insert(height));
+            self.add_height(&slot_key(b'h', *slot), height);
         }
-        slots
+        Ok(slots)
+    }
+
+    /// The blocks with copies of the targets of an erasure.
+    pub(crate) fn heights_of(&self, erasure: Slot) -> Result<Vec<Height>, StoreError> {
+        self.heights(&slot_key(b'h', erasure))
+    }
+
+    pub(crate) fn add_committed(&self, id: TransactionId, place: Place) {
+        self.erasures.rows().put(slot_key(b'c', (place.height, place.index)), id.0.to_vec());
+    }
+
+    /// The committed targets in a block.
+    pub(crate) fn committed_in(
+        &self,
+        height: Height,
+    ) -> Result<Vec<(TransactionId, Place)>, StoreError> {
+        let keys = slot_key(b'c', (height, 0))..=slot_key(b'c', (height, u32::MAX));
+        let mut committed = Vec::new();
+        for row in self.erasures.rows().range(keys, false, usize::MAX)? {
+            let (_, index) = self.erasures.slot_of(&row.key[1..])?;
+            let id = TransactionId(self.erasures.fixed(&row.value)?);
+            committed.push((id, Place { height, index }));
+        }
+        Ok(committed)
+    }
+
+    pub(crate) fn add_refusal(&self, name: TransactionId, height: Height) {
+        self.add_height(&id_prefix(b'r', name), height);
+    }
+
+    /// The blocks with refused transactions that an erasure covers under this name.
+    pub(crate) fn refusals(&self, name: TransactionId) -> Result<Vec<Height>, StoreError> {
+        self.heights(&id_prefix(b'r', name))
+    }
+
+    pub(crate) fn add_refused_transfer(&self, asset: TransactionId, height: Height) {
+        self.add_height(&id_prefix(b'a', asset), height);
+    }
+
+    /// The blocks with refused transfers of an asset.
+    pub(crate) fn refused_transfers(
+        &self,
+        asset: TransactionId,
+    ) -> Result<Vec<Height>, StoreError> {
+        self.heights(&id_prefix(b'a', asset))
+    }
+
+    /// Records whether a block has data that is yet to be erased after a period.
+    pub(crate) fn set_expiring(
+        &self,
+        period: u64,
+        height: Height,
+        is_expiring: bool,
+    ) -> Result<(), StoreError> {
+        let others = self.expiring_bits(period, height)? & !bit_of(height);
+        let bits = if is_expiring { others | bit_of(height) } else { others };
+        self.erasures.rows().put(expiring_key(period, height), bits.to_be_bytes().to_vec());
+        Ok(())
+    }
+
+    /// The blocks with such data that share their word of bits with a height.
+    pub(crate) fn expiring_near(
+        &self,
+        period: u64,
+        height: Height,
+    ) -> Result<Vec<Height>, StoreError> {
+        Ok(heights_in_word(word_of(height), self.expiring_bits(period, height)?).collect())
+    }
+
+    /// The first block with such data from a height on.
+    pub(crate) fn expiring_from(
+        &self,
+        period: u64,
+        from: Height,
+    ) -> Result<Option<Height>, StoreError> {
+        let mut start = expiring_key(period, from);
+        loop {
+            let keys = start..=expiring_key(period, LAST.0);
+            let mut page = self.erasures.rows().range(keys, false, PAGE_ROWS)?;
+            for row in &page {
+                let word = self.last_number(&row.key)?;
+                let bits = u64::from_be_bytes(self.erasures.fixed(&row.value)?);
+                if let Some(height) = heights_in_word(word, bits).find(|it| *it >= from) {
+                    return Ok(Some(height));
+                }
+            }
+            let Some(last) = page.pop() else { return Ok(None) };
+            start = [last.key, vec![0]].concat();
+        }
     }
 
     /// The mark of the first erasure that covers a transaction. So all nodes choose the same.
-    pub(crate) fn cover(&self, names: &[TransactionId], it: &Erasable) -> Option<Mark> {
-        let slots = names.iter().flat_map(|name| self.naming(*name));
-        let first =
-            slots.filter(|slot| self.erasures[slot].erasure.erasure.covers(it).is_ok()).min();
-        first.map(|slot| self.erasures[&slot].erasure.mark)
+    pub(crate) fn cover(
+        &self,
+        names: &[TransactionId],
+        it: &Erasable,
+    ) -> Result<Option<Mark>, StoreError> {
+        let mut slots = Vec::new();
+        for name in names {
+            slots.extend(self.erasures.naming(name)?);
+        }
+        slots.sort_unstable();
+        for slot in slots {
+            let named = self.erasures.at(slot)?;
+            if named.erasure.covers(it).is_ok() {
+                return Ok(Some(named.mark));
+            }
+        }
+        Ok(None)
     }
 
     /// Whether any erasure covers a transaction.
-    pub(crate) fn covers(&self, it: &Erasable) -> bool {
+    pub(crate) fn covers(&self, it: &Erasable) -> Result<bool, StoreError> {
         let names = match it {
             Erasable::Committed { id, .. } => std::slice::from_ref(id),
             Erasable::Refused { names, .. } => names.as_slice(),
         };
-        self.cover(names, it).is_some()
-    }
-
-    /// The committed targets in a block.
-    pub(crate) fn committed_in(&self, height: Height) -> Vec<(TransactionId, Place)> {
-        let committed = self.committed.range((height, 0)..=(height, u32::MAX));
-        committed.map(|(&(height, index), id)| (*id, Place { height, index })).collect()
+        Ok(self.cover(names, it)?.is_some())
     }
 
     /// Erases all that is covered, and adds it to `copies`. Returns how many transactions still had data.
@@ -93,27 +208,56 @@ impl Catalog {
         &self,
         block: &mut Block,
         copies: &mut Vec<(TransactionId, Place)>,
-    ) -> u64 {
+    ) -> Result<u64, StoreError> {
         let height = block.header.height;
-        let committed = self.committed.range((height, 0)..=(height, u32::MAX));
-        let mut named: Vec<_> = committed.map(|((_, index), id)| (*index, vec![*id])).collect();
+        let committed = self.committed_in(height)?.into_iter();
+        let mut named: Vec<_> = committed.map(|(id, place)| (place.index, vec![id])).collect();
         named.extend(refused(block).map(|(index, bytes, why)| (index, refused_names(bytes, why))));
         let mut erased = 0;
         for (index, names) in named {
-            let erasable = Erasable::at(block, index).ok();
-            let Some(mark) = erasable.and_then(|it| self.cover(&names, &it)) else { continue };
+            let Ok(erasable) = Erasable::at(block, index) else { continue };
+            let Some(mark) = self.cover(&names, &erasable)? else { continue };
             let at = index as usize;
             let had_data = mark_of(&block.body[at], &block.outcomes[at]).is_none();
             block.erase(index, mark).expect("an erasure covers only what can be erased");
             erased += u64::from(had_data);
             copies.push((names[0], Place { height, index }));
         }
-        erased
+        Ok(erased)
     }
 
-    fn naming(&self, id: TransactionId) -> impl Iterator<Item = Slot> {
-        self.named.range((id, FIRST)..=(id, LAST)).map(|(_, slot)| *slot)
+    fn add_height(&self, prefix: &[u8], height: Height) {
+        self.erasures.rows().put(height_key(prefix, height), Vec::new());
     }
+
+    fn heights(&self, prefix: &[u8]) -> Result<Vec<Height>, StoreError> {
+        let keys = height_key(prefix, FIRST.0)..=height_key(prefix, LAST.0);
+        let rows = self.erasures.rows().range(keys, false, usize::MAX)?;
+        rows.iter().map(|row| self.last_number(&row.key).map(Height)).collect()
+    }
+
+    fn expiring_bits(&self, period: u64, height: Height) -> Result<u64, StoreError> {
+        let value = self.erasures.rows().get(&expiring_key(period, height))?;
+        value.map_or(Ok(0), |it| self.erasures.fixed(&it).map(u64::from_be_bytes))
+    }
+
+    fn last_number(&self, key: &[u8]) -> Result<u64, StoreError> {
+        self.erasures.fixed(&key[key.len().saturating_sub(8)..]).map(u64::from_be_bytes)
+    }
+}
+
+pub(crate) fn slot_of(erasure: &CommittedErasure) -> Slot {
+    (erasure.mark.height, erasure.index)
+}
+
+/// A slot between that of a transaction and that of the next, or the latter.
+pub(crate) fn slot_after((height, index): Slot) -> Slot {
+    (height, index + 1)
+}
+
+/// The same before a transaction.
+pub(crate) fn slot_before((height, index): Slot) -> Slot {
+    index.checked_sub(1).map_or((Height(height.0 - 1), u32::MAX), |index| (height, index))
 }
 
 /// The refused transactions of a block, with their indexes.
@@ -123,20 +267,21 @@ pub(crate) fn refused(block: &Block) -> impl Iterator<Item = (u32, &[u8], &Outco
         .map(|((index, bytes), it)| (index, &**bytes, it))
 }
 
-/// Heights by the first bytes of an id. Two ids that begin alike only make a block be read in vain.
-#[derive(Default)]
-pub(crate) struct BlocksById(BTreeSet<([u8; 8], Height)>);
-
-impl BlocksById {
-    pub(crate) fn insert(&mut self, id: TransactionId, height: Height) {
-        self.0.insert((prefix(id), height));
-    }
-
-    pub(crate) fn get(&self, id: TransactionId) -> Vec<Height> {
-        self.0.range((prefix(id), FIRST.0)..=(prefix(id), LAST.0)).map(|it| it.1).collect()
-    }
+/// The committed transactions of a block, with their indexes.
+pub(crate) fn committed(block: &Block) -> impl Iterator<Item = (u32, &Arc<[u8]>)> {
+    (0..)
+        .zip(&block.body)
+        .filter(|(index, _)| block.outcomes[*index as usize] == Outcome::Committed)
 }
 
-fn prefix(id: TransactionId) -> [u8; 8] {
-    *id.0.first_chunk().expect("an id has 32 bytes")
+fn id_prefix(family: u8, id: TransactionId) -> Vec<u8> {
+    [&[family][..], &id.0[..8]].concat()
+}
+
+fn height_key(prefix: &[u8], height: Height) -> Vec<u8> {
+    [prefix, &height.0.to_be_bytes()].concat()
+}
+
+fn expiring_key(period: u64, height: Height) -> Vec<u8> {
+    [&b"x"[..], &period.to_be_bytes(), &word_of(height).to_be_bytes()].concat()
 }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Eraser,
-    notes::{Expiring, file_number},
+    notes::{Expiring, word_of},
 };
 
 /// A page ends after so many ids, or blocks.
@@ -70,13 +70,10 @@ impl Eraser {
             self.lacks_expiring_to().is_some() || self.scan.lock().notes.is_handover_partial;
         let (mut page, mut ids) = (ExpiringPage { last: after, blocks: Vec::new(), is_partial }, 0);
         for _ in 0..PAGE_BLOCKS_MAX {
-            let next_of_each: Vec<_> = {
-                let periods = &self.scan.lock().notes.expiring;
-                periods
-                    .iter()
-                    .filter_map(|(period, it)| Some((it.after(page.last)?, *period)))
-                    .collect()
-            };
+            let mut next_of_each = Vec::new();
+            for period in self.periods() {
+                next_of_each.extend(self.expiring_after(period, page.last)?.map(|it| (it, period)));
+            }
             let Some(&(height, _)) = next_of_each.iter().min().filter(|(height, _)| *height <= to)
             else {
                 page.last = to;
@@ -106,10 +103,9 @@ impl Eraser {
                 found => Some(found?),
             }
         };
-        Ok(all.map(|all| {
-            let open = self.uncovered_of(&all).into_iter().map(|it| (it.asset, it.transaction));
-            Expiring { transactions: open.collect(), ..all }
-        }))
+        let Some(all) = all else { return Ok(None) };
+        let open = self.uncovered_of(&all)?.into_iter().map(|it| (it.asset, it.transaction));
+        Ok(Some(Expiring { transactions: open.collect(), ..all }))
     }
 
     /// Adds a peer's page to the saved lists, as far as it is about the blocks after `after` and up to `to`, which are pruned here.
@@ -131,7 +127,7 @@ impl Eraser {
         for ((height, period), claimed) in blocks {
             let checked = self.checked(height, period, claimed)?;
             if !checked.transactions.is_empty() {
-                by_file.entry((period, file_number(height))).or_default().push((height, checked));
+                by_file.entry((period, word_of(height))).or_default().push((height, checked));
             }
         }
         let files = self.files.lock();
@@ -149,8 +145,9 @@ impl Eraser {
             files.save_expiring(period, heights[0], &file)?;
             let scan = &mut *self.scan.lock();
             scan.next_expiring.remove(&period);
-            let noted = scan.notes.expiring.entry(period).or_default();
-            heights.into_iter().for_each(|height| _ = noted.insert(height));
+            for height in heights {
+                scan.notes.add_expiring(&self.catalog, period, height)?;
+            }
         }
         self.wake_scan.notify_one();
         Ok(())

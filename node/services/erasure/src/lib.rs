@@ -3,10 +3,11 @@
 //! | module | does |
 //! |---|---|
 //! | `scan` | reads each block once, for erasures, refused copies and marks |
-//! | `catalog` | the erasures, and where the copies of their targets are |
+//! | `catalog` | the erasures, and where the copies of their targets are, on disk |
 //! | `marks` | checks peers' *marks*, which claim that a transaction was erased, and erases a repaired block before it is stored |
 //! | `unproven` | lists the marks that the node keeps without proof after a recovery |
 //! | `work` | has the store and then the other holders purge the copies |
+//! | `recheck` | checks finished erasures again |
 //! | `retention` | declares the erasures that the periods of classes call for |
 //! | `handover` | gives the ids of what expires to a validator that has skipped their blocks |
 //! | `plan`, `contents` | list the data that an erasure would remove, and its ground |
@@ -14,8 +15,8 @@
 //! | `notes` | the files that spare a start from reading all blocks again |
 //! | `tasks` | runs the scan and the work, with their pauses |
 //!
-//! No file says that work is done. Each start carries out all erasures again, which only reads where the data
-//! is gone. So neither a kill nor an older file that was put back makes a confirmation false.
+//! The catalog and the notes are saved in one atomic step, and the notes list all work that is unfinished then. A start
+//! continues that work, and finds later work again in the later blocks. So a kill loses none.
 
 mod catalog;
 mod contents;
@@ -23,6 +24,7 @@ mod handover;
 mod marks;
 mod notes;
 mod plan;
+mod recheck;
 mod reports;
 mod retention;
 mod scan;
@@ -32,7 +34,7 @@ mod tests;
 mod unproven;
 mod work;
 
-use std::{collections::HashMap, path::PathBuf, sync::Arc};
+use std::{collections::HashMap, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api_types::erasures::{ConfirmationRequest, ErasureProgress, ErasureValidator};
 use cairn_ledger::{
@@ -43,10 +45,10 @@ use cairn_ledger::{
 use cairn_query::Query;
 use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use self::{catalog::Catalog, notes::Files, scan::Scan, work::Backlog};
+use self::{catalog::Catalog, notes::Files, recheck::Recheck, scan::Scan, work::Backlog};
 pub use self::{handover::ExpiringPage, marks::ProvenMarks, plan::PlanError, reports::Selection};
 
 const LOG_TARGET: &str = "cairn_node::erasure";
@@ -62,6 +64,14 @@ pub trait ErasureHost: Send + Sync {
         erasures: &[CommittedErasure],
         copies: &[(TransactionId, Place)],
     ) -> Result<(), String>;
+
+    /// Those of these committed transactions whose words the search index may have. It reads no block.
+    ///
+    /// # Errors
+    /// Why that is not known now.
+    fn searchable(&self, places: Vec<Place>) -> Result<Vec<Place>, String> {
+        Ok(places)
+    }
 
     /// Whether the node has all blocks that its peers have.
     fn is_current(&self) -> bool;
@@ -95,6 +105,8 @@ pub struct EraserParts {
     pub data: PathBuf,
     /// Whether the node drops old blocks. The notes then keep their erasures.
     pub prunes: bool,
+    /// The time in which all finished erasures are checked again.
+    pub scrub_every: Duration,
 }
 
 /// Carries out erasures. Its locks are taken in the order of its fields.
@@ -107,8 +119,9 @@ pub struct Eraser {
     /// Whoever holds it may change the catalog, so no erasure appears in the middle of a repair.
     files: Mutex<Files>,
     scan: Mutex<Scan>,
-    catalog: RwLock<Catalog>,
+    catalog: Catalog,
     backlog: Mutex<Backlog>,
+    recheck: Mutex<Recheck>,
     wake_scan: Notify,
     /// Ends the pause after a round of the scan, because a request waits for the next.
     end_pause: Notify,
@@ -119,14 +132,20 @@ pub struct Eraser {
 
 impl Eraser {
     /// Reads the notes. No block may be stored between the opening of the store and this call.
-    pub fn open(EraserParts { store, query, metrics, data, prunes }: EraserParts) -> Arc<Self> {
+    pub fn open(parts: EraserParts) -> Arc<Self> {
+        let EraserParts { store, query, metrics, data, prunes, scrub_every } = parts;
         let files = Files::new(data.join("erasure"), prunes);
         let restored = std::fs::read_to_string(data.join("later-erasures")).unwrap_or_default();
         let restored = restored.lines().filter_map(|line| {
             let (erasure, last) = line.split_once(' ')?;
             Some((erasure.parse().ok()?, Height(last.parse().ok()?)))
         });
-        let (scan, pruned) = (Scan::from(files.notes(&*store)), files.pruned_erasures(&*store));
+        let catalog = files.catalog();
+        let mut notes = files.notes(&*store, &catalog);
+        let unfinished = std::mem::take(&mut notes.unfinished);
+        let scan = Scan::new(notes, &unfinished);
+        let recheck = Recheck::new(scrub_every, files.position(), catalog.may_have_erasures());
+        metrics.erasures.inc_by(catalog.erasures.count().unwrap_or(0));
         let eraser = Self {
             store,
             query,
@@ -134,14 +153,15 @@ impl Eraser {
             restored: restored.collect(),
             files: Mutex::new(files),
             scan: Mutex::new(scan),
-            catalog: RwLock::default(),
+            catalog,
             backlog: Mutex::default(),
+            recheck: Mutex::new(recheck),
             wake_scan: Notify::new(),
             end_pause: Notify::new(),
             wake_work: Notify::new(),
             rounds: watch::Sender::new(()),
         };
-        pruned.into_iter().for_each(|erasure| eraser.take(erasure));
+        eraser.resume_work(&unfinished);
         if eraser.scan.lock().notes.skipped > Height(0) {
             eraser.queue_leftovers();
         }

@@ -104,10 +104,10 @@ impl Eraser {
     /// [`StoreError::Foreign`] for a false mark; otherwise those of the store.
     pub fn repair(&self, block: &Block) -> Result<(), StoreError> {
         let (files, height, mut block) = (self.files.lock(), block.header.height, block.clone());
+        self.catalog.erase_in(&mut block, &mut Vec::new()).inspect_err(|_| self.notice_damage())?;
         // The scan has yet to come to a later block.
         if height <= self.scan.lock().notes.scanned {
-            self.catalog.read().erase_in(&mut block, &mut Vec::new());
-            let unproven = self.unproven(&block);
+            let unproven = self.unproven(&block)?;
             let mut scan = self.scan.lock();
             // All true copies may have abandoned marks, so these are better than a false one.
             let rejected = unproven.iter().find(|(_, mark)| {
@@ -120,14 +120,18 @@ impl Eraser {
                 return Err(StoreError::Foreign(why));
             }
             if !unproven.is_empty() {
-                scan.notes.notable.insert(height);
                 scan.notes.abandoned.remove(height);
                 scan.unchecked.insert(height);
                 scan.unproven_repairs += 1;
             }
-            // After the repair, only the notes say what the search index lacks.
+            drop(scan);
             if is_distrusted || !unproven.is_empty() {
-                files.save(&scan.notes)?;
+                // After the repair, only the notes say what the search index lacks.
+                self.write_notes(&files)?;
+            } else if block.marks().next().is_some() && self.store.damaged().contains(&height) {
+                // After a kill, a start then removes the damaged record, which may have the data. Ignore errors: they
+                // must not hold up a repair, and the next job removes the record too.
+                let _ = self.write_notes(&files);
             }
         }
         self.replace(&block)
@@ -135,12 +139,15 @@ impl Eraser {
 
     /// A stored block without the data that known erasures cover. The store removes that only some time after
     /// the commit, also from a copy that is refused after its erasure.
-    pub fn visible(&self, mut block: Arc<Block>) -> Arc<Block> {
-        let catalog = self.catalog.read();
-        if !catalog.erasures.is_empty() {
-            catalog.erase_in(Arc::make_mut(&mut block), &mut Vec::new());
+    ///
+    /// # Errors
+    /// When the catalog cannot be read.
+    pub fn visible(&self, mut block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
+        if self.catalog.may_have_erasures() {
+            let erased = self.catalog.erase_in(Arc::make_mut(&mut block), &mut Vec::new());
+            erased.inspect_err(|_| self.notice_damage())?;
         }
-        block
+        Ok(block)
     }
 
     /// Whether a known erasure would cover the copy in a block that refuses a transaction for this reason.
@@ -149,7 +156,7 @@ impl Eraser {
         let names = refused_names(transaction.bytes(), &outcome);
         let asset = Some(transaction.asset()).filter(|it| *it != transaction.id());
         let copy = Erasable::Refused { names: names.clone(), asset };
-        self.catalog.read().cover(&names, &copy).is_some()
+        matches!(self.catalog.cover(&names, &copy), Ok(Some(_)))
             && !is_planted("erased-bytes-hold-up-erasures")
     }
 
@@ -165,28 +172,29 @@ impl Eraser {
         let scan = &mut *self.scan.lock();
         scan.doubted.remove(&height);
         // The damaged record may have data, and the search index lacks what a false mark has hidden.
-        if scan.distrusted.remove(&height) || !self.catalog.read().erasures.is_empty() {
+        if scan.distrusted.remove(&height) || self.catalog.may_have_erasures() {
             self.queue(&[FIRST], Some(height));
             self.queue_copies(scan.hidden_in(|it| it == height));
         }
         Ok(())
     }
 
-    pub(crate) fn check_marks(&self, block: &Block) {
+    pub(crate) fn check_marks(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;
         let is_accepted = self.scan.lock().notes.abandoned.contains(height);
-        self.note_unproven(block, is_accepted);
+        self.note_unproven(block, is_accepted)?;
         if is_accepted {
-            return;
+            return Ok(());
         }
         // A restore excuses a mark only until its erasure is known, and the scan may not have come to that yet.
         let excused = block.marks().filter(|(_, mark)| {
             self.restored.contains_key(&mark.erasure) && mark.height <= self.query.height()
         });
-        if let Some(needs) = excused.chain(self.unproven(block)).map(|(_, mark)| mark.height).max()
-        {
+        let claimed = excused.chain(self.unproven(block)?);
+        if let Some(needs) = claimed.map(|(_, mark)| mark.height).max() {
             self.scan.lock().claim(height, needs);
         }
+        Ok(())
     }
 
     /// Decides the claims whose erasures would be known by now.
@@ -214,9 +222,9 @@ impl Eraser {
                 return;
             }
             match self.store.block_to_index(height) {
-                Ok(Some(block)) => self.decide(&block),
+                Ok(Some(block)) if self.decide(&block).is_ok() => {}
                 Err(StoreError::Damaged { .. } | StoreError::Pruned { .. }) => {}
-                Ok(None) | Err(_) => continue,
+                Ok(_) | Err(_) => continue,
             }
             self.scan.lock().claims.remove(&height);
         }
@@ -232,14 +240,14 @@ impl Eraser {
         }
     }
 
-    fn decide(&self, block: &Arc<Block>) {
-        let (height, unproven) = (block.header.height, self.unproven(block));
+    fn decide(&self, block: &Arc<Block>) -> Result<(), StoreError> {
+        let (height, unproven) = (block.header.height, self.unproven(block)?);
         if unproven.is_empty() {
-            return;
+            return Ok(());
         }
         tracing::warn!(target: LOG_TARGET, height = height.0, transactions = unproven.len(), "a block has a mark that no erasure covers: it is fetched again");
         if unproven.iter().all(|(_, mark)| self.is_abandoned(height, mark)) {
-            self.note_unproven(block, true);
+            self.note_unproven(block, true)?;
             self.scan.lock().doubted.insert(height, (Stopwatch::start(), Arc::clone(block)));
         } else {
             self.metrics.erasure_false_marks.inc();
@@ -253,6 +261,7 @@ impl Eraser {
         drop(scan);
         self.store.distrust(height);
         self.query.forget_blocks([]);
+        Ok(())
     }
 
     fn is_abandoned(&self, block: Height, mark: &Mark) -> bool {
@@ -267,26 +276,34 @@ impl Eraser {
         })
     }
 
-    fn unproven(&self, block: &Block) -> Vec<(u32, Mark)> {
-        let is_proven = |index: u32, mark: Mark| {
-            let is_restored = self.is_restored(block.header.height, &mark);
-            if self.is_abandoned(block.header.height, &mark)
-                && Erasable::at(block, index).is_ok_and(|it| self.catalog.read().covers(&it))
-            {
-                return true;
+    fn unproven(&self, block: &Block) -> Result<Vec<(u32, Mark)>, StoreError> {
+        let mut unproven = Vec::new();
+        for (index, mark) in block.marks() {
+            if !self.is_proven(block, index, mark)? {
+                unproven.push((index, mark));
             }
-            if let Some(known) = self.catalog.read().get(&mark.erasure) {
-                // After a restore, the chain may commit the same erasure in another block.
-                let mark = if is_restored { known.erasure.mark } else { mark };
-                return Erasable::at(block, index).is_ok_and(|it| known.erasure.proves(mark, &it));
-            } else if is_restored {
-                return true;
-            }
-            // A node that joined without the old blocks cannot read their erasures.
-            block.outcomes[index as usize] != Outcome::Committed
-                && mark.height <= self.store.pruned_to()
-                && matches!(self.query.committed_at(&mark.erasure, mark.height), Ok(Some(_)))
-        };
-        block.marks().filter(|&(index, mark)| !is_proven(index, mark)).collect()
+        }
+        Ok(unproven)
+    }
+
+    fn is_proven(&self, block: &Block, index: u32, mark: Mark) -> Result<bool, StoreError> {
+        let is_restored = self.is_restored(block.header.height, &mark);
+        if self.is_abandoned(block.header.height, &mark)
+            && let Ok(erasable) = Erasable::at(block, index)
+            && self.catalog.covers(&erasable)?
+        {
+            return Ok(true);
+        }
+        if let Some(known) = self.catalog.erasures.get(&mark.erasure)? {
+            // After a restore, the chain may commit the same erasure in another block.
+            let mark = if is_restored { known.mark } else { mark };
+            return Ok(Erasable::at(block, index).is_ok_and(|it| known.proves(mark, &it)));
+        } else if is_restored {
+            return Ok(true);
+        }
+        // A node that joined without the old blocks cannot read their erasures.
+        Ok(block.outcomes[index as usize] != Outcome::Committed
+            && mark.height <= self.store.pruned_to()
+            && matches!(self.query.committed_at(&mark.erasure, mark.height), Ok(Some(_))))
     }
 }

@@ -1,6 +1,13 @@
-//! The directory `erasure/`. `notes` says which blocks a start must read again. On a node that prunes, a file
-//! for each erasure keeps it beyond its block, and `expiring/` does so for the ids of what is to be erased after a
-//! period. Each file is JSON after its SHA-256, and none has free-form data.
+//! The directory `erasure/`. No file in it has free-form data.
+//!
+//! | file | has |
+//! |---|---|
+//! | `notes`, `notes.tree/` | the table of the catalog, with the [`Notes`] as its state |
+//! | `recheck` | how far finished erasures are checked again |
+//! | `HEIGHT-INDEX` | on a node that prunes, an erasure, so that the catalog can be made again without its block |
+//! | `expiring/` | on a node that prunes, the ids of what is to be erased after a period |
+//!
+//! Each file but the table is JSON after its SHA-256. So was `notes` in earlier versions, which had no table.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,20 +18,25 @@ use std::{
 
 use cairn_ledger::{
     block::Place,
-    erasure::{CommittedErasure, Erasure, Mark},
-    ids::{BlockId, Height, PublicKey, TransactionId},
+    erasure::CommittedErasure,
+    ids::{BlockId, Height, TransactionId},
 };
-use cairn_store::{Located, Store, StoreError, replace};
+use cairn_store::{Located, Store, StoreError, erasure_table::StoredErasure, replace};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
-use crate::LOG_TARGET;
+use crate::{
+    LOG_TARGET,
+    catalog::{Catalog, Slot},
+    recheck::Position,
+};
 
 const NOTES: &str = "notes";
+const RECHECK: &str = "recheck";
 const EXPIRING: &str = "expiring";
 
-/// A file in `expiring/` is for one period and so many heights.
-const FILE_HEIGHTS: u64 = 64;
+/// The number of heights in a word of bits. A file in `expiring/` is for one period and one word.
+const WORD_HEIGHTS: u64 = 64;
 
 /// What the blocks up to one have.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -37,9 +49,15 @@ pub(crate) struct Notes {
     pub(crate) is_whole: bool,
     /// The last block that could be read.
     pub(crate) last: Option<(Height, BlockId)>,
-    /// The blocks with erasures or marks, and those that could not be read.
-    pub(crate) notable: Heights,
-    pub(crate) refusals: Heights,
+    /// Whether the catalog may lack erasures that only their own files have.
+    #[serde(default)]
+    pub(crate) lacks_kept: bool,
+    /// Whether an erasure names a transaction that a later block may commit.
+    #[serde(default)]
+    pub(crate) has_uncommitted: bool,
+    /// It is filled only in the saved notes.
+    #[serde(default)]
+    pub(crate) unfinished: Unfinished,
     /// The blocks whose abandoned marks are accepted.
     pub(crate) abandoned: Heights,
     /// The places and ids of transactions that false marks have hidden, until the search index has them again.
@@ -47,8 +65,9 @@ pub(crate) struct Notes {
     pub(crate) hidden: BTreeSet<(Height, u32, TransactionId)>,
     /// Whether a class has a period of retention.
     pub(crate) has_periods: bool,
-    /// By a period in seconds, the blocks with data that is to be erased after it.
-    pub(crate) expiring: BTreeMap<u64, Heights>,
+    /// By a period in seconds, a height before which no block has data that is yet to be erased after it.
+    #[serde(default)]
+    pub(crate) expiring_from: BTreeMap<u64, Height>,
     /// By a period, the height up to which `expiring/` has these blocks.
     #[serde(default)]
     pub(crate) kept_to: BTreeMap<u64, Height>,
@@ -58,6 +77,50 @@ pub(crate) struct Notes {
     /// Whether too few of them had a whole list.
     #[serde(default)]
     pub(crate) is_handover_partial: bool,
+}
+
+impl Notes {
+    /// Records that a block has data that is to be erased after a period.
+    pub(crate) fn add_expiring(
+        &mut self,
+        catalog: &Catalog,
+        period: u64,
+        height: Height,
+    ) -> Result<(), StoreError> {
+        let from = self.expiring_from.entry(period).or_insert(height);
+        *from = height.min(*from);
+        catalog.set_expiring(period, height, true)
+    }
+
+    fn add_all_expiring(&mut self, catalog: &Catalog, by_period: &BTreeMap<u64, Heights>) {
+        for (period, heights) in by_period {
+            for height in heights.iter() {
+                self.add_expiring(catalog, *period, height).expect("a new catalog is in memory");
+            }
+        }
+    }
+}
+
+/// The work that a start continues.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Unfinished {
+    /// The blocks that could not be read, and those with marks that are not proven.
+    pub(crate) unread: Heights,
+    /// The erasures whose targets were not looked up yet.
+    pub(crate) unlocated: BTreeSet<Slot>,
+    /// The erasures of the backlog.
+    pub(crate) erasures: BTreeSet<Slot>,
+    /// Its blocks, and the damaged ones.
+    pub(crate) blocks: Heights,
+}
+
+/// The fields that only the notes of earlier versions have.
+#[derive(Deserialize)]
+struct EarlierNotes {
+    /// The blocks with erasures or marks, and those that could not be read.
+    notable: Heights,
+    refusals: Heights,
+    expiring: BTreeMap<u64, Heights>,
 }
 
 /// The transactions of one block that expire after one period.
@@ -76,32 +139,21 @@ pub(crate) type ExpiringFile = BTreeMap<u64, Expiring>;
 pub(crate) struct Heights(BTreeMap<u64, u64>);
 
 impl Heights {
-    /// Returns whether the height is new.
-    pub(crate) fn insert(&mut self, Height(height): Height) -> bool {
-        let (word, bit) = (self.0.entry(height / 64).or_default(), 1 << (height % 64));
-        std::mem::replace(word, *word | bit) & bit == 0
+    pub(crate) fn insert(&mut self, height: Height) {
+        *self.0.entry(word_of(height)).or_default() |= bit_of(height);
     }
 
-    pub(crate) fn remove(&mut self, Height(height): Height) {
-        let word = self.0.remove(&(height / 64)).unwrap_or(0) & !(1 << (height % 64));
-        self.0.extend((word != 0).then_some((height / 64, word)));
+    pub(crate) fn remove(&mut self, height: Height) {
+        let bits = self.0.remove(&word_of(height)).unwrap_or(0) & !bit_of(height);
+        self.0.extend((bits != 0).then_some((word_of(height), bits)));
     }
 
-    pub(crate) fn contains(&self, Height(height): Height) -> bool {
-        self.0.get(&(height / 64)).is_some_and(|word| word & (1 << (height % 64)) != 0)
+    pub(crate) fn contains(&self, height: Height) -> bool {
+        self.0.get(&word_of(height)).is_some_and(|bits| bits & bit_of(height) != 0)
     }
 
     pub(crate) fn add_all(&mut self, other: &Self) {
-        other.0.iter().for_each(|(at, word)| *self.0.entry(*at).or_default() |= word);
-    }
-
-    /// Those that belong to the same file in `expiring/` as a height.
-    pub(crate) fn in_file_of(&self, height: Height) -> Vec<Height> {
-        let number = file_number(height);
-        let first = self.after(Height((number * FILE_HEIGHTS).saturating_sub(1)));
-        std::iter::successors(first, |it| self.after(*it))
-            .take_while(|it| file_number(*it) == number)
-            .collect()
+        other.0.iter().for_each(|(word, bits)| *self.0.entry(*word).or_default() |= bits);
     }
 
     pub(crate) fn first(&self) -> Option<Height> {
@@ -109,21 +161,27 @@ impl Heights {
     }
 
     pub(crate) fn after(&self, height: Height) -> Option<Height> {
-        let mut all = self.0.range(height.0 / 64..).flat_map(|(at, word)| {
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| Height(at * 64 + bit))
-        });
-        all.find(|it| *it > height)
+        let words = self.0.range(word_of(height)..);
+        words.flat_map(|(word, bits)| heights_in_word(*word, *bits)).find(|it| *it > height)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Height> {
+        self.0.iter().flat_map(|(word, bits)| heights_in_word(*word, *bits))
     }
 }
 
-#[derive(Serialize, Deserialize)]
-struct KeptErasure {
-    id: TransactionId,
-    height: Height,
-    index: u32,
-    time_ms: u64,
-    signers: Vec<PublicKey>,
-    data: String,
+/// The number of the word of bits to which a height belongs, and of its file in `expiring/`.
+pub(crate) fn word_of(height: Height) -> u64 {
+    height.0 / WORD_HEIGHTS
+}
+
+pub(crate) fn bit_of(height: Height) -> u64 {
+    1 << (height.0 % WORD_HEIGHTS)
+}
+
+pub(crate) fn heights_in_word(word: u64, bits: u64) -> impl Iterator<Item = Height> {
+    let set = (0..WORD_HEIGHTS).filter(move |bit| bits >> bit & 1 == 1);
+    set.map(move |bit| Height(word * WORD_HEIGHTS + bit))
 }
 
 pub(crate) struct Files {
@@ -136,8 +194,12 @@ impl Files {
         Self { directory, keeps_erasures }
     }
 
-    /// The notes, if they are intact and of the blocks in the store. New ones name only what `expiring/` has.
-    pub(crate) fn notes(&self, store: &dyn Store) -> Notes {
+    pub(crate) fn catalog(&self) -> Catalog {
+        Catalog::open(self.directory.join(NOTES))
+    }
+
+    /// The notes of a catalog, if they are intact and of the blocks in the store. Otherwise both begin again.
+    pub(crate) fn notes(&self, store: &dyn Store, catalog: &Catalog) -> Notes {
         let is_stored = |(height, id)| {
             height <= store.dropped_to()
                 || matches!(store.header(height), Ok(Some(it)) if it.id() == id)
@@ -149,14 +211,31 @@ impl Files {
                 && it.last.is_some_and(is_stored)
                 && (it.is_whole || !reads_backup)
         };
-        let mut notes = self.read(NOTES).filter(fits).unwrap_or_else(|| {
-            // They would fit again after blocks that a peer sends, and hide the marks in these.
-            let _ = fs::remove_file(self.directory.join(NOTES));
-            Notes { expiring: self.kept_heights(), is_whole: true, ..Notes::default() }
-        });
+        let saved = serde_json::from_slice(&catalog.erasures.rows().state()).ok();
+        let found = saved.or_else(|| self.convert_notes(catalog)).filter(fits);
+        let mut notes = found.unwrap_or_else(|| self.begin_again(catalog));
         // Earlier versions do not write the field.
         notes.is_whole |= store.dropped_to() == Height(0);
         notes
+    }
+
+    /// Empties the catalog. The new notes name only what `expiring/` has. The old ones are removed, because they would
+    /// fit again after blocks that a peer sends, and hide the marks in these.
+    pub(crate) fn begin_again(&self, catalog: &Catalog) -> Notes {
+        catalog.erasures.clear();
+        let mut notes = Notes { is_whole: true, ..Notes::default() };
+        notes.add_all_expiring(catalog, &self.kept_heights());
+        notes
+    }
+
+    /// The notes of an earlier version. The blocks that they name are read once more, to fill the empty catalog.
+    fn convert_notes(&self, catalog: &Catalog) -> Option<Notes> {
+        let earlier: EarlierNotes = self.read(NOTES)?;
+        let mut notes = Notes { lacks_kept: true, ..self.read(NOTES)? };
+        notes.unfinished.unread = earlier.notable;
+        notes.unfinished.unread.add_all(&earlier.refusals);
+        notes.add_all_expiring(catalog, &earlier.expiring);
+        Some(notes)
     }
 
     /// By a period, the blocks in `expiring/`. They may be of an abandoned branch.
@@ -175,35 +254,50 @@ impl Files {
         kept
     }
 
-    pub(crate) fn save(&self, notes: &Notes) -> Result<(), StoreError> {
-        self.write(NOTES, notes)
+    pub(crate) fn save(&self, notes: &Notes, catalog: &Catalog) -> Result<(), StoreError> {
+        self.create_directory();
+        catalog.erasures.rows().save(serde_json::to_vec(notes).expect("it has plain fields"))
+    }
+
+    pub(crate) fn position(&self) -> Option<Position> {
+        self.read(RECHECK)
+    }
+
+    pub(crate) fn save_position(&self, position: &Position) -> Result<(), StoreError> {
+        self.write(RECHECK, position)
     }
 
     pub(crate) fn keep(&self, it: &CommittedErasure) -> Result<(), StoreError> {
-        let Mark { erasure: id, height, time_ms } = it.mark;
-        let name = format!("{height}-{}", it.index);
-        if !self.keeps_erasures || self.read::<KeptErasure>(&name).is_some_and(|kept| kept.id == id)
-        {
+        let name = format!("{}-{}", it.mark.height, it.index);
+        if !self.keeps_erasures || self.kept(&name).is_some_and(|kept| kept.mark == it.mark) {
             return Ok(());
         }
-        let (index, signers, data) = (it.index, it.signers.clone(), it.erasure.to_json());
-        self.write(&name, &KeptErasure { id, height, index, time_ms, signers, data })
+        self.write(&name, &StoredErasure::of(it))
     }
 
-    /// The kept erasures of pruned blocks. One that a restore has taken back is not among them.
-    pub(crate) fn pruned_erasures(&self, store: &dyn Store) -> Vec<CommittedErasure> {
-        let files = fs::read_dir(&self.directory).into_iter().flatten().flatten();
-        let read = |file: fs::DirEntry| {
-            let KeptErasure { id, height, index, time_ms, signers, data } =
-                self.read(file.file_name().to_str()?)?;
-            let place = Located::Committed(Place { height, index });
-            (height <= store.dropped_to() && store.locate(&id).ok()? == Some(place))
-                .then_some(())?;
-            let (mark, erasure) =
-                (Mark { erasure: id, height, time_ms }, Erasure::parse(data.as_bytes()).ok()?);
-            Some(CommittedErasure { mark, index, signers, erasure })
-        };
-        files.filter_map(read).collect()
+    /// The files, among which the kept erasures are.
+    pub(crate) fn list(&self) -> Result<Option<fs::ReadDir>, StoreError> {
+        match fs::read_dir(&self.directory) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            listed => listed.map(Some).map_err(|it| failed("listing", &self.directory, it)),
+        }
+    }
+
+    /// The erasure in a file, if it is committed up to a height. A restore may have taken it back.
+    pub(crate) fn committed_erasure(
+        &self,
+        file: &fs::DirEntry,
+        to: Height,
+        store: &dyn Store,
+    ) -> Result<Option<CommittedErasure>, StoreError> {
+        let kept = file.file_name().to_str().and_then(|name| self.kept(name));
+        let Some(kept) = kept.filter(|it| it.mark.height <= to) else { return Ok(None) };
+        let place = Located::Committed(Place { height: kept.mark.height, index: kept.index });
+        Ok((store.locate(&kept.mark.erasure)? == Some(place)).then_some(kept))
+    }
+
+    fn kept(&self, name: &str) -> Option<CommittedErasure> {
+        self.read::<StoredErasure>(name)?.parse()
     }
 
     /// The file to which a height belongs. An absent or damaged one is empty.
@@ -245,11 +339,15 @@ impl Files {
 
     fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
         let text = serde_json::to_vec(value).expect("it has plain fields");
-        // If this fails, the write reports it.
-        let _ = fs::create_dir(&self.directory);
+        self.create_directory();
         replace(&self.directory.join(name), |file| {
             file.write_all(&[&Sha256::digest(&text)[..], &text].concat())
         })
+    }
+
+    fn create_directory(&self) {
+        // If this fails, the next write reports it.
+        let _ = fs::create_dir(&self.directory);
     }
 }
 
@@ -258,13 +356,8 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     (Sha256::digest(text)[..] == hash[..]).then(|| serde_json::from_slice(text).ok())?
 }
 
-/// The number of the file in `expiring/` to which a height belongs.
-pub(crate) fn file_number(height: Height) -> u64 {
-    height.0 / FILE_HEIGHTS
-}
-
 fn expiring_name(period: u64, height: Height) -> String {
-    format!("{EXPIRING}/{period}-{}", file_number(height))
+    format!("{EXPIRING}/{period}-{}", word_of(height))
 }
 
 fn failed(doing: &'static str, path: &Path, source: io::Error) -> StoreError {

@@ -109,11 +109,11 @@ impl Eraser {
         as_of: Height,
     ) -> Result<BTreeSet<TransactionId>, StoreError> {
         let (assets, mut found) = (BTreeSet::from_iter(assets), BTreeSet::new());
-        let heights = assets.iter().flat_map(|it| self.catalog.read().refused_transfers.get(**it));
-        for height in BTreeSet::from_iter(heights)
-            .split_off(&self.store.pruned_to().next())
-            .into_iter()
-            .take(BLOCKS_MAX)
+        let mut heights = BTreeSet::new();
+        for asset in &assets {
+            heights.extend(self.catalog.refused_transfers(**asset)?);
+        }
+        for height in heights.split_off(&self.store.pruned_to().next()).into_iter().take(BLOCKS_MAX)
         {
             let block = self.query.block_to_copy(height)?;
             for (_, bytes, outcome) in refused(&block) {
@@ -137,8 +137,7 @@ impl Eraser {
                 self.query.header(height)?.ok_or_else(|| unreadable(place, "it has no header"))?;
             return Ok(Some((header, self.query.body_of(place)?, Outcome::Committed)));
         }
-        let heights = self.catalog.read().refusals.get(id);
-        for height in heights.into_iter().rev() {
+        for height in self.catalog.refusals(id)?.into_iter().rev() {
             let block = self.query.stored_block(height)?;
             let copy =
                 refused(&block).find(|(_, bytes, why)| refused_names(bytes, why).contains(&id));
@@ -186,7 +185,7 @@ impl Planner<'_> {
         // If a restore has abandoned the erasure of a mark, other nodes may still have the data.
         let is_marked = mark_of(&bytes, &outcome).is_some();
         let mut item = described(id, bytes, &outcome);
-        item.erasure = self.eraser.catalog.read().cover(&[id], &erasable).map(|it| it.erasure);
+        item.erasure = self.eraser.catalog.cover(&[id], &erasable)?.map(|it| it.erasure);
         item.state = match item.erasure {
             Some(_) => PlanState::Erased,
             None if item.fields.is_empty() && !item.refused && !is_marked => PlanState::NoData,

@@ -1,21 +1,21 @@
 //! Lists of erasures, the progress of the work, and whether an erasure can be confirmed.
 
-use std::{
-    ops::{Bound, RangeInclusive},
-    time::Duration,
-};
+use std::{ops::RangeInclusive, time::Duration};
 
 use cairn_api_types::erasures::{
     ConfirmationRequest, ErasureEntry, ErasureProgress, ErasureTarget,
 };
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::ids::{Height, TransactionId};
+use cairn_ledger::{
+    erasure::CommittedErasure,
+    ids::{Height, TransactionId},
+};
 use cairn_store::StoreError;
 use cairn_telemetry::metrics::value_of;
 
 use crate::{
     Eraser,
-    catalog::{FIRST, Known},
+    catalog::{FIRST, slot_after, slot_before, slot_of},
     scan::Scan,
     work::Undone,
 };
@@ -45,9 +45,11 @@ impl Eraser {
     pub fn scanned(&self, to: Height) -> Height {
         let joined_at =
             self.store.snapshot_height().map_or(Height(0), |it| Height(it.0.saturating_sub(1)));
-        self.save_notes(1);
+        if self.scan.lock().saved < to {
+            self.save_notes(1);
+        }
         let scan = self.scan.lock();
-        let read = scan.unread.first().map_or(scan.saved, |it| scan.saved.min(Height(it.0 - 1)));
+        let read = scan.saved.min(scan.read_to());
         drop(scan);
         self.keep_expiring(read.max(joined_at).min(to))
     }
@@ -68,6 +70,7 @@ impl Eraser {
         check: impl Fn(&Scan) -> Result<T, String>,
     ) -> Result<T, String> {
         let (mut rounds, checked) = (self.rounds.subscribe(), || check(&self.scan.lock()));
+        self.notice_damage();
         let wait = async {
             loop {
                 let result = checked();
@@ -93,7 +96,8 @@ impl Eraser {
         let tip = self.query.height();
         self.reaches(tip, SCAN_WITHIN).await?;
         let searched = self.scan.lock().searched;
-        let known = self.catalog.read().slots.get(&request.erasure).copied();
+        let known = self.catalog.erasures.get(&request.erasure).map_err(|it| it.to_string())?;
+        let known = known.map(|it| slot_of(&it));
         // What a pruned erasure has covered is in earlier blocks, and so pruned too.
         let pruned = || self.query.committed_at(&request.erasure, self.store.pruned_to()).ok()?;
         let slot = known.or_else(|| pruned().map(|it| (it.height, it.index)));
@@ -115,7 +119,8 @@ impl Eraser {
     /// [`StoreError::Pruned`] if the id is of a block that this node lacks.
     pub fn entry(&self, id: &TransactionId) -> Result<Option<ErasureEntry>, StoreError> {
         let (undone, _) = self.undone();
-        let found = self.catalog.read().get(id).map(|known| entry_of(known, &undone));
+        let found = self.catalog.erasures.get(id)?;
+        let found = found.map(|it| self.entry_of(&it, &undone)).transpose()?;
         let to = self.store.pruned_to();
         if found.is_none() && self.query.committed_at(id, to)?.is_some() {
             return Err(StoreError::Pruned { to });
@@ -124,25 +129,36 @@ impl Eraser {
     }
 
     /// A page, and whether another follows. `None` if `after` is no erasure.
-    pub fn entries(&self, selection: &Selection) -> Option<(Vec<ErasureEntry>, bool)> {
-        let ((undone, _), catalog) = (self.undone(), self.catalog.read());
-        let after = match &selection.after {
-            Some(id) => Bound::Excluded(*catalog.slots.get(id)?),
-            None => Bound::Unbounded,
-        };
-        let rest: Box<dyn Iterator<Item = _>> = match selection.newest_first {
-            true => Box::new(catalog.erasures.range((Bound::Unbounded, after)).rev()),
-            false => Box::new(catalog.erasures.range((after, Bound::Unbounded))),
-        };
-        let (mut page, mut targets) = (Vec::new(), 0);
-        for (_, known) in rest.filter(|(slot, _)| selection.heights.contains(&slot.0)) {
-            if page.len() >= selection.most || targets >= PAGE_TARGETS_MAX {
-                return Some((page, true));
+    ///
+    /// # Errors
+    /// When the catalog cannot be read.
+    pub fn entries(
+        &self,
+        selection: &Selection,
+    ) -> Result<Option<(Vec<ErasureEntry>, bool)>, StoreError> {
+        let (undone, _) = self.undone();
+        let Selection { heights, newest_first, after, most } = selection;
+        let mut first = (*heights.start(), 0);
+        let mut last = (*heights.end(), u32::MAX);
+        if let Some(id) = after {
+            let Some(after) = self.catalog.erasures.get(id)? else { return Ok(None) };
+            match newest_first {
+                true => last = last.min(slot_before(slot_of(&after))),
+                false => first = first.max(slot_after(slot_of(&after))),
             }
-            targets += known.erasure.erasure.targets.len();
-            page.push(entry_of(known, &undone));
         }
-        Some((page, false))
+        let (mut page, mut targets) = (Vec::new(), 0);
+        for slot in
+            self.catalog.erasures.slots(first..=last, *newest_first, most.saturating_add(1))?
+        {
+            if page.len() >= *most || targets >= PAGE_TARGETS_MAX {
+                return Ok(Some((page, true)));
+            }
+            let erasure = self.catalog.erasures.at(slot)?;
+            targets += erasure.erasure.targets.len();
+            page.push(self.entry_of(&erasure, &undone)?);
+        }
+        Ok(Some((page, false)))
     }
 
     /// Checks that the node knows every erasure from a height on.
@@ -159,14 +175,13 @@ impl Eraser {
     /// Also sets the gauges. `None` while the chain has no erasure and no unproven mark.
     pub(crate) fn progress(&self) -> Option<ErasureProgress> {
         let unproven = self.unproven_problem();
-        let has_erasures = !self.catalog.read().erasures.is_empty();
-        if !has_erasures {
+        if !self.catalog.may_have_erasures() {
             let scanned = self.scan.lock().notes.scanned;
             return unproven.map(|it| ErasureProgress { scanned, pending: 0, problem: Some(it) });
         }
         let (Undone { from, late }, problem) = self.undone();
-        let pending =
-            self.catalog.read().erasures.range(from..).count() + late.range(..from).count();
+        // A catalog that cannot be read has confirmed nothing.
+        let pending = self.catalog.count_from(from).unwrap_or(1) + late.range(..from).count();
         let oldest = self.backlog.lock().jobs().next().map(|job| job.since);
         let scan = &mut *self.scan.lock();
         let blocked = (from == FIRST).then(|| scan.blocked_since.unwrap_or_else(Stopwatch::start));
@@ -193,26 +208,31 @@ impl Eraser {
         if let Some(why) = why.or_else(|| self.scan.lock().lacks(Height(0))) {
             return (Undone::ALL, Some(why));
         }
+        let recheck = self.recheck.lock().clone();
+        if recheck.holds_confirmations() {
+            let problem = self.backlog.lock().problem.clone();
+            return (Undone::ALL, problem.or_else(|| recheck.obstacle()));
+        }
         let (backlog, mut undone) = (self.backlog.lock(), Undone::NONE);
         backlog.jobs().for_each(|job| undone.absorb(&job.undone));
         let problem = backlog.jobs().next().and(backlog.problem.clone());
         (undone, problem)
     }
-}
 
-fn entry_of(Known { erasure: it, heights }: &Known, undone: &Undone) -> ErasureEntry {
-    let targets = it.erasure.targets.iter();
-    ErasureEntry {
-        id: it.mark.erasure,
-        height: it.mark.height,
-        index: it.index,
-        time_ms: it.mark.time_ms,
-        ground: it.erasure.ground.to_string(),
-        signers: it.signers.clone(),
-        targets: targets
-            .map(|it| ErasureTarget { asset_id: it.asset, transaction_id: it.transaction })
-            .collect(),
-        heights: heights.iter().copied().collect(),
-        done: !undone.contains((it.mark.height, it.index)),
+    fn entry_of(&self, it: &CommittedErasure, undone: &Undone) -> Result<ErasureEntry, StoreError> {
+        let targets = it.erasure.targets.iter();
+        Ok(ErasureEntry {
+            id: it.mark.erasure,
+            height: it.mark.height,
+            index: it.index,
+            time_ms: it.mark.time_ms,
+            ground: it.erasure.ground.to_string(),
+            signers: it.signers.clone(),
+            targets: targets
+                .map(|it| ErasureTarget { asset_id: it.asset, transaction_id: it.transaction })
+                .collect(),
+            heights: self.catalog.heights_of(slot_of(it))?,
+            done: !undone.contains(slot_of(it)),
+        })
     }
 }

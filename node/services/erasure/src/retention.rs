@@ -13,7 +13,6 @@ use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Erasure, Ground, Target},
-    execution::Outcome,
     ids::Height,
     registry::Registry,
     rules::View,
@@ -26,6 +25,7 @@ use memchr::memmem::Finder;
 
 use crate::{
     Eraser, ErasureHost, LOG_TARGET,
+    catalog::committed,
     contents::Contents,
     notes::{Expiring, ExpiringFile},
 };
@@ -57,7 +57,7 @@ impl Eraser {
             notes.has_periods = true;
             for (period, ..) in expiring {
                 let height = block.header.height;
-                notes.expiring.entry(period).or_default().insert(height);
+                notes.add_expiring(&self.catalog, period, height)?;
                 // A repaired block can have more than was kept of it.
                 notes.kept_to.entry(period).and_modify(|to| to.0 = to.0.min(height.0 - 1));
             }
@@ -71,10 +71,15 @@ impl Eraser {
         if is_planted("pruned-data-never-expires") {
             return to;
         }
-        let periods: Vec<_> = self.scan.lock().notes.expiring.keys().copied().collect();
-        for period in periods {
+        let kept_before = self.scan.lock().notes.kept_to.clone();
+        for period in self.periods() {
             let (watch, mut goes_on) = (Stopwatch::start(), true);
-            while let Some(next) = self.first_unkept(period).filter(|it| *it <= to) {
+            loop {
+                let Ok(next) = self.first_unkept(period) else {
+                    self.notice_damage();
+                    return Height(0);
+                };
+                let Some(next) = next.filter(|it| *it <= to) else { break };
                 if goes_on {
                     goes_on = self.keep_file(period).is_ok() && watch.elapsed() < KEEP_FOR;
                 } else {
@@ -82,20 +87,41 @@ impl Eraser {
                 }
             }
         }
+        if self.scan.lock().notes.kept_to != kept_before {
+            // Otherwise a start would read these blocks again, from the backup.
+            self.save_notes(0);
+        }
         to
     }
 
-    fn first_unkept(&self, period: u64) -> Option<Height> {
-        let (pruned_to, scan) = (self.store.pruned_to(), self.scan.lock());
-        let kept_to = scan.notes.kept_to.get(&period).copied().unwrap_or_default();
-        scan.notes.expiring.get(&period)?.after(kept_to.max(pruned_to))
+    /// The periods after which some data is yet to be erased.
+    pub(crate) fn periods(&self) -> Vec<u64> {
+        self.scan.lock().notes.expiring_from.keys().copied().collect()
+    }
+
+    /// The next block with data that is yet to be erased after a period.
+    pub(crate) fn expiring_after(
+        &self,
+        period: u64,
+        height: Height,
+    ) -> Result<Option<Height>, StoreError> {
+        let from = self.scan.lock().notes.expiring_from.get(&period).copied();
+        from.map_or(Ok(None), |from| self.catalog.expiring_from(period, from.max(height.next())))
+    }
+
+    fn kept_to(&self, period: u64) -> Height {
+        self.scan.lock().notes.kept_to.get(&period).copied().unwrap_or_default()
+    }
+
+    fn first_unkept(&self, period: u64) -> Result<Option<Height>, StoreError> {
+        self.expiring_after(period, self.kept_to(period).max(self.store.pruned_to()))
     }
 
     /// Saves the first block that is not kept yet, and the later ones of its file.
     fn keep_file(&self, period: u64) -> Result<(), StoreError> {
         let files = self.files.lock();
-        let Some(first) = self.first_unkept(period) else { return Ok(()) };
-        let heights = self.scan.lock().notes.expiring[&period].in_file_of(first);
+        let Some(first) = self.first_unkept(period)? else { return Ok(()) };
+        let heights = self.catalog.expiring_near(period, first)?;
         let (mut found, mut last, tip) = (ExpiringFile::new(), first, self.query.height());
         for height in heights.into_iter().filter(|it| (first..=tip).contains(it)) {
             match self.expiring_at(height, period) {
@@ -141,22 +167,26 @@ impl Eraser {
     }
 
     /// Removes a block from the notes, and with the last block of a file that file.
-    fn forget_expiring(&self, height: Height, period: u64) {
-        let (files, mut scan) = (self.files.lock(), self.scan.lock());
-        let heights = scan.notes.expiring.entry(period).or_default();
-        heights.remove(height);
-        if heights.in_file_of(height).is_empty() {
+    fn forget_expiring(&self, height: Height, period: u64) -> Result<(), StoreError> {
+        let files = self.files.lock();
+        self.catalog.set_expiring(period, height, false)?;
+        let is_file_done = self.catalog.expiring_near(period, height)?.is_empty();
+        let first = self.expiring_after(period, Height(0))?;
+        let mut scan = self.scan.lock();
+        scan.notes.expiring_from.remove(&period);
+        scan.notes.expiring_from.extend(first.map(|first| (period, first)));
+        if is_file_done {
             scan.next_expiring.remove(&period);
             files.remove_expiring(period, height);
         }
+        Ok(())
     }
 
     /// Submits the erasures that are due. Returns the time of the next call.
     pub(crate) fn expire(&self, host: &dyn ErasureHost, now_ms: u64) -> u64 {
         let (rank, chain) = (host.rank(), self.query.genesis().chain());
-        let periods: Vec<_> = self.scan.lock().notes.expiring.keys().copied().collect();
         let (key, mut next_ms) = (SigningKey::from_seed(chain.0), now_ms + STEP_MS_MIN);
-        for period in periods {
+        for period in self.periods() {
             let period_ms = period.saturating_mul(1000);
             let step_ms = (period_ms / 10).clamp(STEP_MS_MIN, STEP_MS_MAX);
             let waited_ms = period_ms.saturating_add(u64::from(rank.unwrap_or(0)) * TURN_MS);
@@ -175,7 +205,7 @@ impl Eraser {
                 }
             }
         }
-        self.scan.lock().notes.expiring.retain(|_, heights| heights.first().is_some());
+        self.notice_damage();
         next_ms
     }
 
@@ -183,16 +213,20 @@ impl Eraser {
     /// committed erasures cover all of them.
     fn expired(&self, period: u64, before_ms: u64) -> Vec<Target> {
         let (mut targets, mut height) = (Vec::new(), Height(0));
+        let mut has_forgotten = false;
         for _ in 0..BLOCKS_MAX {
-            let next = self.scan.lock().notes.expiring[&period].after(height);
+            let next = self.expiring_after(period, height).ok().flatten();
             let Some(next) = next.filter(|_| targets.len() < TARGETS_MAX) else { break };
             height = next;
             match self.uncovered(height, period, before_ms) {
                 Ok(Some(found)) if !found.is_empty() => targets.extend(found),
-                Ok(Some(_)) => self.forget_expiring(height, period),
+                Ok(Some(_)) => has_forgotten |= self.forget_expiring(height, period).is_ok(),
                 Err(StoreError::Damaged { .. }) => {}
                 Ok(None) | Err(_) => break,
             }
+        }
+        if has_forgotten {
+            self.save_notes(0);
         }
         targets
     }
@@ -204,16 +238,20 @@ impl Eraser {
         period: u64,
         before_ms: u64,
     ) -> Result<Option<Vec<Target>>, StoreError> {
-        if height <= self.store.pruned_to() {
-            let file = self.kept_file(height, period)?;
-            let Some(kept) = file.get(&height.0) else { return Ok(Some(Vec::new())) };
-            let due = (kept.time_ms < before_ms).then(|| self.uncovered_of(kept));
-            return due.map(|targets| self.committed_in(height, targets)).transpose();
+        let is_pruned = height <= self.store.pruned_to();
+        // The file also spares the reading of a block in the backup.
+        if is_pruned || height <= self.store.dropped_to().min(self.kept_to(period)) {
+            match self.kept_file(height, period)?.get(&height.0) {
+                Some(kept) if kept.time_ms >= before_ms => return Ok(None),
+                Some(kept) => return self.committed_in(height, self.uncovered_of(kept)?).map(Some),
+                None if is_pruned => return Ok(Some(Vec::new())),
+                None => {}
+            }
         }
         if self.query.time_of(height)? >= before_ms {
             return Ok(None);
         }
-        Ok(Some(self.uncovered_of(&self.expiring_at(height, period)?)))
+        self.uncovered_of(&self.expiring_at(height, period)?).map(Some)
     }
 
     /// The targets that this chain has committed in a block. A kept file may be of an abandoned branch.
@@ -232,12 +270,18 @@ impl Eraser {
         Ok(found)
     }
 
-    pub(crate) fn uncovered_of(&self, expiring: &Expiring) -> Vec<Target> {
-        let (catalog, time_ms) = (self.catalog.read(), expiring.time_ms);
-        let open = expiring.transactions.iter().copied().filter(|&(asset, id)| {
-            catalog.cover(&[id], &Erasable::Committed { id, asset, time_ms }).is_none()
-        });
-        open.map(|(asset, id)| Target::new(asset, id)).collect()
+    pub(crate) fn uncovered_of(&self, expiring: &Expiring) -> Result<Vec<Target>, StoreError> {
+        let mut open = Vec::new();
+        for &(asset, id) in &expiring.transactions {
+            if !self.catalog.covers(&Erasable::Committed {
+                id,
+                asset,
+                time_ms: expiring.time_ms,
+            })? {
+                open.push(Target::new(asset, id));
+            }
+        }
+        Ok(open)
     }
 
     pub(crate) fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
@@ -267,12 +311,6 @@ impl Eraser {
             },
         )
     }
-}
-
-fn committed(block: &Block) -> impl Iterator<Item = (u32, &Arc<[u8]>)> {
-    (0..)
-        .zip(&block.body)
-        .filter(|(index, _)| block.outcomes[*index as usize] == Outcome::Committed)
 }
 
 /// It parses only a text that has the name of the field or the mark of a delivery with classes, or an escape

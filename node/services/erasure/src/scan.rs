@@ -3,6 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fs::ReadDir,
     sync::Arc,
     time::Duration,
 };
@@ -12,16 +13,16 @@ use cairn_ledger::{
     block::{Block, Place},
     erasure::{CommittedErasure, Erasable, refused_names},
     ids::{Height, TransactionId},
+    transaction::claimed_id,
 };
 use cairn_store::{Located, StoreError};
-use parking_lot::MutexGuard;
 
 use crate::{
     Eraser,
-    catalog::refused,
+    catalog::{Slot, committed, refused, slot_of},
     contents::Contents,
     marks::Claim,
-    notes::{ExpiringFile, Files, Heights, Notes},
+    notes::{ExpiringFile, Files, Heights, Notes, Unfinished},
 };
 
 /// After this time a round ends, and leaves the rest to the next.
@@ -33,8 +34,8 @@ const UNSAVED_BYTES_MAX: usize = 256 << 20;
 /// The cost of reading a block, apart from its transactions.
 const BLOCK_BYTES: usize = 16 << 10;
 
-/// Looking for later commits of targets takes at most one part in so many of the time.
-const LOOKUP_SHARE: u32 = 100;
+/// A new byte in the catalog counts as so many bytes of blocks, so that about 1 MiB of rows stay in memory.
+const ROW_WEIGHT: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct Scan {
@@ -45,15 +46,12 @@ pub(crate) struct Scan {
     pub(crate) unchecked: Heights,
     /// The number of repairs that have stored an unproven mark up to `notes.scanned`.
     pub(crate) unproven_repairs: u64,
-    /// Until an erasure or a plan needs them, only the heights of refusals are noted.
-    indexes_refusals: bool,
-    /// Targets that were not looked up yet.
-    unlocated: BTreeSet<TransactionId>,
-    /// Targets that were not committed up to `searched`.
-    uncommitted: BTreeSet<TransactionId>,
+    /// The files of `erasure/` that are yet to be searched for kept erasures.
+    kept: Option<ReadDir>,
+    /// The erasures whose targets were not looked up yet.
+    pub(crate) unlocated: BTreeSet<Slot>,
     /// Each copy up to this height is erased or in the backlog.
     pub(crate) searched: Height,
-    next_lookup: Option<(Stopwatch, Duration)>,
     /// The blocks with marks whose erasures are not known.
     pub(crate) claims: BTreeMap<Height, Claim>,
     /// The blocks with false marks until they are repaired.
@@ -67,7 +65,7 @@ pub(crate) struct Scan {
     pub(crate) asked_to: Height,
     /// By a period, the file with the pruned block that expires next, which each round looks at.
     pub(crate) next_expiring: BTreeMap<u64, Arc<ExpiringFile>>,
-    /// The last block in the saved notes.
+    /// The saved notes need no block up to this one.
     pub(crate) saved: Height,
     unsaved_bytes: usize,
     pub(crate) problem: Option<String>,
@@ -75,14 +73,34 @@ pub(crate) struct Scan {
     pub(crate) blocked_since: Option<Stopwatch>,
 }
 
-impl From<Notes> for Scan {
-    fn from(notes: Notes) -> Self {
-        let (unread, unchecked) = (notes.notable.clone(), notes.notable.clone());
-        Self { unread, unchecked, saved: notes.scanned, notes, ..Self::default() }
-    }
-}
-
 impl Scan {
+    pub(crate) fn new(notes: Notes, unfinished: &Unfinished) -> Self {
+        let mut scan = Self {
+            notes,
+            unread: unfinished.unread.clone(),
+            unchecked: unfinished.unread.clone(),
+            unlocated: unfinished.unlocated.clone(),
+            ..Self::default()
+        };
+        scan.saved = scan.read_to();
+        scan
+    }
+
+    /// The last block up to which all are read.
+    pub(crate) fn read_to(&self) -> Height {
+        let before_unread = self.unread.first().map(|it| Height(it.0 - 1));
+        before_unread.into_iter().fold(self.notes.scanned, Ord::min)
+    }
+
+    /// The blocks that a start must read again.
+    fn unsettled(&self) -> Heights {
+        let mut heights = self.unread.clone();
+        heights.add_all(&self.unchecked);
+        let marked = self.claims.keys().chain(self.unproven.keys()).chain(&self.distrusted);
+        marked.for_each(|height| heights.insert(*height));
+        heights
+    }
+
     /// Why the catalog may lack an erasure or a copy up to a height.
     pub(crate) fn lacks(&self, height: Height) -> Option<String> {
         let next = self
@@ -91,6 +109,7 @@ impl Scan {
             .or((self.notes.scanned < height).then(|| self.notes.scanned.next()));
         let why = match next {
             Some(next) => format!("its search for erasures is at block {next}"),
+            None if self.notes.lacks_kept => "it reads the erasures of pruned blocks".to_owned(),
             None if self.unlocated.is_empty() => return None,
             None => "it looks for the copies".to_owned(),
         };
@@ -119,74 +138,137 @@ impl Scan {
             || !self.doubted.is_empty()
             || !self.claims.is_empty()
             || self.reminded.is_some()
-            || !self.notes.expiring.is_empty()
+            || !self.notes.expiring_from.is_empty()
     }
 }
 
 impl Eraser {
-    /// Begins to index refused transactions, which a plan needs.
-    pub fn index_refusals(&self) {
-        let scan = &mut *self.scan.lock();
-        if !std::mem::replace(&mut scan.indexes_refusals, true) {
-            scan.unread.add_all(&scan.notes.refusals);
-            self.wake_scan.notify_one();
-        }
-    }
-
     /// Reads blocks for a short time. Returns whether more can be read at once.
     pub(crate) fn scan_round(&self, is_current: bool) -> bool {
+        if self.catalog.erasures.rows().is_damaged() {
+            self.begin_again();
+        }
         let (read, located) = (self.read_blocks(), self.locate_targets());
         self.review_unproven();
         self.review_claims(is_current);
-        let has_more = matches!(read, Ok(true));
+        let has_more = matches!(read, Ok(true)) || self.catalog.erasures.rows().is_damaged();
         self.scan.lock().problem = read.and(located).err().map(|error| error.to_string());
         self.rounds.send_replace(());
         self.save_notes(UNSAVED_BYTES_MAX);
         has_more
     }
 
-    /// Saves the notes if so many bytes of blocks are new. If that fails, the next start reads more.
-    pub(crate) fn save_notes(&self, unsaved_bytes_min: usize) {
-        let (files, mut scan) = (self.files.lock(), self.scan.lock());
-        if scan.unsaved_bytes >= unsaved_bytes_min {
-            let notes = scan.notes.clone();
-            scan.unsaved_bytes = 1;
-            if MutexGuard::unlocked(&mut scan, || files.save(&notes)).is_ok() {
-                (scan.saved, scan.unsaved_bytes) = (notes.scanned, 0);
-            }
+    /// Wakes the scan if another thread has found the catalog damaged.
+    pub(crate) fn notice_damage(&self) {
+        if self.catalog.erasures.rows().is_damaged() {
+            self.wake_scan.notify_one();
         }
     }
 
-    /// Adds an erasure to the catalog, and its work to the backlog.
-    pub(crate) fn take(&self, erasure: CommittedErasure) {
-        self.index_refusals();
-        let (mut scan, mut catalog) = (self.scan.lock(), self.catalog.write());
-        let Some((slot, added)) = catalog.add(erasure) else { return };
-        self.metrics.erasures.inc();
-        self.queue(&[slot], None);
-        for id in added.erasure.targets.iter().map(|it| it.transaction) {
-            scan.unlocated.insert(id);
-            for height in catalog.refusals.get(id) {
-                self.queue(&catalog.add_copy(id, height), Some(height));
-            }
+    /// Saves the notes if so many bytes of blocks are new. If that fails, the next start reads more.
+    pub(crate) fn save_notes(&self, unsaved_bytes_min: usize) {
+        let files = self.files.lock();
+        let row_bytes = self.catalog.erasures.rows().added_bytes();
+        if self.scan.lock().unsaved_bytes + row_bytes * ROW_WEIGHT >= unsaved_bytes_min {
+            let _ = self.write_notes(&files);
+        }
+    }
+
+    /// Saves the catalog, the notes and the list of unfinished work. No work is added while the caller has the files.
+    pub(crate) fn write_notes(&self, files: &Files) -> Result<(), StoreError> {
+        let damaged = self.store.damaged();
+        let mut scan = self.scan.lock();
+        let mut unfinished = self.backlog.lock().unfinished();
+        unfinished.unread = scan.unsettled();
+        unfinished.unlocated.clone_from(&scan.unlocated);
+        if self.catalog.may_have_erasures() {
+            // Jobs pass over them, and the next process may not know that they are damaged.
+            damaged.into_iter().for_each(|height| unfinished.blocks.insert(height));
+        }
+        let notes = Notes { unfinished, ..scan.notes.clone() };
+        let read_to = scan.read_to();
+        scan.unsaved_bytes = 1;
+        drop(scan);
+        files.save(&notes, &self.catalog)?;
+        let mut scan = self.scan.lock();
+        scan.saved = read_to;
+        scan.unsaved_bytes = 0;
+        Ok(())
+    }
+
+    /// Replaces a damaged catalog by an empty one. Only the findings about false marks stay.
+    fn begin_again(&self) {
+        let files = self.files.lock();
+        let scan = &mut *self.scan.lock();
+        let Notes { abandoned, hidden, .. } = std::mem::take(&mut scan.notes);
+        *scan = Scan {
+            notes: Notes { abandoned, hidden, ..files.begin_again(&self.catalog) },
+            unproven_repairs: scan.unproven_repairs,
+            distrusted: std::mem::take(&mut scan.distrusted),
+            doubted: std::mem::take(&mut scan.doubted),
+            ..Scan::default()
+        };
+    }
+
+    /// Adds an erasure to the catalog, and its work to the backlog. The caller has the files.
+    fn take(&self, erasure: &CommittedErasure) -> Result<(), StoreError> {
+        let mut scan = self.scan.lock();
+        if self.catalog.erasures.add(erasure)? {
+            self.metrics.erasures.inc();
+            self.queue(&[slot_of(erasure)], None);
+            scan.unlocated.insert(slot_of(erasure));
+        }
+        Ok(())
+    }
+
+    /// Takes the erasure in the next of the kept files. Their blocks are dropped.
+    fn take_kept(&self, files: &Files) -> Result<(), StoreError> {
+        // After an error the list begins again.
+        let listed = self.scan.lock().kept.take();
+        let mut listed = if listed.is_some() { listed } else { files.list()? };
+        let Some(file) = listed.as_mut().and_then(|it| it.flatten().next()) else {
+            self.scan.lock().notes.lacks_kept = false;
+            return Ok(());
+        };
+        let to = self.store.dropped_to().min(self.scan.lock().notes.scanned);
+        if let Some(erasure) = files.committed_erasure(&file, to, &*self.store)? {
+            self.take(&erasure)?;
+        }
+        self.scan.lock().kept = listed;
+        Ok(())
+    }
+
+    /// Passes over the blocks that were pruned before the scan came to them.
+    fn skip_pruned(&self) {
+        let pruned_to = self.store.pruned_to();
+        let Scan { notes, kept, .. } = &mut *self.scan.lock();
+        if notes.scanned < pruned_to {
+            notes.scanned = pruned_to;
+            notes.skipped = pruned_to;
+            // Their classes are unknown too.
+            notes.has_periods = true;
+            notes.is_whole = false;
+            notes.lacks_kept = true;
+            *kept = None;
+            self.queue_leftovers();
         }
     }
 
     /// Neither a damaged block nor a backup that is away holds up the other blocks.
-    fn read_blocks(&self) -> Result<bool, StoreError> {
+    pub(crate) fn read_blocks(&self) -> Result<bool, StoreError> {
         let (mut watch, tip) = (Stopwatch::start(), self.query.height());
         let (mut damaged, mut height, mut result) = (None, Height(0), Ok(false));
         loop {
-            let (files, pruned_to) = (self.files.lock(), self.store.pruned_to());
-            height = {
-                let scan = &mut *self.scan.lock();
-                if scan.notes.scanned < pruned_to {
-                    // Their classes are unknown too.
-                    (scan.notes.scanned, scan.notes.skipped, scan.notes.has_periods) =
-                        (pruned_to, pruned_to, true);
-                    scan.notes.is_whole = false;
-                    self.queue_leftovers();
+            let files = self.files.lock();
+            self.skip_pruned();
+            while self.scan.lock().notes.lacks_kept {
+                self.take_kept(&files)?;
+                if watch.elapsed() > ROUND {
+                    return Ok(true);
                 }
+            }
+            height = {
+                let scan = self.scan.lock();
                 scan.unread.after(height).unwrap_or(scan.notes.scanned.next())
             };
             if height > tip {
@@ -206,9 +288,8 @@ impl Eraser {
                 Err(StoreError::Pruned { .. }) => {
                     let Scan { notes, unread, unchecked, .. } = &mut *self.scan.lock();
                     notes.is_whole = false;
-                    [&mut notes.notable, &mut notes.refusals, unread, unchecked]
-                        .into_iter()
-                        .for_each(|it| it.remove(height));
+                    unread.remove(height);
+                    unchecked.remove(height);
                 }
                 Err(error @ StoreError::Damaged { .. }) => {
                     damaged.get_or_insert_with(|| self.store.damaged().into_iter().collect());
@@ -216,7 +297,6 @@ impl Eraser {
                     // No read can use it, and its repair checks the marks.
                     unchecked.remove(height);
                     notes.scanned = notes.scanned.max(height);
-                    notes.notable.insert(height);
                     unread.insert(height);
                     result = Err(error);
                     continue;
@@ -248,18 +328,20 @@ impl Eraser {
     }
 
     fn examine(&self, block: &Block, files: &Files) -> Result<(), StoreError> {
-        let (height, erasures) = (block.header.height, block.erasures());
-        let is_notable = !erasures.is_empty() || block.marks().next().is_some();
-        for erasure in erasures {
+        let height = block.header.height;
+        let is_new = height > self.scan.lock().notes.scanned;
+        if is_new {
+            // From here on the catalog has rows of this branch.
+            self.scan.lock().notes.last = Some((height, block.certificate.block));
+        }
+        for erasure in block.erasures() {
             files.keep(&erasure)?;
-            self.take(erasure);
+            self.take(&erasure)?;
         }
-        let was_indexing = self.scan.lock().indexes_refusals;
-        if was_indexing {
-            self.index_refused(block);
-        }
-        if is_notable {
-            self.check_marks(block);
+        self.index_refused(block)?;
+        self.find_late_targets(block)?;
+        if block.marks().next().is_some() {
+            self.check_marks(block)?;
         } else {
             self.scan.lock().unproven.remove(&height);
         }
@@ -267,74 +349,82 @@ impl Eraser {
         let scan = &mut *self.scan.lock();
         scan.unread.remove(height);
         scan.unchecked.remove(height);
-        if is_notable {
-            scan.notes.notable.insert(height);
-        }
-        if block.header.committed < block.header.transactions {
-            scan.notes.refusals.insert(height);
-            if scan.indexes_refusals != was_indexing {
-                scan.unread.insert(height);
-            }
-        }
-        if height > scan.notes.scanned {
-            (scan.notes.scanned, scan.notes.last) =
-                (height, Some((height, block.certificate.block)));
-        }
+        scan.notes.scanned = scan.notes.scanned.max(height);
         // A repaired block can change the notes too.
         scan.unsaved_bytes += BLOCK_BYTES + block.body.iter().map(|it| it.len()).sum::<usize>();
+        if !is_new && scan.unread.first().is_none() {
+            // The next start is spared these blocks, which may be in the backup.
+            scan.unsaved_bytes += UNSAVED_BYTES_MAX;
+        }
         Ok(())
     }
 
-    fn index_refused(&self, block: &Block) {
+    fn index_refused(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;
         for (_, bytes, outcome) in refused(block) {
-            let (names, asset) = (refused_names(bytes, outcome), Contents::of(bytes).transferred());
-            let mut catalog = self.catalog.write();
-            asset.into_iter().for_each(|asset| catalog.refused_transfers.insert(asset, height));
-            for name in names {
-                catalog.refusals.insert(name, height);
-                self.queue(&catalog.add_copy(name, height), Some(height));
+            if let Some(asset) = Contents::of(bytes).transferred() {
+                self.catalog.add_refused_transfer(asset, height);
+            }
+            for name in refused_names(bytes, outcome) {
+                self.catalog.add_refusal(name, height);
+                self.queue(&self.catalog.add_copy(name, height)?, Some(height));
             }
         }
+        Ok(())
     }
 
-    /// Finds the committed targets. An election also covers a transaction that is committed after it.
-    fn locate_targets(&self) -> Result<(), StoreError> {
-        let (new, scanned) = {
-            let scan = self.scan.lock();
-            (scan.unlocated.clone(), scan.notes.scanned)
-        };
-        new.into_iter().try_for_each(|id| self.locate(id))?;
-        let again = {
-            let scan = self.scan.lock();
-            let waits = scan.next_lookup.is_some_and(|(since, pause)| since.elapsed() < pause);
-            if scan.searched == scanned || waits {
-                return Ok(());
+    /// An election also covers a transaction that is committed after it.
+    fn find_late_targets(&self, block: &Block) -> Result<(), StoreError> {
+        if !self.scan.lock().notes.has_uncommitted {
+            return Ok(());
+        }
+        for (index, bytes) in committed(block) {
+            // The first is faster.
+            if let Some(id) = Contents::of(bytes).id.or_else(|| claimed_id(bytes)) {
+                self.take_committed(id, Place { height: block.header.height, index })?;
             }
-            scan.uncommitted.clone()
-        };
-        let watch = Stopwatch::start();
-        again.iter().try_for_each(|id| self.locate(*id))?;
+        }
+        Ok(())
+    }
+
+    /// Finds the copies of the targets of new erasures, in the blocks that are scanned.
+    fn locate_targets(&self) -> Result<(), StoreError> {
+        let unlocated = self.scan.lock().unlocated.clone();
+        for slot in unlocated {
+            for target in &self.catalog.erasures.at(slot)?.erasure.targets {
+                self.locate(target.transaction)?;
+            }
+            self.scan.lock().unlocated.remove(&slot);
+        }
         let scan = &mut *self.scan.lock();
-        scan.searched = scanned;
-        scan.next_lookup = (!again.is_empty()).then(|| (watch, watch.elapsed() * LOOKUP_SHARE));
+        scan.searched = scan.notes.scanned;
         Ok(())
     }
 
     fn locate(&self, id: TransactionId) -> Result<(), StoreError> {
         let located = self.store.locate(&id)?;
-        let (_files, mut scan) = (self.files.lock(), self.scan.lock());
-        if let Some(Located::Committed(place)) = located {
-            let mut catalog = self.catalog.write();
-            catalog.committed.insert((place.height, place.index), id);
-            let slots = catalog.add_copy(id, place.height);
-            self.query.hide(place, &catalog.erasures[&slots[0]].erasure);
-            self.queue(&slots, Some(place.height));
-            scan.uncommitted.remove(&id);
-        } else {
-            scan.uncommitted.insert(id);
+        let _files = self.files.lock();
+        for height in self.catalog.refusals(id)? {
+            self.queue(&self.catalog.add_copy(id, height)?, Some(height));
         }
-        scan.unlocated.remove(&id);
+        let notes = &mut self.scan.lock().notes;
+        match located {
+            Some(Located::Committed(place)) if place.height <= notes.scanned => {
+                self.take_committed(id, place)?;
+            }
+            _ => notes.has_uncommitted = true,
+        }
+        Ok(())
+    }
+
+    /// Records and queues a committed transaction, if an erasure names it.
+    fn take_committed(&self, id: TransactionId, place: Place) -> Result<(), StoreError> {
+        let slots = self.catalog.add_copy(id, place.height)?;
+        if !slots.is_empty() {
+            self.catalog.add_committed(id, place);
+            self.hide(id, place)?;
+            self.queue(&slots, Some(place.height));
+        }
         Ok(())
     }
 }

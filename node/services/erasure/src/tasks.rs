@@ -37,8 +37,8 @@ impl Eraser {
         loop {
             tips.mark_unchanged();
             let has_more = self.round(host, |it, host| it.scan_round(host.is_current())).await;
-            if !has_more && unix_ms() >= expire_at_ms && !self.scan.lock().notes.expiring.is_empty()
-            {
+            let has_expiring = !self.scan.lock().notes.expiring_from.is_empty();
+            if !has_more && has_expiring && unix_ms() >= expire_at_ms {
                 expire_at_ms = self.round(host, |it, host| it.expire(host, unix_ms())).await;
             }
             let _ = tokio::time::timeout(SCAN_PAUSE, self.end_pause.notified()).await;
@@ -56,16 +56,23 @@ impl Eraser {
 
     async fn keep_working(self: &Arc<Self>, host: &Arc<dyn ErasureHost>) {
         loop {
-            self.wake_work.notified().await;
-            let since = Stopwatch::start();
-            while since.elapsed() < GATHER_MAX
-                && tokio::time::timeout(QUIET, self.wake_work.notified()).await.is_ok()
-            {
+            let until_check = self.recheck.lock().pause(unix_ms()).max(QUIET);
+            tokio::select! {
+                biased;
+                () = self.wake_work.notified() => self.gather_work().await,
+                () = sleep(until_check), if self.catalog.may_have_erasures() => {}
             }
             while self.round(host, |it, host| it.work_round(host)).await {
                 sleep(TICK).await;
             }
         }
+    }
+
+    async fn gather_work(&self) {
+        let since = Stopwatch::start();
+        while since.elapsed() < GATHER_MAX
+            && tokio::time::timeout(QUIET, self.wake_work.notified()).await.is_ok()
+        {}
     }
 
     /// Runs a round on a thread that may block, and shows the progress.

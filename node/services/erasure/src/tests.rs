@@ -1,5 +1,7 @@
 //! The eraser on an embedded store, one round at a time.
 
+mod finished;
+
 use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api_types::erasures::{PlanRequest, PlanState};
@@ -13,6 +15,7 @@ use cairn_ledger::{
 use cairn_store::{
     DamagedBlocks,
     embedded::Embedded,
+    memory::MemoryStore,
     testing::{Draft, Federation, Signed, create, key, transfer},
 };
 use serde_json::{Value, json};
@@ -20,12 +23,15 @@ use serde_json::{Value, json};
 use super::*;
 
 const ALL: Height = Height(u64::MAX);
+const DAY: Duration = Duration::from_secs(86_400);
 
 #[derive(Default)]
 struct Host {
     obstacle: Mutex<Option<String>>,
     submitted: Mutex<Vec<Arc<[u8]>>>,
     purged: Mutex<Vec<TransactionId>>,
+    /// The transactions in the backup whose words the search index has.
+    searchable: Mutex<Vec<Place>>,
 }
 
 impl ErasureHost for Host {
@@ -37,6 +43,11 @@ impl ErasureHost for Host {
         self.obstacle.lock().clone().map_or(Ok(()), Err)?;
         self.purged.lock().extend(copies.iter().map(|(id, _)| *id));
         Ok(())
+    }
+
+    fn searchable(&self, mut places: Vec<Place>) -> Result<Vec<Place>, String> {
+        places.retain(|it| self.searchable.lock().contains(it));
+        Ok(places)
     }
 
     fn is_current(&self) -> bool {
@@ -70,16 +81,25 @@ fn eraser_on(store: Arc<dyn Store>, federation: &Federation, data: PathBuf) -> A
         metrics: Arc::new(Metrics::new()),
         data,
         prunes: true,
+        scrub_every: DAY,
     })
+}
+
+fn directory(name: &str) -> PathBuf {
+    std::env::temp_dir().join(format!("cairn-eraser-{name}-{}", std::process::id()))
 }
 
 impl World {
     fn new(name: &str, rule: &Value) -> Self {
-        let data = std::env::temp_dir().join(format!("cairn-eraser-{name}-{}", std::process::id()));
+        let data = directory(name);
         let federation = Federation::newest(1);
         let store =
             Embedded::open(&data, federation.genesis.clone(), DamagedBlocks::Fetch).unwrap();
-        let eraser = eraser_on(Arc::new(store), &federation, data.clone());
+        Self::on(Arc::new(store), federation, data, rule)
+    }
+
+    fn on(store: Arc<dyn Store>, federation: Federation, data: PathBuf, rule: &Value) -> Self {
+        let eraser = eraser_on(store, &federation, data.clone());
         let (world, keys) =
             (Self { federation, eraser, host: Host::default(), data }, [key(1).public()]);
         let class = json!({"name": "order", "version": 1, "administrators": keys, "issuers": keys, "erasure": rule});
@@ -128,12 +148,24 @@ impl World {
 
     fn work(&self) {
         self.scan();
-        self.eraser.work_round(&self.host);
+        // A check of finished erasures may find work for a second round.
+        if self.eraser.work_round(&self.host) {
+            self.eraser.work_round(&self.host);
+        }
     }
 
     fn restart(&mut self) {
         self.eraser.save_notes(0);
-        self.eraser = eraser_on(self.eraser.store.clone(), &self.federation, self.data.clone());
+        self.kill();
+    }
+
+    /// Starts again without saving the notes.
+    fn kill(&mut self) {
+        let store = self.eraser.store.clone();
+        // The old eraser must release its files first.
+        let empty = Arc::new(MemoryStore::new(&self.federation.genesis));
+        self.eraser = eraser_on(empty, &self.federation, self.data.join("absent"));
+        self.eraser = eraser_on(store, &self.federation, self.data.clone());
     }
 
     fn stores(&self, text: &str) -> bool {
@@ -283,9 +315,7 @@ async fn no_read_is_signed_from_a_false_mark_until_the_search_index_has_the_repa
 
         world.eraser.repair(&whole).unwrap();
         if restarts {
-            // A kill saves no notes.
-            let store = world.eraser.store.clone();
-            world.eraser = eraser_on(store, &world.federation, world.data.clone());
+            world.kill();
         }
         *world.host.obstacle.lock() = Some("an index is busy".to_owned());
         world.work();
@@ -382,7 +412,6 @@ fn plan_and_admission_say_who_can_erase_what() {
         world.commit(&it.bytes);
     }
     let class = claimed_id(&world.eraser.query.block_to_copy(Height(1)).unwrap().body[0]).unwrap();
-    world.eraser.index_refusals();
     world.scan();
     let plan = |request| world.eraser.plan(&request, Height(5)).unwrap();
     #[rustfmt::skip]
@@ -543,7 +572,7 @@ fn kept_ids_outlive_the_notes_and_count_only_on_their_branch() {
     file.get_mut(&2).unwrap().transactions.extend([bob.id, abandoned.id].map(|id| (id, id)));
     files.save_expiring(1, Height(2), &file).unwrap();
     fs::write(world.data.join("erasure/notes"), "damaged").unwrap();
-    world.eraser = eraser_on(world.eraser.store.clone(), &world.federation, world.data.clone());
+    world.kill();
     world.scan();
     world.eraser.expire(&world.host, time_ms + 2000);
     let declaration = world.host.submitted.lock().pop().unwrap();
@@ -576,7 +605,7 @@ fn a_node_that_takes_a_snapshot_saves_its_own_blocks_and_passes_over_absent_ones
     let mut parts = cairn_store::snapshot_parts(from, last.header.height).map(Result::unwrap);
     world.eraser.store.block_tree().copy_from(&*source.eraser.store).unwrap();
     to.install(&last, next.header.state_root, &mut parts).unwrap();
-    world.eraser.scan.lock().notes.expiring.entry(1).or_default().insert(Height(3));
+    world.eraser.scan.lock().notes.add_expiring(&world.eraser.catalog, 1, Height(3)).unwrap();
     let obstacle = world.data.join("erasure/expiring");
     world.eraser.save_notes(0);
     fs::write(&obstacle, "").unwrap();

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use cairn_api_types::{attention::UNPROVEN_REMEDY, erasures::ErasureTarget};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, erasure::Erasable, ids::Height};
+use cairn_store::StoreError;
 
 use crate::{Eraser, LOG_TARGET, marks::DOUBTED_MAX, scan::Scan};
 
@@ -64,28 +65,31 @@ impl Eraser {
 
     /// Lists the unproven marks of a block that the node keeps: all if no peer had a better copy, and otherwise
     /// those that a restore has left.
-    pub(crate) fn note_unproven(&self, block: &Block, is_accepted: bool) {
+    pub(crate) fn note_unproven(&self, block: &Block, is_accepted: bool) -> Result<(), StoreError> {
         let height = block.header.height;
         let kept = block.marks().filter(|(_, mark)| is_accepted || self.is_restored(height, mark));
-        let unproven: Vec<_> = kept
-            .filter_map(|(index, _)| Erasable::at(block, index).ok())
-            .filter(|it| !self.catalog.read().covers(it))
-            .collect();
+        let mut unproven = Vec::new();
+        for erasable in kept.filter_map(|(index, _)| Erasable::at(block, index).ok()) {
+            if !self.catalog.covers(&erasable)? {
+                unproven.push(erasable);
+            }
+        }
         let mut scan = self.scan.lock();
         if unproven.is_empty() {
             scan.unproven.remove(&height);
         } else {
             scan.unproven.insert(height, unproven);
         }
+        Ok(())
     }
 
     /// Drops the marks that are proven or pruned by now, and reminds of the others when that is due.
     pub(crate) fn review_unproven(&self) {
         let (pruned_to, rules) = (self.store.pruned_to(), self.query.history().rules());
         let is_due = {
-            let (mut scan, catalog) = (self.scan.lock(), self.catalog.read());
+            let mut scan = self.scan.lock();
             scan.unproven.retain(|height, all| {
-                all.retain(|it| !catalog.covers(it));
+                all.retain(|it| !matches!(self.catalog.covers(it), Ok(true)));
                 *height > pruned_to && !all.is_empty()
             });
             if scan.unproven.is_empty() || !rules.proves_all_marks() {

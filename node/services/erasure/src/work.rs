@@ -1,8 +1,11 @@
 //! Purges copies in two stages: the store rewrites its blocks, and then the other holders drop theirs.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
 
-use cairn_base::clock::Stopwatch;
+use cairn_base::clock::{Stopwatch, unix_ms};
 use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Place,
@@ -14,6 +17,7 @@ use cairn_store::StoreError;
 use crate::{
     Eraser, ErasureHost, LOG_TARGET,
     catalog::{FIRST, LAST, Slot},
+    notes::Unfinished,
     scan::Scan,
 };
 
@@ -55,19 +59,17 @@ impl Undone {
 /// Work that is done together.
 #[derive(Clone)]
 pub(crate) struct Job {
-    /// The first erasure that it carries out.
-    first: Slot,
+    /// The erasures that it carries out. [`FIRST`] stands for work that belongs to none.
+    erasures: BTreeSet<Slot>,
     pub(crate) undone: Undone,
     pub(crate) since: Stopwatch,
     heights: BTreeSet<Height>,
     copies: Vec<(TransactionId, Place)>,
-    /// The height of the newest erasure when the store had done its part.
-    newest: Height,
 }
 
 impl Job {
     fn absorb(&mut self, later: Self) {
-        (self.first, self.newest) = (self.first.min(later.first), self.newest.max(later.newest));
+        self.erasures.extend(later.erasures);
         self.undone.absorb(&later.undone);
         self.heights.extend(later.heights);
         self.copies.extend(later.copies);
@@ -89,20 +91,26 @@ impl Backlog {
         self.in_holders.iter().chain(&self.in_store).chain(&self.waiting)
     }
 
+    /// Its part of the work that a start continues.
+    pub(crate) fn unfinished(&self) -> Unfinished {
+        let mut unfinished = Unfinished::default();
+        for job in self.jobs() {
+            unfinished.erasures.extend(&job.erasures);
+            job.heights.iter().for_each(|height| unfinished.blocks.insert(*height));
+        }
+        unfinished
+    }
+
     /// The job that has not begun, after adding an erasure and the block of its copy.
     fn add(&mut self, erasure: Slot, copy: Option<Height>) -> &mut Job {
-        let job = self.waiting.get_or_insert_with(|| {
-            let (heights, copies, newest) = Default::default();
-            Job {
-                first: erasure,
-                undone: Undone::NONE,
-                since: Stopwatch::start(),
-                heights,
-                copies,
-                newest,
-            }
+        let job = self.waiting.get_or_insert_with(|| Job {
+            erasures: BTreeSet::new(),
+            undone: Undone::NONE,
+            since: Stopwatch::start(),
+            heights: BTreeSet::new(),
+            copies: Vec::new(),
         });
-        job.first = job.first.min(erasure);
+        job.erasures.insert(erasure);
         job.undone.add(erasure, copy);
         job.heights.extend(copy);
         job
@@ -116,6 +124,31 @@ impl Eraser {
             self.backlog.lock().add(*erasure, height);
             self.wake_work.notify_one();
         }
+    }
+
+    pub(crate) fn is_queued(&self, height: Height) -> bool {
+        self.backlog.lock().jobs().any(|job| job.heights.contains(&height))
+    }
+
+    /// Queues the work that the last process has left.
+    pub(crate) fn resume_work(&self, unfinished: &Unfinished) {
+        self.queue(&Vec::from_iter(unfinished.erasures.iter().copied()), None);
+        for height in unfinished.blocks.iter() {
+            self.queue(&[FIRST], Some(height));
+            // Ignore errors: the job meets them too, and removes the data in any case.
+            for (id, place) in self.catalog.committed_in(height).unwrap_or_default() {
+                let _ = self.hide(id, place);
+            }
+        }
+    }
+
+    /// Has reads omit the data of a target until the store has erased it.
+    pub(crate) fn hide(&self, id: TransactionId, place: Place) -> Result<(), StoreError> {
+        let first = self.catalog.erasures.naming(&id)?.first().copied();
+        if let Some(slot) = first.filter(|_| place.height > self.store.dropped_to()) {
+            self.query.hide(place, &self.catalog.erasures.at(slot)?);
+        }
+        Ok(())
     }
 
     /// Has the store and the other holders drop what is left of pruned blocks. A node that has skipped blocks does not
@@ -133,6 +166,10 @@ impl Eraser {
     pub(crate) fn work_round(&self, host: &dyn ErasureHost) -> bool {
         let stored = self.rewrite_blocks().map_err(|error| error.to_string());
         let purged = self.purge_holders(host);
+        if stored.is_ok() && purged.is_ok() {
+            self.recheck(host, unix_ms());
+        }
+        self.notice_damage();
         let mut backlog = self.backlog.lock();
         if let Err(why) = &stored
             && backlog.problem.as_ref() != Some(why)
@@ -153,26 +190,28 @@ impl Eraser {
             let Some(job) = backlog.in_store.clone() else { return Ok(()) };
             job
         };
-        let (heights, mut erased) = (Vec::from_iter(std::mem::take(&mut job.heights)), 0);
-        let result = self.store.erase(&heights, &mut |block| {
-            erased += self.catalog.read().erase_in(block, &mut job.copies);
+        let heights = Vec::from_iter(job.heights.iter().copied());
+        let mut erased = 0;
+        let mut unread = Ok(());
+        let result = self.store.erase(&heights, &mut |block| match self
+            .catalog
+            .erase_in(block, &mut job.copies)
+        {
+            Ok(count) => erased += count,
+            Err(error) => unread = Err(error),
         });
+        unread?;
         match result {
             // The rest is done. Nothing is confirmed before the repair, which queues the block again.
             Err(StoreError::Damaged { height }) if self.store.damaged().contains(&height) => {}
             other => other?,
         }
-        // The store erases blocks of the backup as it reads them, but the search index has their words.
-        let in_backup = self.store.pruned_to().next()..=self.store.dropped_to();
-        for &height in heights.iter().filter(|it| in_backup.contains(*it)) {
-            job.copies.extend(self.catalog.read().committed_in(height));
-        }
+        job.copies.extend(self.targets_in_backup(&job.heights)?);
         self.query.forget_blocks(job.copies.iter().map(|(_, place)| *place));
         if erased > 0 {
             self.metrics.erased_transactions.inc_by(erased);
             tracing::info!(target: LOG_TARGET, transactions = erased, blocks = heights.len(), "data was erased from the blocks");
         }
-        job.newest = self.catalog.read().erasures.keys().next_back().unwrap_or(&FIRST).0;
         let mut backlog = self.backlog.lock();
         backlog.in_store = None;
         match backlog.in_holders.get_mut(1) {
@@ -182,18 +221,49 @@ impl Eraser {
         Ok(())
     }
 
+    /// The committed targets in those of these blocks that are only in the backup. The store erases such a block as it
+    /// reads it, but the search index has their words.
+    pub(crate) fn targets_in_backup(
+        &self,
+        heights: &BTreeSet<Height>,
+    ) -> Result<Vec<(TransactionId, Place)>, StoreError> {
+        let in_backup = self.store.pruned_to().next()..=self.store.dropped_to();
+        let mut targets = Vec::new();
+        for height in heights.iter().filter(|it| in_backup.contains(*it)) {
+            targets.extend(self.catalog.committed_in(*height)?);
+        }
+        Ok(targets)
+    }
+
     fn purge_holders(&self, host: &dyn ErasureHost) -> Result<(), String> {
         loop {
             let Some(job) = self.backlog.lock().in_holders.front().cloned() else { return Ok(()) };
-            let erasures: Vec<_> = {
-                let catalog = self.catalog.read();
-                let its = catalog.erasures.range(job.first..=(job.newest, u32::MAX));
-                its.map(|(_, it)| CommittedErasure::clone(&it.erasure)).collect()
-            };
-            host.purge(&erasures, &job.copies)?;
+            let mut erasures = Vec::new();
+            for slot in job.erasures {
+                let found = self.catalog.last_of(slot, slot).map_err(|it| it.to_string())?;
+                erasures.extend(found.map(Arc::unwrap_or_clone));
+            }
+            let has_erasures = !erasures.is_empty();
+            self.purge_with_newest(host, erasures, &job.copies)?;
             self.backlog.lock().in_holders.pop_front();
             self.forget_hidden();
+            if has_erasures || !job.heights.is_empty() {
+                self.save_notes(0);
+            }
         }
+    }
+
+    /// The holders also get the newest erasure, up to whose block they purge their journals.
+    pub(crate) fn purge_with_newest(
+        &self,
+        host: &dyn ErasureHost,
+        mut erasures: Vec<CommittedErasure>,
+        copies: &[(TransactionId, Place)],
+    ) -> Result<(), String> {
+        let newest = self.catalog.last_of(FIRST, LAST).map_err(|it| it.to_string())?;
+        let newest = newest.filter(|it| erasures.last() != Some(&**it));
+        erasures.extend(newest.map(Arc::unwrap_or_clone));
+        host.purge(&erasures, copies)
     }
 
     /// Forgets the hidden transactions that are repaired and in the search index again.

@@ -249,6 +249,14 @@ impl Index {
         self.state.purges.run(&places::AtPlaces(Arc::new(places.map(pack).collect())), timeout)
     }
 
+    pub(super) fn unerased(&self, mut places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
+        let snapshot = self.snapshot()?;
+        let asked = places::AtPlaces(Arc::new(places.iter().copied().map(pack).collect()));
+        let erased = self.ask(|| asked.erased(&snapshot.searcher, &self.state.fields))?;
+        places.retain(|it| !erased.contains(&pack(*it)));
+        Ok(places)
+    }
+
     pub(super) fn stop(&self) {
         self.state.asked.send_replace(Asked::Stop);
         for worker in self.workers.lock().drain(..) {

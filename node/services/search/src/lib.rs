@@ -410,6 +410,14 @@ impl Search {
         self.index.as_ref().is_none_or(|index| index.purge(places.into_iter(), timeout))
     }
 
+    /// Those of these transactions that the index does not have as erased. It reads no block.
+    ///
+    /// # Errors
+    /// While the index cannot be searched.
+    pub fn unerased(&self, places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
+        self.index.as_ref().map_or(Ok(Vec::new()), |index| index.unerased(places))
+    }
+
     /// Ends background work.
     pub fn stop(&self) {
         if let Some(index) = &self.index {

@@ -365,6 +365,7 @@ async fn erased_data_is_not_put_into_a_block_to_be_certified() {
         // It writes nothing.
         data: std::env::temp_dir().join(format!("cairn-api-erased-{}", std::process::id())),
         prunes: false,
+        scrub_every: std::time::Duration::from_secs(86_400),
     });
     world.api.erase_with(Arc::clone(&eraser), Arc::new(OnlyStore));
     let (_running, stop) = tokio::sync::watch::channel(false);

@@ -83,11 +83,13 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         most: parameters.limit()?,
     };
     let (eraser, _) = api.erasing(as_of).await?;
-    let (items, has_more) = eraser.entries(&selection).ok_or(ApiError::Cursor)?;
     let known = eraser.check_known_from(*selection.heights.start());
+    let newest_first = selection.newest_first;
+    let page = api.read(move |_| Ok(At { height: as_of, found: eraser.entries(&selection)? }));
+    let (items, has_more) = page.await?.found.ok_or(ApiError::Cursor)?;
     let has_more = has_more || known.is_err();
     // A list from the newest on is served as far as it is known.
-    if !selection.newest_first || items.is_empty() {
+    if !newest_first || items.is_empty() {
         known?;
     }
     let last = items.last().filter(|_| has_more);
@@ -199,7 +201,6 @@ async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
             invalid(format!("must be the request for a plan: {:.200}", it.to_string()))
         })?;
     let height = api.query.height();
-    api.erasing.get().inspect(|(eraser, _)| eraser.index_refusals());
     let (eraser, _) = api.erasing(height).await?;
     let assets = asked.assets.clone();
     match api.read(move |_| Ok(At { height, found: eraser.plan(&asked, height) })).await?.found {

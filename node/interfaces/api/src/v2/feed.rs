@@ -67,7 +67,7 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
     let eraser = api.erasing.get().map(|(eraser, _)| Arc::clone(eraser));
     let visible = move |block| match &eraser {
         Some(eraser) => eraser.visible(block),
-        None => block,
+        None => Ok(block),
     };
     let answer = api.read(move |query| {
         let height = query.height();
@@ -78,7 +78,8 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
             Wanted::All => (from.0..=last.0).take(PAGE_BLOCKS_MAX).map(Height).collect(),
         };
         let head = (last > Height(0)).then(|| query.block_to_copy(last)).transpose()?;
-        let blocks = heights.into_iter().map(|height| query.block_to_copy(height).map(&visible));
+        let blocks =
+            heights.into_iter().map(|height| query.block_to_copy(height).and_then(&visible));
         let found = FeedPage::encode(head.as_deref(), blocks, query.genesis().validators().len())?;
         Ok(At { height, found })
     });

@@ -83,6 +83,7 @@ impl Running {
                 metrics: Arc::clone(&metrics),
                 data: config.data.clone(),
                 prunes: config.retention.is_some(),
+                scrub_every: config.scrub_every,
             })
         });
         let certifier =

@@ -3,16 +3,36 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use tantivy::{
-    DocId, DocSet, Score, Searcher, SegmentReader, TERMINATED,
+    DocId, DocSet, Score, Searcher, SegmentReader, TERMINATED, Term,
     collector::DocSetCollector,
-    query::{ConstScorer, EnableScoring, Explanation, Query, Scorer, Weight},
+    query::{ConstScorer, EnableScoring, Explanation, Occur, Query, Scorer, TermQuery, Weight},
+    schema::IndexRecordOption,
 };
 
-use super::schema::REPLACED;
+use super::{
+    conditions::all_of,
+    schema::{ERASED, Fields, REPLACED},
+};
 
 /// Matches the documents at these packed places.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AtPlaces(pub(super) Arc<BTreeSet<u64>>);
+
+impl AtPlaces {
+    /// The packed places among these whose documents are of erased transactions.
+    pub(super) fn erased(
+        &self,
+        searcher: &Searcher,
+        fields: &Fields,
+    ) -> tantivy::Result<BTreeSet<u64>> {
+        let term = Term::from_field_bytes(fields.terms, &ERASED);
+        let erased = all_of(vec![
+            (Occur::Must, Box::new(self.clone())),
+            (Occur::Must, Box::new(TermQuery::new(term, IndexRecordOption::Basic))),
+        ]);
+        places_of(searcher, &*erased)
+    }
+}
 
 /// The packed places of the documents that match.
 pub(super) fn places_of(searcher: &Searcher, query: &dyn Query) -> tantivy::Result<BTreeSet<u64>> {

@@ -24,7 +24,7 @@ use crate::{
         conditions::all_of,
         paths::Paths,
         places::{AtPlaces, places_of},
-        schema::{ERASED, Fact, pack, unpack},
+        schema::{Fact, pack, unpack},
         watermark::{Opened, unlisted_files},
         writer::{FieldValue, Writer},
     },
@@ -142,11 +142,8 @@ impl Feed {
     /// have its data, so they are stale with its CREATE, or with a revision.
     fn stale_places(&self, places: &AtPlaces, opened: &Opened) -> Result<BTreeSet<u64>, FeedError> {
         let searcher = opened.reader.searcher();
-        let erased = all_of(vec![
-            (Occur::Must, Box::new(places.clone())),
-            (Occur::Must, self.having(ERASED)),
-        ]);
-        let (erased, mut stale) = (places_of(&searcher, &*erased)?, BTreeSet::new());
+        let erased = places.erased(&searcher, &self.state.fields)?;
+        let mut stale = BTreeSet::new();
         let to = opened.watermark.height;
         let indexed = AssetRange { to, newest_first: false, after: None, most: usize::MAX };
         for packed in places_of(&searcher, places)? {
