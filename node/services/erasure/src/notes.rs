@@ -52,6 +52,9 @@ pub(crate) struct Notes {
     /// Whether the catalog may lack erasures that only their own files have.
     #[serde(default)]
     pub(crate) lacks_kept: bool,
+    /// The erasures from here on may lack their own files, because the node did not prune when it read them.
+    #[serde(default)]
+    pub(crate) unkept_from: Option<Slot>,
     /// Whether an erasure names a transaction that a later block may commit.
     #[serde(default)]
     pub(crate) has_uncommitted: bool,
@@ -186,7 +189,7 @@ pub(crate) fn heights_in_word(word: u64, bits: u64) -> impl Iterator<Item = Heig
 
 pub(crate) struct Files {
     directory: PathBuf,
-    keeps_erasures: bool,
+    pub(crate) keeps_erasures: bool,
 }
 
 impl Files {

@@ -41,7 +41,7 @@ pub struct Selection {
 
 impl Eraser {
     /// The last block up to `to` that the eraser does not need any more, also after a kill. For that it saves the
-    /// notes, and the ids of what expires.
+    /// notes, the erasures, and the ids of what expires.
     pub fn scanned(&self, to: Height) -> Height {
         let joined_at =
             self.store.snapshot_height().map_or(Height(0), |it| Height(it.0.saturating_sub(1)));
@@ -51,7 +51,7 @@ impl Eraser {
         let scan = self.scan.lock();
         let read = scan.saved.min(scan.read_to());
         drop(scan);
-        self.keep_expiring(read.max(joined_at).min(to))
+        self.keep_expiring(self.keep_erasures(read.max(joined_at).min(to)))
     }
 
     /// Waits until all erasures up to a stored block are known, with their copies.

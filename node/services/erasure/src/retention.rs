@@ -44,8 +44,8 @@ const DECIDED_WITHIN_MS: u64 = 5000;
 const TARGETS_MAX: usize = 10_000;
 const BLOCKS_MAX: usize = 2000;
 
-/// After this time no further file of a period is written, and pruning waits for the rest.
-const KEEP_FOR: Duration = Duration::from_millis(500);
+/// After this time no further file of a kind is written, and pruning waits for the rest.
+pub(crate) const KEEP_FOR: Duration = Duration::from_millis(500);
 
 impl Eraser {
     /// Notes the periods after which transactions of a block expire.

@@ -19,10 +19,11 @@ use cairn_store::{Located, StoreError};
 
 use crate::{
     Eraser,
-    catalog::{Slot, committed, refused, slot_of},
+    catalog::{LAST, Slot, committed, refused, slot_after, slot_of},
     contents::Contents,
     marks::Claim,
     notes::{ExpiringFile, Files, Heights, Notes, Unfinished},
+    retention::KEEP_FOR,
 };
 
 /// After this time a round ends, and leaves the rest to the next.
@@ -221,6 +222,29 @@ impl Eraser {
         Ok(())
     }
 
+    /// Writes the files of the erasures that were read before the node began to prune, for a short time. Returns the
+    /// last block up to `to` that may be dropped now.
+    pub(crate) fn keep_erasures(&self, to: Height) -> Height {
+        let watch = Stopwatch::start();
+        loop {
+            let files = self.files.lock();
+            let from = self.scan.lock().notes.unkept_from;
+            let Some(from) = from.filter(|it| it.0 <= to) else { return to };
+            if watch.elapsed() > KEEP_FOR || self.keep_next(&files, from).is_err() {
+                return Height(from.0.0 - 1);
+            }
+        }
+    }
+
+    fn keep_next(&self, files: &Files, from: Slot) -> Result<(), StoreError> {
+        let next = self.catalog.erasures.slots(from..=LAST, false, 1)?.pop();
+        if let Some(slot) = next {
+            files.keep(&*self.catalog.erasures.at(slot)?)?;
+        }
+        self.scan.lock().notes.unkept_from = next.map(slot_after);
+        Ok(())
+    }
+
     /// Takes the erasure in the next of the kept files. Their blocks are dropped.
     fn take_kept(&self, files: &Files) -> Result<(), StoreError> {
         // After an error the list begins again.
@@ -336,6 +360,10 @@ impl Eraser {
         }
         for erasure in block.erasures() {
             files.keep(&erasure)?;
+            if !files.keeps_erasures {
+                let from = &mut self.scan.lock().notes.unkept_from;
+                *from = from.iter().copied().chain([slot_of(&erasure)]).min();
+            }
             self.take(&erasure)?;
         }
         self.index_refused(block)?;

@@ -309,7 +309,10 @@ async fn a_lost_catalog_is_made_again_with_the_erasures_of_pruned_blocks() {
         let mut world = World::new(&format!("lost-{lost}"), &json!({"by": ["issuer"]}));
         let pruned = world.add_erased(256);
         let kept = world.add_erased(1);
+        // The node begins to prune only after these erasures.
+        world.eraser.files.lock().keeps_erasures = false;
         world.work();
+        world.kill();
         assert_eq!(world.eraser.store.prune(world.eraser.scanned(Height(3))).unwrap(), Height(3));
         world.put(&kept);
         let path = world.data.join("erasure").join(lost);
