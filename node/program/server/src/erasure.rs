@@ -36,6 +36,10 @@ impl ErasureHost for ErasingNode {
         self.purger.searchable(places).map_err(|error| error.to_string())
     }
 
+    fn effective_purges(&self) -> u64 {
+        self.purger.effective_purges()
+    }
+
     fn is_current(&self) -> bool {
         let status = self.status.borrow();
         status.ready && status.lag_known

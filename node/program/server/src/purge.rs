@@ -86,6 +86,11 @@ impl Purger {
         if self.removes_search() { Ok(Vec::new()) } else { Ok(self.search.unerased(places)?) }
     }
 
+    /// The number of purges that have found words in the search index.
+    pub(crate) fn effective_purges(&self) -> u64 {
+        self.search.effective_purges()
+    }
+
     /// The index may have been on before, or may wait for blocks that no validator has.
     fn removes_search(&self) -> bool {
         self.search.off().is_some() || self.node.query.pruned_to() > Height(0)

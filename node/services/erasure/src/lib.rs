@@ -73,6 +73,11 @@ pub trait ErasureHost: Send + Sync {
         Ok(places)
     }
 
+    /// The number of purges since the start that have found words in the search index.
+    fn effective_purges(&self) -> u64 {
+        0
+    }
+
     /// Whether the node has all blocks that its peers have.
     fn is_current(&self) -> bool;
 

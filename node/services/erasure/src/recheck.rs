@@ -2,7 +2,7 @@
 //!
 //! * A start checks the newest few before it confirms any. Files from before an erasure lack the newest ones too.
 //! * A pass over all of them takes the period of the scrub, and continues after a restart.
-//! * If a block has its data back, the pass begins again without pauses. Nothing is confirmed until it ends.
+//! * If a block or the search index has data back, the pass begins again without pauses. Nothing is confirmed until it ends.
 //!
 //! No block is read from the backup, unless the search index still has its words.
 
@@ -31,6 +31,9 @@ const PAUSE_MS_MIN: u64 = 1000;
 /// The pause after any other failed check.
 const RETRY_AFTER_MS: u64 = 60_000;
 
+/// The first pass begins after this time, or after its period if that is shorter.
+const FIRST_PASS_AFTER_MS: u64 = 3_600_000;
+
 /// How far the pass is.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Position {
@@ -38,7 +41,7 @@ pub(crate) struct Position {
     next: Slot,
     /// The time of the next step, in milliseconds since 1970.
     due_ms: u64,
-    /// Whether a block had its data back.
+    /// Whether a file had erased data back.
     is_urgent: bool,
 }
 
@@ -48,6 +51,10 @@ pub(crate) struct Recheck {
     /// `None` before the first erasure.
     position: Option<Position>,
     has_unchecked_start: bool,
+    /// The same for the targets in the backup. Their check waits for the search index, and holds up no confirmation.
+    has_unchecked_backup: bool,
+    /// [`ErasureHost::effective_purges`] after the last check, unless a job has come since.
+    pub(crate) effective_purges: Option<u64>,
     retry_at_ms: u64,
     problem: Option<String>,
 }
@@ -58,6 +65,8 @@ impl Recheck {
             period_ms: period.as_secs().saturating_mul(1000),
             position,
             has_unchecked_start: has_erasures,
+            has_unchecked_backup: has_erasures,
+            effective_purges: None,
             retry_at_ms: 0,
             problem: None,
         }
@@ -69,13 +78,13 @@ impl Recheck {
 
     /// Why confirmations are held for longer than a start takes.
     pub(crate) fn obstacle(&self) -> Option<String> {
-        let why = "a block had erased data again, so it checks all erasures";
+        let why = "a file had erased data again, so it checks all erasures";
         self.problem.clone().or_else(|| self.is_urgent().then(|| why.to_owned()))
     }
 
     /// The time until the next check.
     pub(crate) fn pause(&self, now_ms: u64) -> Duration {
-        let due_ms = if self.has_unchecked_start { 0 } else { self.step_due_ms(now_ms) };
+        let due_ms = if self.has_unchecked_backup { 0 } else { self.step_due_ms(now_ms) };
         let retry_ms = Some(self.retry_at_ms).filter(|it| *it <= now_ms + RETRY_AFTER_MS);
         Duration::from_millis(due_ms.max(retry_ms.unwrap_or(0)).saturating_sub(now_ms))
     }
@@ -130,20 +139,28 @@ impl Eraser {
     }
 
     fn check_newest(&self, host: &dyn ErasureHost) -> Result<(), CheckError> {
-        if self.recheck.lock().has_unchecked_start {
-            let slots = self.catalog.erasures.slots(FIRST..=LAST, true, START_SIZE)?;
-            let batch = self.batch(slots, START_SIZE)?;
-            let copies = self.check_blocks(&batch)?;
-            host.purge(&batch.erasures, &copies).map_err(CheckError::Holder)?;
+        let recheck = self.recheck.lock().clone();
+        if !recheck.has_unchecked_backup {
+            return Ok(());
+        }
+        let slots = self.catalog.erasures.slots(FIRST..=LAST, true, START_SIZE)?;
+        let batch = self.batch(slots, START_SIZE)?;
+        if recheck.has_unchecked_start {
+            self.check_holders(host, &batch, self.check_blocks(&batch)?)?;
             self.recheck.lock().has_unchecked_start = false;
         }
+        let searchable = self.searchable_in_backup(host, &batch)?;
+        if !searchable.is_empty() {
+            self.check_holders(host, &batch, searchable)?;
+        }
+        self.recheck.lock().has_unchecked_backup = false;
         Ok(())
     }
 
     fn check_next(&self, host: &dyn ErasureHost, now_ms: u64) -> Result<(), CheckError> {
         let recheck = self.recheck.lock().clone();
         let Some(position) = recheck.position else {
-            let due_ms = now_ms.saturating_add(recheck.period_ms);
+            let due_ms = now_ms + recheck.period_ms.min(FIRST_PASS_AFTER_MS);
             self.set_position(Position { next: FIRST, due_ms, is_urgent: false });
             return Ok(());
         };
@@ -158,13 +175,44 @@ impl Eraser {
         let next = batch.erasures.last().filter(|it| newest.as_deref() != Some(*it));
         let next = next.map(|it| slot_after(slot_of(it)));
         let share = batch.erasures.len() as f64 / self.catalog.erasures.count()?.max(1) as f64;
-        self.purge_with_newest(host, batch.erasures, &copies).map_err(CheckError::Holder)?;
+        self.check_holders(host, &batch, copies)?;
+        if self.recheck.lock().is_urgent() && !position.is_urgent {
+            return Ok(());
+        }
+        for erasure in &batch.erasures {
+            // It replaces a damaged file. Ignore errors: the catalog has the erasure, and the next pass tries again.
+            let _ = self.files.lock().keep(erasure);
+        }
+        if next.is_none() {
+            self.catalog.erasures.rows().scrub()?;
+            // It removes the records of replaced and pruned blocks.
+            self.store.erase(&[], &mut |_| ())?;
+        }
 
         let is_urgent = position.is_urgent && next.is_some();
         let pause_ms = ((recheck.period_ms as f64 * share) as u64).max(PAUSE_MS_MIN);
         let due_ms = if is_urgent { 0 } else { now_ms + pause_ms };
         self.set_position(Position { next: next.unwrap_or(FIRST), due_ms, is_urgent });
         Ok(())
+    }
+
+    /// Has the other holders purge copies that they should not have. A purge may go on after its call has failed.
+    fn check_holders(
+        &self,
+        host: &dyn ErasureHost,
+        batch: &Batch,
+        mut copies: Vec<(TransactionId, Place)>,
+    ) -> Result<(), CheckError> {
+        copies.retain(|(_, place)| !self.is_queued(place.height));
+        let now = host.effective_purges();
+        let before = *self.recheck.lock().effective_purges.get_or_insert(now);
+        let purged = self.purge_with_newest(host, batch.erasures.clone(), &copies);
+        let after = host.effective_purges();
+        self.recheck.lock().effective_purges = Some(after);
+        if after != before {
+            self.begin_urgent_pass("the search index");
+        }
+        purged.map_err(CheckError::Holder)
     }
 
     /// The first of these erasures, up to the one that reaches a size.
@@ -205,7 +253,7 @@ impl Eraser {
             let may_be_new = !self.scan.lock().unlocated.is_empty();
             drop(files);
             if !may_be_new {
-                self.begin_urgent_pass(height);
+                self.begin_urgent_pass("a block");
                 self.queue(&[FIRST], Some(height));
             }
         }
@@ -227,9 +275,9 @@ impl Eraser {
         Ok(targets)
     }
 
-    fn begin_urgent_pass(&self, height: Height) {
+    fn begin_urgent_pass(&self, holder: &str) {
         if !self.recheck.lock().is_urgent() {
-            tracing::warn!(target: LOG_TARGET, height = height.0, "a block has erased data again: all erasures are checked");
+            tracing::warn!(target: LOG_TARGET, holder, "a file has erased data again: all erasures are checked");
             self.set_position(Position { next: FIRST, due_ms: 0, is_urgent: true });
         }
     }

@@ -32,6 +32,9 @@ struct Host {
     purged: Mutex<Vec<TransactionId>>,
     /// The transactions in the backup whose words the search index has.
     searchable: Mutex<Vec<Place>>,
+    /// The transactions whose words an older search index has.
+    stale: Mutex<Vec<TransactionId>>,
+    effective_purges: Mutex<u64>,
 }
 
 impl ErasureHost for Host {
@@ -42,12 +45,20 @@ impl ErasureHost for Host {
     ) -> Result<(), String> {
         self.obstacle.lock().clone().map_or(Ok(()), Err)?;
         self.purged.lock().extend(copies.iter().map(|(id, _)| *id));
+        let mut stale = self.stale.lock();
+        let before = stale.len();
+        stale.retain(|it| copies.iter().all(|(id, _)| id != it));
+        *self.effective_purges.lock() += u64::from(stale.len() < before);
         Ok(())
     }
 
     fn searchable(&self, mut places: Vec<Place>) -> Result<Vec<Place>, String> {
         places.retain(|it| self.searchable.lock().contains(it));
         Ok(places)
+    }
+
+    fn effective_purges(&self) -> u64 {
+        *self.effective_purges.lock()
     }
 
     fn is_current(&self) -> bool {

@@ -244,6 +244,7 @@ impl Eraser {
                 erasures.extend(found.map(Arc::unwrap_or_clone));
             }
             let has_erasures = !erasures.is_empty();
+            self.recheck.lock().effective_purges = None;
             self.purge_with_newest(host, erasures, &job.copies)?;
             self.backlog.lock().in_holders.pop_front();
             self.forget_hidden();

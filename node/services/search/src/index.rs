@@ -30,7 +30,7 @@ use std::{
     ops::RangeInclusive,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -247,6 +247,10 @@ impl Index {
 
     pub(super) fn purge(&self, places: impl Iterator<Item = Place>, timeout: Duration) -> bool {
         self.state.purges.run(&places::AtPlaces(Arc::new(places.map(pack).collect())), timeout)
+    }
+
+    pub(super) fn effective_purges(&self) -> u64 {
+        self.state.purges.with_stale.load(Ordering::SeqCst)
     }
 
     pub(super) fn unerased(&self, mut places: Vec<Place>) -> Result<Vec<Place>, StoreError> {

@@ -410,6 +410,11 @@ impl Search {
         self.index.as_ref().is_none_or(|index| index.purge(places.into_iter(), timeout))
     }
 
+    /// The number of purges since the start that had to index a transaction again.
+    pub fn effective_purges(&self) -> u64 {
+        self.index.as_ref().map_or(0, |index| index.effective_purges())
+    }
+
     /// Those of these transactions that the index does not have as erased. It reads no block.
     ///
     /// # Errors

@@ -256,6 +256,21 @@ async fn a_pass_keeps_its_position_and_finds_a_block_that_was_put_back() {
 }
 
 #[tokio::test]
+async fn an_older_search_index_holds_up_confirmations_until_all_its_words_are_gone() {
+    let (mut world, _) = World::counting("older-index", &json!({"by": ["issuer"]}));
+    let blocks = [(); 3].map(|()| world.add_erased(128));
+    world.work();
+    world.host.stale.lock().extend(blocks.iter().filter_map(|it| claimed_id(&it.body[0])));
+    world.kill();
+    for _ in 0..3 {
+        world.work();
+        let is_confirmed = world.confirms(world.newest()).await;
+        assert!(!is_confirmed || world.host.stale.lock().is_empty());
+    }
+    assert!(world.confirms(world.newest()).await);
+}
+
+#[tokio::test]
 async fn a_kill_at_any_step_leaves_an_old_erasure_unfinished() {
     for step in ["read", "located", "rewritten", "damaged"] {
         let mut world = World::new(&format!("kill-{step}"), &json!({"by": ["issuer"]}));

@@ -25,6 +25,7 @@ use std::{
 use cairn_base::{
     clock::random,
     files::{RESERVE_BYTES, check_room},
+    pace::Pace,
 };
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 use fjall::{Database, Keyspace, compaction::Leveled};
@@ -32,8 +33,10 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::{
     StoreError,
-    files::{io_error, remove_if_there, remove_tree, replace},
+    files::{io_error, is_damage, remove_if_there, remove_tree, replace},
 };
+
+const LOG_TARGET: &str = "cairn_node::store::sorted";
 
 const TAG: &[u8] = b"cairn/table/1";
 
@@ -192,6 +195,29 @@ impl Table {
         Ok(())
     }
 
+    /// Moves the rows of a table that was never saved out of memory. Its file stays as it is, so a crash loses them.
+    pub fn spill(&self) -> Result<(), StoreError> {
+        let progress = &mut *self.writing.lock();
+        assert!(progress.save.state.is_empty(), "the tree must not be ahead of a saved state");
+        self.added_bytes.store(0, SeqCst);
+        progress.save.number += 1;
+        self.move_tail(&progress.save)?;
+        progress.in_tree = progress.save.number;
+        Ok(())
+    }
+
+    /// Compares the files of the tree with their checksums.
+    pub fn scrub(&self) -> Result<(), StoreError> {
+        let Some(tree) = self.content.read().tree.clone() else { return Ok(()) };
+        super::check(&tree.rows, &Pace::at_once()).map_err(|error| {
+            if is_damage(&error) {
+                self.damaged(error)
+            } else {
+                io_error("reading", &self.path)(error)
+            }
+        })
+    }
+
     /// Removes all rows and the state, also from the disk.
     pub fn clear(&self) {
         let mut progress = self.writing.lock();
@@ -213,7 +239,7 @@ impl Table {
     /// Records damage, such as a row that its owner cannot decode.
     pub fn damaged(&self, why: impl Display) -> StoreError {
         if !self.is_damaged.swap(true, SeqCst) {
-            tracing::warn!(target: "cairn_node::store::sorted", path = %self.path.display(), %why, "a table is damaged: it is made again");
+            tracing::warn!(target: LOG_TARGET, path = %self.path.display(), %why, "a table is damaged: it is made again");
         }
         damage()
     }
@@ -298,8 +324,11 @@ fn load(path: &Path) -> Option<(Progress, Content)> {
     if progress.in_tree == 0 {
         return Some((progress, content));
     }
-    let tree = Tree::open(&tree_path(path)).ok()?;
-    let in_tree = tree.rows.get(SAVE_KEY).ok()??;
+    let report = |error: &fjall::Error| {
+        tracing::warn!(target: LOG_TARGET, path = %path.display(), %error, "a table cannot be opened: it is made again");
+    };
+    let tree = Tree::open(&tree_path(path)).inspect_err(report).ok()?;
+    let in_tree = tree.rows.get(SAVE_KEY).inspect_err(report).ok()??;
     let in_tree = Save::read(&mut Reader::new("save of a table", &in_tree)).ok()?;
     if in_tree.table != progress.save.table || in_tree.number < progress.in_tree {
         return None;
@@ -370,7 +399,10 @@ mod tests {
     fn memory_and_writes_follow_the_new_rows() {
         let (_scratch, path) = scratch();
         let table = Table::open(path.clone());
-        add(&table, 0..5000);
+        (0..4000).for_each(|it| table.put(key(it), vec![7; 100]));
+        table.spill().unwrap();
+        add(&table, 4000..5000);
+        table.scrub().unwrap();
         table.put(key(4999), vec![8]);
         add(&table, 5000..5001);
         assert!(fs::metadata(&path).unwrap().len() < 300);

@@ -4,7 +4,14 @@
 //! into new ones, and the old files removed. Each step follows from the index and the store alone, so after a crash
 //! the same request continues.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use cairn_base::{clock::random, files::sync_directory};
 use cairn_ledger::{erasure::mark_of, execution::Outcome};
@@ -39,6 +46,8 @@ pub(in crate::index) struct PurgeRequests {
     current: Mutex<Option<(AtPlaces, PurgeStage)>>,
     pub(super) requested: Notify,
     finished: Condvar,
+    /// The number of purges that have found stale documents.
+    pub(in crate::index) with_stale: AtomicU64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,6 +127,7 @@ impl Feed {
         if stale.is_empty() {
             return self.check_merges(opened, writer);
         }
+        self.state.purges.with_stale.fetch_add(1, Ordering::SeqCst);
         // A deletion also applies to the segments that are added before the commit. This term exempts them.
         let replacement: Fact = random();
         writer.delete(all_of(vec![

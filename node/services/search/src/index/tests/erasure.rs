@@ -61,6 +61,7 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     assert!(search.purge([place], Duration::from_secs(60)));
     assert!(traces.iter().all(|it| !contents(&scratch).contains(*it)));
     assert_eq!(search.unerased(vec![other, place]).unwrap(), [other]);
+    assert_eq!(search.effective_purges(), 1);
 
     // The asset's data was cached for its transfers.
     ledger.commit(&[transfer()]);
@@ -71,6 +72,7 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     let (before, search) = (files().collect::<BTreeSet<_>>(), ledger.search(&scratch));
     assert!(search.purge([place], Duration::from_secs(60)));
     assert_eq!(files().collect::<BTreeSet<_>>(), before, "nothing is rebuilt or merged again");
+    assert_eq!(search.effective_purges(), 0);
     let all = Selection::all(Rows::Transactions, ledger.tip());
     let by_issuer = Selection { labels: vec![Label::Issuer(key(1).public())], ..all.clone() };
     assert_eq!(search.count(&by_issuer).unwrap(), 8);

@@ -61,6 +61,8 @@ struct Saved {
     /// The value of [`List::read_bytes`] at that time.
     read_bytes: usize,
     failed_at: Option<Stopwatch>,
+    /// The list is saved when it reaches this height, up to which a start would have to read the backup.
+    due_at: Height,
 }
 
 /// The blocks whose erasures the table has.
@@ -88,7 +90,7 @@ impl KnownErasures {
             table.clear();
             List::default()
         });
-        let saved = Saved { height: list.height, ..Saved::default() };
+        let saved = Saved { height: list.height, due_at: store.pruned_to(), ..Saved::default() };
         Self { saved: Mutex::new(saved), list: RwLock::new(list), table }
     }
 
@@ -154,10 +156,12 @@ impl KnownErasures {
             let mut list = self.list.write();
             self.table.clear();
             *list = List { lost_at: list.height.max(list.lost_at), ..List::default() };
-            *saved = Saved::default();
+            *saved = Saved { due_at: list.lost_at.max(saved.due_at), ..Saved::default() };
         }
-        let is_due = self.list.read().read_bytes - saved.read_bytes >= UNSAVED_BYTES_MAX
-            || self.table.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX;
+        let unsaved_bytes = self.list.read().read_bytes - saved.read_bytes;
+        let is_due = unsaved_bytes >= UNSAVED_BYTES_MAX
+            || self.table.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX
+            || saved.height < saved.due_at && saved.due_at <= self.read_to();
         let is_due = saved.failed_at.map_or(is_due, |it| it.elapsed() >= RETRY_AFTER);
         if is_due { self.save(saved) } else { Ok(()) }
     }
@@ -181,7 +185,9 @@ impl KnownErasures {
         let list = self.list.read();
         saved.failed_at = Some(Stopwatch::start());
         list.save(&self.table)?;
-        *saved = Saved { height: list.height, read_bytes: list.read_bytes, failed_at: None };
+        saved.height = list.height;
+        saved.read_bytes = list.read_bytes;
+        saved.failed_at = None;
         Ok(())
     }
 }
@@ -208,6 +214,10 @@ impl List {
         let (erasures, recoveries): (Vec<StoredErasure>, _) = serde_json::from_slice(text).ok()?;
         for erasure in erasures {
             table.add(&erasure.parse()?).ok()?;
+            if table.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX {
+                // If this fails, the rows stay in memory.
+                let _ = table.rows().spill();
+            }
         }
         let height = Height(u64::from_be_bytes(*height));
         let list = Self { height, block: BlockId(*block), recoveries, ..Self::default() };

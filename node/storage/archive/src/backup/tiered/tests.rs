@@ -247,6 +247,7 @@ fn the_list_of_erasures_is_converted_stays_on_disk_and_is_made_again_after_damag
     while store.fill().unwrap() {}
     assert!(!has_text(&store, 1, "Ann Lee"));
     assert_eq!(store.erasures.count().unwrap(), 2);
+    assert!(!store.fill().unwrap() && path.exists(), "the next start needs no backup");
 }
 
 #[test]
