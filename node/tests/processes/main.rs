@@ -40,6 +40,7 @@ mod joining;
 mod library;
 mod links;
 mod long_outage;
+mod lost_data;
 mod lost_log;
 mod lost_moves;
 mod machines;

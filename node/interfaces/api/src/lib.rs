@@ -164,7 +164,12 @@ pub trait QuorumHeight: std::fmt::Debug + Send + Sync {
     /// if no quorum responds in time.
     async fn highest(&self) -> Option<Height>;
 
-    /// Why an observer must not answer from its blocks now. A validator always answers.
+    /// Why a validator that has lost its blocks must not answer yet.
+    fn lacks_blocks_because(&self) -> Option<String> {
+        None
+    }
+
+    /// Why an observer must not answer from its blocks now.
     async fn stale_because(&self) -> Option<String> {
         None
     }
@@ -467,6 +472,9 @@ async fn answer(
         {
             if stands < api.highest_stored_height {
                 return Err(ApiError::rolled_back(stands, api.highest_stored_height));
+            }
+            if let Some(why) = api.quorum_height.lacks_blocks_because() {
+                return Err(ApiError::NotCurrent(why));
             }
             // Readers of the feed verify its blocks, and compare several sources.
             if route != "v2/feed"

@@ -58,6 +58,7 @@ pub(crate) use self::{
 };
 use crate::{
     LOG_TARGET,
+    catching_up::CatchingUp,
     certified::Certifier,
     config::Config,
     governance::ConsentSigner,
@@ -86,6 +87,7 @@ pub(crate) struct Node {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) certifier: Arc<Certifier>,
     pub(crate) pruner: Arc<cairn_pruning::Pruner>,
+    pub(crate) catching_up: Arc<CatchingUp>,
     /// The chain of the current epoch. An observer has none.
     pub(crate) chain_inbox: parking_lot::Mutex<Option<BlockInbox>>,
     pub(crate) eraser: Arc<cairn_erasure::Eraser>,
@@ -171,8 +173,8 @@ impl EpochOpener {
         let (key, settings) = (node.member_key.public(), node.config.observer_port.clone());
         Self {
             observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
+            quorum_height: Arc::new(CurrentQuorumHeight::new(Arc::clone(&node.catching_up))),
             node,
-            quorum_height: Arc::default(),
             mesh: MeshOpener::new(listener),
             status: StatusPublisher::new(status, Arc::clone(&recovery)),
             recovery,

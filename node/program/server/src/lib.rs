@@ -58,6 +58,7 @@
 //! ends the process with an exit code (`docs/reference/errors.md`) of its own.
 
 mod block_tree;
+mod catching_up;
 mod certified;
 pub mod config;
 mod delegate;

@@ -62,8 +62,12 @@ impl RunningObserver {
         node.query.set_history(history);
         let upstream = Upstream::new(node.ledger(), node.credential.clone());
         node.certifier.set_connections(Arc::clone(&upstream) as _);
-        let freshness =
-            Freshness { upstream: Arc::clone(&upstream), settings, status: status.subscribe() };
+        let freshness = Freshness {
+            upstream: Arc::clone(&upstream),
+            settings,
+            status: status.subscribe(),
+            catching_up: Arc::clone(&node.catching_up),
+        };
         let store = Arc::new(RetryingStore::new(Arc::clone(&node.store)));
         let (vital, pruning, mut others) = (JoinSet::new(), JoinSet::new(), JoinSet::new());
         others.spawn(status::publish(
@@ -142,6 +146,7 @@ pub(crate) struct Freshness {
     upstream: Arc<Upstream>,
     settings: ObserverConfig,
     status: watch::Receiver<NodeStatus>,
+    catching_up: Arc<crate::catching_up::CatchingUp>,
 }
 
 impl std::fmt::Debug for Freshness {
@@ -160,7 +165,7 @@ impl QuorumHeight for Freshness {
 
     async fn stale_because(&self) -> Option<String> {
         let not_ready = || self.status.borrow().not_ready_because.clone();
-        if self.settings.stale_reads
+        if self.settings.stale_reads && self.catching_up.pending_because().is_none()
             || not_ready().is_none() && self.upstream.confirm(self.settings.max_staleness).await
         {
             return None;

@@ -31,7 +31,7 @@ use self::{
 };
 pub(crate) use self::{
     opened::OpenedNode,
-    store::read_history,
+    store::{read_history, read_or_restore_history},
     tikv::{Tikv, claim_failure},
 };
 use crate::{LOG_TARGET, config::Config};

@@ -88,6 +88,8 @@ impl StatusPublisher {
             unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height: epoch.highest_stored_height,
             has_lost_blocks: epoch.has_lost_blocks,
+            catching_up: Arc::clone(&node.catching_up),
+            catch_up_target: None,
             known_height: KnownHeight::open(&node.config.data),
             reports: shell.reports(),
             mesh: Arc::clone(&epoch.mesh),

@@ -4,7 +4,6 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use cairn_archive::backup::{BackupAccess, BackupEvent, TieredParts, TieredStore};
 use cairn_base::exit::Failure;
-use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
 use cairn_store::{Store, StoreError, StoreReader};
@@ -69,7 +68,7 @@ pub(crate) fn open_for_command(
     store: Arc<dyn Store>,
 ) -> Result<Arc<dyn Store>, Failure> {
     let Some(place) = config.history_backup() else { return Ok(store) };
-    let history = Arc::new(History::read(&*store, genesis, &config.data).map_err(store_failure)?);
+    let history = Arc::new(crate::start::read_or_restore_history(config, genesis, &*store)?);
     let last_failure = Arc::new(Mutex::new(None));
     let failure = Arc::clone(&last_failure);
     let on_event = move |event: BackupEvent<'_>| {

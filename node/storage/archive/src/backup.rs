@@ -12,6 +12,7 @@ mod create;
 mod credentials;
 mod damage;
 mod delete;
+mod encoded_blocks;
 mod erase;
 mod erasure_cache;
 mod findings;
@@ -38,6 +39,7 @@ pub use self::{
     create::create,
     damage::mark_visible,
     delete::{Deleted, delete},
+    encoded_blocks::blocks_at,
     list::{Listing, list},
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     notice::Notice,

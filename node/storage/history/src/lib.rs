@@ -115,6 +115,30 @@ impl History {
         data.join(COPIES).exists()
     }
 
+    /// The last validators that the copies in a data directory name, for a store that is not open yet. `None` if
+    /// copies are lost.
+    pub fn last_validators(genesis: &Genesis, data: &Path) -> Option<Arc<ValidatorSet>> {
+        let copies = Copies::of(data, genesis.validators().len());
+        let mut history = Self::founded(genesis);
+        let mut heights = copies.heights();
+        heights.sort_unstable();
+        let mut is_current = !Self::was_changed(data);
+        for height in heights {
+            // A node that prunes also has copies that no checkpoint leads to. The next step does without them.
+            is_current = history.take_copy(&copies, height).is_some();
+        }
+        is_current.then(|| Arc::clone(&history.epoch().set))
+    }
+
+    fn take_copy(&mut self, copies: &Copies, height: Height) -> Option<()> {
+        let block = copies.block(height)?;
+        let before = block.header.federation.as_ref().map_or(Height(0), |link| link.changed);
+        if before > self.tip().changed() {
+            self.set_elections(&copies.checkpoint(before)?.elections, before).ok()?;
+        }
+        self.execute(&block).ok().map(drop)
+    }
+
     /// Reads the blocks that changed the federation, apart from those that a checkpoint replaces.
     ///
     /// # Errors
@@ -330,7 +354,7 @@ impl History {
                 let why = format!("{COPIES}/{height} is lost, and the block is pruned");
                 corrupt(
                     height,
-                    &format!("{why}: copy that file from another node, or restore a backup"),
+                    &format!("{why}: copy that file from another node, or start while `retention.backup` has the block"),
                 )
             }
             other => other,

@@ -1,12 +1,16 @@
 //! The blocks that changed the federation outlive pruning as copies. Validators that join and readers of the
 //! feed need them to know who votes.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
-use cairn_ledger::{block::Block, ids::Height};
-use cairn_store::{StoreError, StoreReader};
+use cairn_ledger::{
+    block::Block,
+    genesis::Genesis,
+    ids::{BlockId, Height},
+};
+use cairn_store::{BackupBlocks, StoreError, StoreReader};
 
-use super::{History, corrupt};
+use super::{Copies, History, corrupt};
 
 impl History {
     /// The same history for a node that prunes, or does not.
@@ -74,6 +78,41 @@ impl History {
     /// The height of the first copy after a height.
     pub fn copy_after(&self, height: Height) -> Option<Height> {
         self.copies.as_ref()?.heights().into_iter().filter(|it| *it > height).min()
+    }
+
+    /// Writes the lost copies of pruned blocks again. The first kept block proves those of the backup.
+    ///
+    /// # Errors
+    /// A sentence that says why the backup does not have them.
+    pub fn restore_copies(
+        store: &dyn StoreReader,
+        genesis: &Genesis,
+        data: &Path,
+        backup: &BackupBlocks,
+    ) -> Result<(), String> {
+        let founders = genesis.validators().len();
+        let copies = Copies::of(data, founders);
+        let first_kept = store.header(store.pruned_to().next()).map_err(|it| it.to_string())?;
+        let mut parent = BlockId(genesis.chain().0);
+        let mut lost = Vec::new();
+        for (height, bytes) in (1..=store.pruned_to().0).map(Height).zip(backup.open()?) {
+            let block =
+                Block::decode(&bytes?, founders).map_err(|it| format!("block {height}: {it}"))?;
+            if block.header.parent != parent {
+                return Err(format!("block {height} does not follow from the block before it"));
+            }
+            parent = block.header.id();
+            if block.header.changes_federation() && copies.block(height).is_none() {
+                lost.push(block);
+            }
+        }
+        if first_kept.is_none_or(|it| it.parent != parent) {
+            return Err("its blocks do not lead to the first kept one".to_owned());
+        }
+        match lost.iter().all(|block| copies.write_block(block)) {
+            true => Ok(()),
+            false => Err("a copy cannot be written".to_owned()),
+        }
     }
 
     /// Copies the changes among the blocks that are about to be pruned.

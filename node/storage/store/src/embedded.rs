@@ -45,19 +45,20 @@ use parking_lot::Mutex;
 pub use self::temporary_copy::TemporaryCopy;
 use self::{block_files::BlockFiles, opening::Opened, scrub::Scrub};
 use crate::{
-    DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, Rows, SnapshotPart, Snapshots,
-    Store, StoreError, StoreStatus, StoreWriter,
-    files::Directory,
+    BackupBlocks, DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, Rows, SnapshotPart,
+    Snapshots, Store, StoreError, StoreStatus, StoreWriter,
+    files::{Directory, damaged_path},
     index::{Encoded, Indexer, Limits, StoredBlocks},
     pool,
     threads::Workers,
 };
 
 /// Its files and directories in the data directory.
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "index-partial",
     "index-new",
     "index-removed",
+    "index-unusable",
     opening::INDEX,
     "index.damaged",
     conversion::SNAPSHOT,
@@ -103,10 +104,11 @@ impl Embedded {
         genesis: Arc<Genesis>,
         damaged: DamagedBlocks,
     ) -> Result<Self, StoreError> {
-        Self::open_recording(directory, genesis, damaged, &Findings::ignored())
+        Self::open_recording(directory, genesis, damaged, None, &Findings::ignored())
     }
 
-    /// Like [`Embedded::open`], and adds to `findings` what is wrong, now and later.
+    /// Like [`Embedded::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
+    /// store rebuilds its index too.
     ///
     /// # Errors
     /// Those of [`Embedded::open`].
@@ -114,11 +116,12 @@ impl Embedded {
         directory: &Path,
         genesis: Arc<Genesis>,
         damaged: DamagedBlocks,
+        backup: Option<BackupBlocks>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let options = Options::default();
         Self::start(
-            Opened::open(directory, genesis, damaged, options, findings)?,
+            Opened::open(directory, genesis, damaged, backup, options, findings)?,
             options,
             findings,
         )
@@ -145,6 +148,11 @@ impl Embedded {
     /// Whether a directory has files of such a store.
     pub fn is_in(directory: &Path) -> bool {
         FILES.iter().any(|name| directory.join(name).exists())
+    }
+
+    /// Whether an error of the store in a directory is about its index.
+    pub fn is_about_index(directory: &Path, error: &StoreError) -> bool {
+        damaged_path(error, directory).starts_with(directory.join(opening::INDEX))
     }
 
     /// Deletes a store that is not open.
@@ -245,7 +253,7 @@ impl Maintenance for Embedded {
     fn scrub(&self) -> Result<(), StoreError> {
         self.scrub.run(&Pace::at_once());
         self.index.wait_for_repairs()?;
-        if self.blocks.genesis().validators().len() > 1 {
+        if self.blocks.has_peers {
             let _rewriting = self.blocks.rewriting();
             self.damaged().into_iter().for_each(|height| self.blocks.log().give_up(height));
         }

@@ -12,7 +12,7 @@ use cairn_base::files::{advise, is_full};
 use cairn_ledger::ids::ChainId;
 use rustix::fs::{FlockOperation, flock};
 
-use super::{BlockTree, Findings, Problem, StoreError, block_tree};
+use super::{BackupBlocks, BlockTree, Findings, Problem, StoreError, block_tree};
 
 /// The format that this version writes. A directory with an earlier one gets it before anything else is written, so
 /// that earlier versions refuse the directory, and do not take its files for damaged.
@@ -120,6 +120,8 @@ pub struct Directory {
     path: PathBuf,
     /// Both stores of a directory share it.
     pub(super) block_tree: Arc<BlockTree>,
+    /// The blocks that its stores have pruned.
+    pub(super) backup: Option<BackupBlocks>,
     /// The file stays locked while it is open.
     _lock: File,
 }
@@ -165,7 +167,12 @@ impl Directory {
             }
         })?;
         let block_tree = Arc::new(BlockTree::in_file(path.join(block_tree::FILE)));
-        Ok(Self { path: path.to_owned(), block_tree, _lock: lock })
+        Ok(Self { path: path.to_owned(), block_tree, backup: None, _lock: lock })
+    }
+
+    /// The same directory, whose stores can rebuild their index from this backup.
+    pub(super) fn with_backup(self, backup: Option<BackupBlocks>) -> Self {
+        Self { backup, ..self }
     }
 
     /// Whether a directory has the format of an earlier version. Opening its store converts it.

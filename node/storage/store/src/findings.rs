@@ -43,7 +43,9 @@ pub enum Problem {
     IndexWriteFailed,
     /// Writes to the query index failed repeatedly, and have ended.
     IndexStopped,
-    /// The query index of a pruned store is unusable, and has to come from peers.
+    /// The query index of a pruned store was unusable, and is rebuilt from the backup and the kept blocks.
+    IndexRebuiltFromBackup,
+    /// The query index of a pruned store is unusable, and has to come from the backup or from peers.
     IrreplaceableFile,
     /// TiKV has keys of an earlier volume of this validator.
     KeysOfEarlierVolume,

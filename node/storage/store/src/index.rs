@@ -9,6 +9,7 @@
 //! | [`writing`] | adds blocks, flushes, and merges runs |
 //! | [`lookups`], [`lists`], [`chunks`] | read single rows, lists, and the snapshot for a validator that joins |
 //! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
+//! | [`replay`], [`rebuilding`] | add stored blocks, and those of a backup |
 //! | [`indexer`] | keeps the tip and the index of a store together, and has the thread that works behind the commits |
 
 mod cache;
@@ -22,6 +23,8 @@ mod lists;
 mod lookups;
 mod manifest;
 mod memtable;
+mod rebuilding;
+mod replay;
 mod row;
 mod run;
 #[cfg(test)]
@@ -39,11 +42,13 @@ use std::{
     },
 };
 
-use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_base::{
+    files::{RESERVE_BYTES, check_room, open_uncached},
+    pace::Pace,
+};
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
-pub use self::indexer::SMALL_INDEX;
 use self::{
     cache::{LongLists, UnspentCache},
     manifest::Manifest,
@@ -55,6 +60,12 @@ pub(crate) use self::{
     indexer::{Head, Indexer, Limits, StoredBlocks, read_from_index},
     manifest::Progress,
     memtable::Encoded,
+    rebuilding::{KeptBlocks, Rebuild},
+    replay::BlockOrigin,
+};
+pub use self::{
+    indexer::SMALL_INDEX,
+    rebuilding::{BackupBlocks, EncodedBlocks},
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -70,7 +81,7 @@ pub(crate) struct Home {
     pub(crate) path: PathBuf,
     /// The id of the chain, or of the store in TiKV. An index with another label is not used.
     pub(crate) label: [u8; 32],
-    /// What to do when the index is lost and blocks are pruned.
+    /// What to do when the index is lost, blocks are pruned, and no backup has them.
     pub(crate) remedy: &'static str,
     /// The key with which an earlier version has hashed the ids of refused transactions, if it has.
     pub(crate) earlier_key: Option<[u8; 32]>,
@@ -105,8 +116,54 @@ impl Home {
 
     /// The error for an index that cannot be rebuilt.
     pub(crate) fn irreplaceable(&self, why: &dyn std::fmt::Display) -> StoreError {
-        let what = format!("{why}, and the blocks to rebuild it are pruned; {}", self.remedy);
+        let what = format!(
+            "{why}, and the blocks to rebuild it are pruned; put its files back, or start the node while \
+             `retention.backup` has those blocks, so that it rebuilds the index and loses nothing; {}",
+            self.remedy
+        );
         corrupt(&self.path, 0, what)
+    }
+
+    /// Whether an error says that a file of the index is damaged.
+    pub(crate) fn is_named_by(&self, error: &StoreError) -> bool {
+        matches!(error, StoreError::Corrupt { path, .. } if Path::new(path).starts_with(&self.path))
+    }
+
+    /// The last block of the index on the disk; 0 if its manifest cannot be read.
+    pub(crate) fn saved_height(&self) -> Height {
+        Manifest::read(self).map(|it| it.progress.height).unwrap_or_default()
+    }
+
+    /// Whether the index is noted as damaged, but can be opened.
+    pub(crate) fn opens_despite_note(&self) -> bool {
+        self.damage_note().exists() && Index::read(self).is_ok()
+    }
+
+    /// Where an unusable index stays until it is replaced.
+    pub(crate) fn aside(&self) -> PathBuf {
+        self.beside("-unusable").path
+    }
+
+    /// Makes way for another index. If one is aside already, this one is only its unfinished replacement.
+    pub(crate) fn set_aside(&self) -> Result<(), StoreError> {
+        if self.path.exists() && !self.aside().exists() {
+            fs::rename(&self.path, self.aside()).map_err(io_error("renaming", &self.path))?;
+            sync_directory(&self.path.with_file_name(""))?;
+        }
+        self.remove()
+    }
+
+    /// Is called when the index is complete again.
+    pub(crate) fn remove_aside(&self) {
+        // Ignore errors: a leftover index only wastes space.
+        let _ = remove_tree(&self.aside());
+    }
+
+    /// Whether the disk has room to build a second index of the same size.
+    fn has_room_for_copy(&self) -> bool {
+        let files = fs::read_dir(&self.path).into_iter().flatten().flatten();
+        let bytes: u64 = files.filter_map(|it| it.metadata().ok()).map(|it| it.len()).sum();
+        check_room(&self.path, RESERVE_BYTES + bytes).is_ok()
     }
 
     /// Removes the index. It is renamed first, so that a crash never leaves a part of it to be read.
@@ -125,7 +182,9 @@ impl Home {
     fn take(&self, other: &Self) -> Result<(), StoreError> {
         self.remove()?;
         fs::rename(&other.path, &self.path).map_err(io_error("renaming", &other.path))?;
-        sync_directory(&self.path.with_file_name(""))
+        sync_directory(&self.path.with_file_name(""))?;
+        self.remove_aside();
+        Ok(())
     }
 
     /// After a crash, takes a draft that is complete and not above `tip`, and removes any other.
@@ -206,6 +265,10 @@ impl Index {
         }
         tracing::warn!(target: "cairn_node::store::index", path = %home.path.display(), why, "rebuilds the query index from the blocks");
         findings.add(Problem::UnusableIndex, &home.path, why);
+        // The rebuild may meet a damaged block that only this index covers.
+        if home.has_room_for_copy() {
+            home.set_aside()?;
+        }
         Self::create(home)
     }
 

@@ -126,10 +126,11 @@ impl TikvStore {
         genesis: Arc<Genesis>,
         validator: &str,
     ) -> Result<Self, StoreError> {
-        Self::open_recording(space, directory, genesis, validator, &Findings::ignored())
+        Self::open_recording(space, directory, genesis, validator, None, &Findings::ignored())
     }
 
-    /// Like [`TikvStore::open`], and adds to `findings` what is wrong, now and later.
+    /// Like [`TikvStore::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
+    /// store can rebuild its index.
     ///
     /// # Errors
     /// Those of [`TikvStore::open`].
@@ -138,9 +139,10 @@ impl TikvStore {
         directory: &Path,
         genesis: Arc<Genesis>,
         validator: &str,
+        backup: Option<crate::BackupBlocks>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let directory = Self::claim(directory, &genesis, findings)?;
+        let directory = Arc::new(Self::claim(directory, &genesis, findings)?.with_backup(backup));
         Self::open_over(space, directory, genesis, validator, Options::default(), findings, |it| {
             Arc::new(it)
         })
@@ -229,6 +231,7 @@ impl TikvStore {
             "rows-partial",
             "rows-new",
             "rows-removed",
+            "rows-unusable",
             INDEX,
             "rows.damaged",
             NOTE,
@@ -242,14 +245,9 @@ impl TikvStore {
         directory.remove(&[SECRET])
     }
 
-    fn claim(
-        path: &Path,
-        genesis: &Genesis,
-        findings: &Findings,
-    ) -> Result<Arc<Directory>, StoreError> {
+    fn claim(path: &Path, genesis: &Genesis, findings: &Findings) -> Result<Directory, StoreError> {
         let chain = genesis.chain();
         Directory::claim(path, chain, findings, |path| Ok(pinned::is_of_chain(path, chain)))
-            .map(Arc::new)
     }
 
     fn open_over(

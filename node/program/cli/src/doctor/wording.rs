@@ -74,8 +74,10 @@ impl<'a> Wording<'a> {
                 self.says("the query index could not be written: tries again").cause("error"),
             Store::IndexStopped =>
                 self.says("the index takes no more blocks").cause("error"),
+            Store::IndexRebuiltFromBackup =>
+                self.says("rebuilds the query index from the backup and the kept blocks").path("path"),
             Store::IrreplaceableFile =>
-                self.says("a pruned store cannot rebuild its index: the node joins again from its peers, or needs a restore").path("path").cause("why"),
+                self.says("a pruned store cannot rebuild its index alone: the node needs its backup, or joins again from its peers").path("path").cause("why"),
             Store::KeysOfEarlierVolume =>
                 self.says("keys of a volume that this validator had before: they may be removed").path("prefix"),
             Store::RolledBack { expected, found } =>

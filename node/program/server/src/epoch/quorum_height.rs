@@ -7,26 +7,38 @@ use cairn_chain::shell::QuorumHeightReader;
 use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 
+use crate::catching_up::CatchingUp;
+
 /// Asks the quorum of the current epoch.
-#[derive(Default)]
-pub(crate) struct CurrentQuorumHeight(RwLock<Option<Arc<QuorumHeightReader>>>);
+pub(crate) struct CurrentQuorumHeight {
+    reader: RwLock<Option<Arc<QuorumHeightReader>>>,
+    catching_up: Arc<CatchingUp>,
+}
 
 impl CurrentQuorumHeight {
+    pub(super) fn new(catching_up: Arc<CatchingUp>) -> Self {
+        Self { reader: RwLock::default(), catching_up }
+    }
+
     pub(super) fn set(&self, reader: QuorumHeightReader) {
-        *self.0.write() = Some(Arc::new(reader));
+        *self.reader.write() = Some(Arc::new(reader));
     }
 }
 
 impl std::fmt::Debug for CurrentQuorumHeight {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.0.read().fmt(f)
+        self.reader.read().fmt(f)
     }
 }
 
 #[async_trait::async_trait]
 impl api::QuorumHeight for CurrentQuorumHeight {
     async fn highest(&self) -> Option<Height> {
-        let reader = self.0.read().clone()?;
+        let reader = self.reader.read().clone()?;
         reader.highest().await
+    }
+
+    fn lacks_blocks_because(&self) -> Option<String> {
+        self.catching_up.pending_because()
     }
 }

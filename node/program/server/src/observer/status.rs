@@ -79,6 +79,9 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
     let unavailable =
         store.unavailable_because().map(|why| format!("the store cannot be reached: {why}"));
     metrics.store_reachable.set(unavailable.is_none().into());
+    if status.not_ready_because.is_none() {
+        node.catching_up.finish();
+    }
     let not_ready_because = unavailable
         .or(status.not_ready_because)
         .or_else(|| history.unconfirmed_because(tip.height))

@@ -5,10 +5,12 @@ use std::{
     sync::Arc,
 };
 
+use cairn_archive::backup::blocks_at;
 use cairn_base::exit::{ExitCode, Failure};
+use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_store::{
-    DamagedBlocks, Directory, Findings, Store, StoreError,
+    BackupBlocks, DamagedBlocks, Directory, Findings, Store, StoreError,
     change::{Backends, ChangingStore, Plan, Record},
     embedded::{Embedded, TemporaryCopy},
     tikv::TikvStore,
@@ -35,7 +37,10 @@ pub fn open_store(
     copy: Option<&TemporaryCopy>,
 ) -> Result<Arc<dyn Store>, Failure> {
     let store: Arc<dyn Store> = if let Some(copy) = copy {
-        let store = Embedded::open(copy.path(), Arc::clone(genesis), DamagedBlocks::Refuse);
+        let backup = config.pruning_backup().map(blocks_at);
+        let (genesis, findings) = (Arc::clone(genesis), &Findings::ignored());
+        let store =
+            Embedded::open_recording(copy.path(), genesis, DamagedBlocks::Refuse, backup, findings);
         Arc::new(store.map_err(store_failure)?)
     } else {
         let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
@@ -89,6 +94,7 @@ pub(super) struct StoreLocation {
     /// The store that the configuration names.
     wanted: StoreKind,
     genesis: Arc<Genesis>,
+    backup: Option<BackupBlocks>,
     metrics: Arc<Metrics>,
     /// Set if the log or a store is in TiKV.
     pub(super) tikv: Option<Tikv>,
@@ -122,6 +128,7 @@ impl StoreLocation {
             record,
             wanted: config.store,
             genesis: Arc::clone(genesis),
+            backup: config.pruning_backup().map(blocks_at),
             metrics,
             tikv,
         })
@@ -165,7 +172,7 @@ impl StoreLocation {
         if self.wanted != StoreKind::Tikv || may_be_alone {
             tikv.check_has_store(&self.path, &self.validator)?;
         }
-        tikv.store(&self.path, &self.genesis, &self.validator, findings)
+        tikv.store(&self.path, &self.genesis, &self.validator, self.backup.as_ref(), findings)
     }
 
     fn open_embedded(
@@ -173,15 +180,17 @@ impl StoreLocation {
         damaged: DamagedBlocks,
         findings: &Findings,
     ) -> Result<Embedded, CannotStart> {
-        let opened =
-            Embedded::open_recording(&self.path, Arc::clone(&self.genesis), damaged, findings);
+        let (genesis, backup) = (Arc::clone(&self.genesis), self.backup.clone());
+        let opened = Embedded::open_recording(&self.path, genesis, damaged, backup, findings);
         let opened = opened.map_err(|error| {
-            let advice = match self.genesis.validators().len() {
-                1 => "no other validator has the blocks of this chain: put the file back from a backup, or make a new data directory of an exported ledger with `cairn import`",
+            let validators = History::last_validators(&self.genesis, &self.path);
+            let advice = match validators.map(|it| it.validators().len()) {
+                Some(1) => "no other validator has the blocks of this chain: put the file back from a backup, or make a new data directory of an exported ledger with `cairn import`",
                 _ => "start the validator: it fetches what is damaged from the others",
             };
             match error {
-                StoreError::Corrupt { .. } => CannotStart::Other(store_failure(error).advise(advice)),
+                // An error about the index names its own remedy.
+                StoreError::Corrupt { .. } if !Embedded::is_about_index(&self.path, &error) => CannotStart::Other(store_failure(error).advise(advice)),
                 _ => error.into(),
             }
         })?;

@@ -6,7 +6,7 @@ use cairn_base::exit::Failure;
 use cairn_chain::role::Role;
 use cairn_history::History;
 use cairn_keys::member::MemberKey;
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_store::{DamagedBlocks, Findings, Store};
 
 use super::{
@@ -20,12 +20,13 @@ use super::{
 };
 use crate::{
     CannotStart, Problem,
+    catching_up::CatchingUp,
     config::{Config, OrderKind},
     epoch::{
         Peers, check_order,
         signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
     },
-    failures::create_dir_failure,
+    failures::{create_dir_failure, store_failure},
     recovery::{adopt_spare_key, fork},
 };
 
@@ -35,6 +36,7 @@ pub(crate) struct OpenedNode {
     pub(crate) history: Arc<History>,
     /// Its role before the signing state is opened.
     role: Role,
+    has_peers: bool,
     pub(crate) member_key: MemberKey,
     pub(crate) store: Arc<dyn Store>,
     pub(super) stores: LockedStores,
@@ -75,12 +77,8 @@ impl OpenedNode {
         let location =
             StoreLocation::new(config, &config.data, &genesis, Arc::clone(&http.api.metrics))?;
         let tikv = location.tikv.clone();
-        // A peer has every decided block. The founder of a chain may have got peers later.
-        let was_changed = History::was_changed(&config.data);
-        let damaged = match genesis.validators().len() {
-            1 if is_validator && !was_changed => DamagedBlocks::Refuse,
-            _ => DamagedBlocks::Fetch,
-        };
+        let has_peers = has_peers(config, &genesis, &member_key);
+        let damaged = if has_peers { DamagedBlocks::Fetch } else { DamagedBlocks::Refuse };
         let (store, stores) = location.open(damaged, findings)?;
         if config.create_keys {
             founding::pin(config, &genesis)?;
@@ -97,22 +95,50 @@ impl OpenedNode {
             None => {}
         }
         let role = Peers::of(config, &genesis, &history, &member_key)?.role;
-        Ok(Self { genesis, history, role, member_key, store, stores, tikv, http })
+        Ok(Self { genesis, history, role, has_peers, member_key, store, stores, tikv, http })
     }
 
-    /// `None` for an observer.
+    /// Opens the signing state, and records whether the node has lost its blocks. `None` for an observer.
     pub(crate) fn signing(
         &self,
         config: &Config,
         findings: &Findings<Problem>,
     ) -> Result<Option<Signing>, Failure> {
+        let tip = self.store.tip().0.height;
+        let record_if_empty = || match tip {
+            Height(0) => CatchingUp::record(&config.data).map_err(store_failure),
+            _ => Ok(()),
+        };
         if config.observer.is_some() {
-            return Ok(None);
+            return record_if_empty().map(|()| None);
         }
         check_not_misplaced(config)?;
         adopt_spare_key(&config.data, &self.history, self.role)?;
         set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
-        open_signing(&config.data, &self.history, self.role, self.store.tip().0.height, findings)
-            .map(Some)
+        let signing = open_signing(&config.data, &self.history, self.role, tip, findings)?;
+        match signing.role {
+            Role::Voter(..) if self.has_peers && signing.highest_stored_height > tip => {
+                // Ignore errors: its journal keeps it from answering.
+                let _ = CatchingUp::record(&config.data);
+            }
+            // A founder of a new chain has its key and its journal.
+            Role::Voter(..) => {}
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {
+                record_if_empty()?
+            }
+        }
+        Ok(Some(signing))
     }
+}
+
+/// Whether another validator exists now, from which the node can fetch what it has lost.
+fn has_peers(config: &Config, genesis: &Genesis, member_key: &MemberKey) -> bool {
+    // A node that catches up may not have the blocks yet in which the others were elected.
+    if config.observer.is_some() || CatchingUp::is_recorded(&config.data) {
+        return true;
+    }
+    History::last_validators(genesis, &config.data).is_none_or(|set| match set.validators() {
+        [only] => only.member_key != member_key.public() && only.name != config.name,
+        _ => true,
+    })
 }

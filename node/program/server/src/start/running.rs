@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     LOG_TARGET,
+    catching_up::CatchingUp,
     certified::Certifier,
     config::Config,
     delegate::Delegator,
@@ -100,6 +101,7 @@ impl Running {
         let node = Node {
             linker,
             pruner,
+            catching_up: Arc::new(CatchingUp::open(&config.data)),
             config,
             genesis,
             member_key,

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use cairn_accounts::{Accounts, AccountsSettings};
+use cairn_archive::backup::blocks_at;
 use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
 use cairn_search::Search;
-use cairn_store::Store;
+use cairn_store::{Store, StoreError};
 use cairn_telemetry::metrics::Metrics;
 
 use super::trust;
@@ -20,11 +21,29 @@ pub(crate) fn read_history(
     genesis: &Arc<Genesis>,
     store: &dyn Store,
 ) -> Result<Arc<History>, Failure> {
-    let history = History::read(store, genesis, &config.data).map_err(store_failure)?;
+    let history = read_or_restore_history(config, genesis, store)?;
     let history = history.pruning(config.retention.is_some() || store.pruned_to().0 > 0);
     let history = trust::apply(config, history, store)?;
     history.keep_missing(store);
     Ok(Arc::new(history))
+}
+
+/// Lost copies of pruned blocks come from the backup.
+pub(crate) fn read_or_restore_history(
+    config: &Config,
+    genesis: &Genesis,
+    store: &dyn Store,
+) -> Result<History, Failure> {
+    let read = || History::read(store, genesis, &config.data);
+    match (read(), config.pruning_backup()) {
+        (Err(lost @ StoreError::Corrupt { .. }), Some(place)) if store.pruned_to() > Height(0) => {
+            History::restore_copies(store, genesis, &config.data, &blocks_at(place)).map_err(
+                |why| store_failure(lost).advise(&format!("reading the backup has failed: {why}")),
+            )?;
+            read().map_err(store_failure)
+        }
+        (history, _) => history.map_err(store_failure),
+    }
 }
 
 /// Such a node keeps no index of searches or accounts, because both need all blocks.

@@ -115,6 +115,7 @@ impl Tikv {
         directory: &Path,
         genesis: &Arc<Genesis>,
         validator: &str,
+        backup: Option<&cairn_store::BackupBlocks>,
         findings: &Findings,
     ) -> Result<TikvStore, CannotStart> {
         let space = self.claim()?;
@@ -124,6 +125,7 @@ impl Tikv {
                 directory,
                 Arc::clone(genesis),
                 validator,
+                backup.cloned(),
                 findings,
             )
         });

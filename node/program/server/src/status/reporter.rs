@@ -31,7 +31,11 @@ use super::{
     traffic::Traffic,
     voting::VotingFacts,
 };
-use crate::{governance::ElectionProblem, recovery::ChainRecovery};
+use crate::{
+    catching_up::{CatchingUp, Heights},
+    governance::ElectionProblem,
+    recovery::ChainRecovery,
+};
 
 /// The target of its log lines, as filters and collectors know it from the first release.
 const TARGET: &str = "cairn_node::node::telling";
@@ -82,6 +86,9 @@ pub(super) struct StatusReporter {
     /// The ledger was so high here once.
     pub(super) highest_stored_height: Height,
     pub(super) has_lost_blocks: bool,
+    pub(super) catching_up: Arc<CatchingUp>,
+    /// See [`Heights::target`].
+    pub(super) catch_up_target: Option<Height>,
     pub(super) known_height: KnownHeight,
     pub(super) reports: Arc<PeerReports>,
     pub(super) mesh: Arc<Mesh>,
@@ -280,6 +287,7 @@ impl StatusReporter {
         };
         self.measure(chain, &view);
         let no_quorum_because = self.no_quorum_because(chain, view.missing());
+        self.follow_catching_up(chain, behind, view.missing().is_none());
         let not_ready_because =
             self.not_ready_because(chain, behind, unavailable_because.as_deref());
         NodeStatus {
@@ -449,6 +457,27 @@ impl StatusReporter {
         chain.not_signing_because.clone().or_else(|| facts.not_voting_because())
     }
 
+    fn follow_catching_up(&mut self, chain: &ChainStatus, behind: u64, has_quorum: bool) {
+        if self.catching_up.pending_because().is_none() {
+            return;
+        }
+        let reported = Some(self.reports.height()).filter(|it| *it > Height(0));
+        self.catch_up_target = self.catch_up_target.or(reported);
+        let others = (0..).take(self.set.validators().len()).filter(|peer| *peer != self.me);
+        let heights = Heights {
+            role: self.role,
+            tip: chain.tip.height,
+            highest_stored: self.highest_stored_height,
+            target: self.catch_up_target,
+            is_near_best: behind <= READY_WITHIN_BLOCKS,
+            reported: others.map(|peer| self.reports.height_of(peer)).collect(),
+            has_quorum,
+        };
+        if heights.has_caught_up() {
+            self.catching_up.finish();
+        }
+    }
+
     fn not_ready_because(
         &self,
         chain: &ChainStatus,
@@ -477,6 +506,8 @@ impl StatusReporter {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if self.start_facts(chain).waits_for_peers() {
             Some("no peer has answered yet".to_owned())
+        } else if let Some(why) = self.catching_up.pending_because() {
+            Some(why)
         } else if matches!(self.role, Role::Removed | Role::Guest) {
             None
         } else {

@@ -58,7 +58,7 @@ impl LedgerReader {
     }
 
     /// The complete block at a height; `None` at the end.
-    pub(super) fn next(&mut self, height: Height) -> Result<Option<Vec<u8>>, Box<LedgerFault>> {
+    pub(crate) fn next(&mut self, height: Height) -> Result<Option<Vec<u8>>, Box<LedgerFault>> {
         let after = height.0.saturating_sub(1);
         let Some(chain) = next_record(&mut self.chain, height)? else {
             return match &mut self.certificates {

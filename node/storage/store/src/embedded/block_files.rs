@@ -38,14 +38,22 @@ pub(super) struct BlockFiles {
     revision: AtomicU64,
     rewriting: Mutex<()>,
     damage: Mutex<Damage>,
+    /// Whether another node may have a copy of a damaged block.
+    pub(super) has_peers: bool,
     findings: Findings,
 }
 
 impl BlockFiles {
-    pub(super) fn new(genesis: Arc<Genesis>, log: Log, damage: Damage, findings: Findings) -> Self {
+    pub(super) fn new(
+        genesis: Arc<Genesis>,
+        log: Log,
+        damage: Damage,
+        has_peers: bool,
+        findings: Findings,
+    ) -> Self {
         let (directory, damage) = (log.directory().to_owned(), Mutex::new(damage));
         let (recent, revision, rewriting) = Default::default();
-        Self { genesis, directory, log, recent, revision, rewriting, damage, findings }
+        Self { genesis, directory, log, recent, revision, rewriting, damage, has_peers, findings }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -204,7 +212,7 @@ impl BlockFiles {
             return;
         }
         let path = damaged_path(error, &self.directory);
-        if self.genesis.validators().len() > 1 {
+        if self.has_peers {
             tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
             self.findings.add(Problem::DamagedBlock(height), path, error);
         } else {

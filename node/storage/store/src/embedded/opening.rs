@@ -3,8 +3,8 @@
 //! A damaged index is rebuilt from the blocks. Damaged blocks are fetched from peers ([`DamagedBlocks::Fetch`]): one at
 //! a time if the index has them; otherwise the log ends before the first damaged one, and the chain fetches the rest.
 //!
-//! A pruned store cannot rebuild its index. Without it, it opens like a store that has lost its first blocks, at
-//! height 0, or not at all if it has no peers.
+//! A pruned store needs its backup for that. Without one, it sets its index aside and opens like a store that has lost its
+//! first blocks, at height 0. If it has no peers either, it does not open.
 
 use std::{path::Path, sync::Arc};
 
@@ -16,14 +16,14 @@ use super::{
     conversion,
     damage::Damage,
     record::Framing,
-    replay::{Blocks, Replay, Replayed},
+    replay::{Blocks, KeptLog, Replay, Replayed},
     scan::Scan,
     segments::{self, Known, Log, pruned},
 };
 use crate::{
-    DamagedBlocks, Findings, Problem, StoreError,
+    BackupBlocks, DamagedBlocks, Findings, Problem, StoreError,
     files::{Directory, damaged_path, remove_if_there},
-    index::{Head, Home, Index, Progress},
+    index::{Head, Home, Index, Progress, Rebuild},
 };
 
 /// The name of the index's directory.
@@ -41,13 +41,15 @@ impl Opened {
         path: &Path,
         genesis: Arc<Genesis>,
         damaged: DamagedBlocks,
+        backup: Option<BackupBlocks>,
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let (chain, is_alone) = (genesis.chain(), genesis.validators().len() == 1);
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
         let opened = Directory::claim(path, chain, findings, is_of_chain)
-            .and_then(|it| Self::read(Arc::new(it), genesis, damaged, options, findings));
+            .map(|it| Arc::new(it.with_backup(backup)))
+            .and_then(|it| Self::read(it, genesis, damaged, options, findings));
         let (Err(StoreError::Corrupt { path: file, at, what }), true) = (&opened, is_alone) else {
             return opened;
         };
@@ -66,8 +68,8 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let remedy = "a node with peers joins again at its next start, and a single validator needs \
-                      `cairn backup restore`";
+        let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
+                      would lose the blocks after the backup";
         let home = Home {
             path: directory.join(INDEX),
             label: genesis.chain().0,
@@ -75,17 +77,10 @@ impl Opened {
             earlier_key: None,
         };
         let blocks = directory.join("blocks");
-        let opening = Opening { home, blocks: &blocks, genesis, damaged, options, findings };
-        let mut pruned_to = pruned::read(&blocks);
-        let (blocks, head) = match opening.read(&mut pruned_to) {
-            Err(error @ StoreError::Corrupt { .. })
-                if pruned_to > Height(0) && damaged == DamagedBlocks::Fetch =>
-            {
-                opening.forget_state(&error, pruned_to)?;
-                opening.read(&mut Height(0))
-            }
-            parts => parts,
-        }?;
+        let backup = directory.backup.as_ref();
+        let opening =
+            Opening { home, blocks: &blocks, genesis, damaged, backup, options, findings };
+        let (blocks, head) = opening.read_or_rebuild()?;
         Ok(Self { blocks, head, directory })
     }
 }
@@ -97,44 +92,103 @@ pub(super) struct Opening<'a> {
     pub(super) blocks: &'a Path,
     pub(super) genesis: Arc<Genesis>,
     pub(super) damaged: DamagedBlocks,
+    pub(super) backup: Option<&'a BackupBlocks>,
     pub(super) options: Options,
     pub(super) findings: &'a Findings,
 }
 
 impl Opening<'_> {
-    /// Removes the index of a pruned store. Its blocks stay.
+    fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
+        let mut pruned_to = pruned::read(self.blocks);
+        let fetches = self.damaged == DamagedBlocks::Fetch;
+        self.undo_reset()?;
+        // The index is the only one that there is, and its files may have been put back.
+        let tries_noted_index = !fetches && pruned_to > Height(0);
+        if tries_noted_index && self.backup.is_none() {
+            remove_if_there(&self.home.damage_note())?;
+        }
+        let lost = match self.read(&mut pruned_to) {
+            Err(error @ StoreError::Corrupt { .. })
+                if pruned_to > Height(0) && (fetches || self.home.is_named_by(&error)) =>
+            {
+                error
+            }
+            parts => return parts,
+        };
+        match self.rebuild_index(&lost, pruned_to) {
+            Ok(()) => self.read(&mut pruned_to),
+            Err(error) if fetches => {
+                self.forget_state(&error, pruned_to)?;
+                self.read(&mut Height(0))
+            }
+            Err(error) if tries_noted_index && self.home.opens_despite_note() => {
+                tracing::warn!(target: "cairn_node::store::embedded", %error, "the damaged query index stays in use");
+                remove_if_there(&self.home.damage_note())?;
+                self.read(&mut pruned_to)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn rebuild_index(&self, lost: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
+        let Self { home, genesis, backup, findings, .. } = self;
+        let limits = self.options.index;
+        Rebuild { home, limits, genesis, pruned_to, backup: *backup, findings }.run(lost, || {
+            let saved = Progress { height: home.saved_height(), ..Progress::default() };
+            Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to)?.0 })
+        })
+    }
+
+    /// Gives a store that waits for peers at height 0 its state back, if the backup answers now.
+    fn undo_reset(&self) -> Result<(), StoreError> {
+        let pruned_to = pruned::before_reset(self.blocks, self.home.saved_height())?;
+        if pruned_to > Height(0)
+            && self.backup.is_some()
+            && let Err(error) =
+                self.rebuild_index(&self.home.irreplaceable(&"it was lost"), pruned_to)
+        {
+            if self.damaged == DamagedBlocks::Refuse {
+                return Err(error);
+            }
+            tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
+        }
+        Ok(())
+    }
+
+    /// Sets the index of a pruned store aside. Its blocks stay.
     fn forget_state(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
-        tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
+        tracing::warn!(target: "cairn_node::store::embedded", %error, aside = %self.home.aside().display(), "a pruned store has lost its state: it is fetched from peers");
         self.findings.add(Problem::IrreplaceableFile, damaged_path(error, &self.home.path), error);
+        self.home.set_aside()?;
         conversion::remove_earlier_files(self)?;
-        self.home.remove()?;
         pruned::reset(self.blocks, pruned_to)
     }
 
     /// Raises `pruned_to` if the index knows of more pruned blocks.
     fn read(&self, pruned_to: &mut Height) -> Result<(BlockFiles, Head), StoreError> {
-        if *pruned_to > Height(0) && self.damaged == DamagedBlocks::Refuse {
-            // The index is the only one that there is, and its files may have been put back.
-            remove_if_there(&self.home.damage_note())?;
-        }
         self.home.resolve_drafts(Height(u64::MAX))?;
         conversion::convert(self, pruned_to)?;
         let index = Index::open(&self.home, *pruned_to, self.findings)?;
         let saved = index.progress(Progress::clone);
         *pruned_to = saved.pruned_to.max(*pruned_to);
+        let before_reset = pruned::before_reset(self.blocks, saved.height)?;
         let dropped_to = match self.damaged {
-            DamagedBlocks::Fetch => pruned::before_reset(self.blocks, saved.height)?,
+            DamagedBlocks::Fetch => before_reset,
             DamagedBlocks::Refuse => Height(0),
         };
         let (log, missing) = self.open_log(&saved, dropped_to.max(*pruned_to))?;
         let Replayed { head, damaged } = self.replay(index, &log, (*pruned_to, dropped_to))?;
+        if dropped_to == Height(0) && !log.has_forgotten_blocks() {
+            self.home.remove_aside();
+        }
         let kept = pruned_to.next()..=head.tip.height;
         let lacking = damaged.into_iter().chain(missing).filter(|it| kept.contains(it));
         // A validator starts with a damaged last block, but not with an absent one.
         let is_absent = |it: &Height| head.index.progress(|p| p.is_unread(*it) && *it < p.snapshot);
         let (absent, damaged) = lacking.partition(is_absent);
         let (genesis, damage) = (Arc::clone(&self.genesis), Damage::of(damaged, absent));
-        let blocks = BlockFiles::new(genesis, log, damage, self.findings.clone());
+        let has_peers = self.damaged == DamagedBlocks::Fetch || genesis.validators().len() > 1;
+        let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
         Ok((blocks, head))
     }

@@ -1,6 +1,6 @@
 //! Drops old blocks. The steps are in an order that a crash cannot harm:
 //!
-//! 1. The index is flushed, with the last block to drop. From now on it cannot be rebuilt. It keeps all rows.
+//! 1. The index is flushed, with the last block to drop. From now on only a backup can rebuild it. It keeps all rows.
 //! 2. The file `pruned` records that height too. Reads up to it fail.
 //! 3. Segments are removed. Any later call continues with that.
 
@@ -21,7 +21,8 @@ impl Embedded {
             self.index.prepare_pruning(to)?;
             self.blocks.set_pruned(to)?;
         }
-        if log.pruned_to() > Height(0) {
+        // The segments of forgotten blocks look empty.
+        if log.pruned_to() > Height(0) && !log.has_forgotten_blocks() {
             self.remove_segments()?;
         }
         Ok(log.pruned_to())

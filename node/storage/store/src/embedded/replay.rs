@@ -21,7 +21,7 @@ use super::{
 use crate::{
     DamagedBlocks, Findings, Problem, Rows, StoreError,
     files::{corrupt, damaged_path},
-    index::{Encoded, Head, Index, Limits},
+    index::{BlockOrigin, Head, Index, KeptBlocks, Limits},
     past,
     progress_log::ProgressLog,
 };
@@ -88,8 +88,30 @@ impl Blocks<'_> {
         }
     }
 
+    fn origin(&self) -> BlockOrigin<'_> {
+        BlockOrigin { chain: self.genesis.chain(), path: self.directory }
+    }
+
     fn diverged(&self, height: Height, what: &str) -> StoreError {
-        corrupt(self.directory, 0, format!("STATE_DIVERGED: block {height} {what}"))
+        self.origin().diverged(height, what)
+    }
+}
+
+/// A log that is opened only to rebuild the index.
+pub(super) struct KeptLog<'a> {
+    pub(super) genesis: &'a Genesis,
+    pub(super) log: Log,
+}
+
+impl KeptBlocks for KeptLog<'_> {
+    fn last(&self) -> Height {
+        self.log.height()
+    }
+
+    fn read(&self, height: Height) -> Result<Block, StoreError> {
+        let Self { genesis, log } = self;
+        let blocks = Blocks { genesis, directory: log.directory(), log };
+        blocks.read(height, Block::decode)?.ok_or_else(|| blocks.diverged(height, "is not there"))
     }
 }
 
@@ -124,7 +146,16 @@ impl Replay<'_> {
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse(next, to)) {
                 match parsed {
-                    Ok((header, rows)) => self.take(&index, (&header, &rows), &mut state)?,
+                    Ok((header, rows)) => {
+                        let with_past = |it: &StateHash| self.with_past(it, height);
+                        index.replay(
+                            self.blocks.origin(),
+                            &header,
+                            &rows,
+                            &mut state,
+                            with_past,
+                        )?;
+                    }
                     Err(error @ StoreError::Corrupt { .. })
                         if self.damaged == DamagedBlocks::Fetch =>
                     {
@@ -144,40 +175,12 @@ impl Replay<'_> {
         self.finish(index, state)
     }
 
-    /// Replays one block.
-    fn take(
-        &self,
-        index: &Index,
-        (header, rows): (&Header, &Rows),
-        state: &mut StateHash,
-    ) -> Result<(), StoreError> {
-        let (height, chain) = (header.height, self.blocks.genesis.chain());
-        let parent =
-            if height == Height(1) { BlockId(chain.0) } else { index.progress(|it| it.block) };
-        if header.parent != parent || header.chain != chain {
-            return Err(self.blocks.diverged(height, "does not follow from the block before it"));
-        }
-        if header.state_root != state.root() {
-            let what = "is built upon another state than its blocks lead to";
-            let with_past =
-                self.with_past(state, height).filter(|it| it.root() == header.state_root);
-            *state = with_past.ok_or_else(|| self.blocks.diverged(height, what))?;
-        }
-        index.push(header, Encoded::of(rows), None);
-        if !index.advance(state, rows)? {
-            return Err(self.blocks.diverged(height, "spends what is not there"));
-        }
-        state.end_block(header.id());
-        index.update(|it| it.state = Some(state.clone()));
-        Ok(())
-    }
-
     /// The state before a block, if that is the first one of protocol 4.
     fn with_past(&self, state: &StateHash, Height(first): Height) -> Option<StateHash> {
         let chunks = (1..first).step_by(CHUNK_BLOCKS as usize).flat_map(|from| {
             self.blocks.parse(Height(from), Height((from + CHUNK_BLOCKS).min(first) - 1))
         });
-        state.blocks().is_none().then(|| past::from_blocks(state, chunks).ok())?
+        past::from_blocks(state, chunks).ok()
     }
 
     fn finish(&self, index: Index, state: StateHash) -> Result<Replayed, StoreError> {

@@ -5,6 +5,7 @@ mod findings;
 mod joining;
 mod packed;
 mod pruning;
+mod rebuilding;
 
 use std::{
     fs, io,
@@ -59,7 +60,11 @@ fn open_with(
     options: Options,
 ) -> Result<Embedded, StoreError> {
     let findings = Findings::ignored();
-    Embedded::start(Opened::open(path, genesis, damaged, options, &findings)?, options, &findings)
+    Embedded::start(
+        Opened::open(path, genesis, damaged, None, options, &findings)?,
+        options,
+        &findings,
+    )
 }
 
 fn open_log(directory: &Path, chain: &ChainId) -> Result<Log, StoreError> {

@@ -250,7 +250,7 @@ impl Indexer {
         Ok(())
     }
 
-    /// Makes the index durable, so that the blocks up to a height can be pruned. From then on it cannot be rebuilt.
+    /// Makes the index durable, so that the blocks up to a height can be pruned. From then on only a backup can rebuild it.
     pub(crate) fn prepare_pruning(&self, to: Height) -> Result<(), StoreError> {
         let index = self.whole_index()?;
         if self.work.lock().renewal.is_some() || self.home.damage_note().exists() {

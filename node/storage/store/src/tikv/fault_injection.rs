@@ -73,7 +73,7 @@ impl TikvStore {
             Arc::new(FaultyKeys { remote: Arc::new(remote), by })
         };
         let findings = &Findings::ignored();
-        let directory = Self::claim(directory, &genesis, findings)?;
+        let directory = Arc::new(Self::claim(directory, &genesis, findings)?);
         Self::open_over(space, directory, genesis, validator, SMALL, findings, disturb)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{Header, Tip},
+    block::{Block, Header, Tip},
     genesis::Genesis,
     ids::{BlockId, Height},
 };
@@ -13,16 +13,17 @@ use super::{
     authenticated::AuthenticatedKeys,
     block_keys::BlockKeys,
     families::{WATERMARK, Watermark},
-    keyring::START_ANEW,
 };
 use crate::{
     Findings, Problem, Rows, StoreError,
     files::Directory,
     index::{
-        Home, Index, Limits, StoredBlocks,
+        Home, Index, KeptBlocks, Limits, Rebuild, StoredBlocks,
         conversion::{TikvTree, guarded, is_earlier},
     },
 };
+
+const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys and tip.pinned, so that it joins again";
 
 pub(super) struct IndexedBlocks {
     pub(super) tikv: Arc<AuthenticatedKeys>,
@@ -73,8 +74,25 @@ impl AuthenticatedKeys {
     }
 }
 
-/// Opens the index of a store with this tip. It is an empty one if the stored one is unusable, or ahead of the tip because
-/// the store was rolled back.
+/// The blocks in TiKV up to a tip.
+struct KeptKeys<'a> {
+    tikv: &'a AuthenticatedKeys,
+    genesis: &'a Genesis,
+    tip: &'a Tip,
+}
+
+impl KeptBlocks for KeptKeys<'_> {
+    fn last(&self) -> Height {
+        self.tip.height
+    }
+
+    fn read(&self, height: Height) -> Result<Block, StoreError> {
+        self.tikv.block(height, self.genesis)
+    }
+}
+
+/// Opens the index of a store with this tip. If blocks are pruned, an unusable one is rebuilt from the backup. Otherwise it
+/// is replaced by an empty one. So is an index that is ahead of the tip because the store was rolled back.
 pub(super) fn open_index(
     (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
     directory: &Directory,
@@ -83,12 +101,31 @@ pub(super) fn open_index(
 ) -> Result<Index, StoreError> {
     let (binding, pruned_to) = (tikv.binding(), tikv.keyring.pruned_to());
     let (path, earlier_key) = (directory.join(INDEX), Some(binding.key));
-    let home = Home { path, label: binding.label, remedy: START_ANEW, earlier_key };
+    let home = Home { path, label: binding.label, remedy: REMEDY, earlier_key };
     home.resolve_drafts(tip.height)?;
-    if is_earlier(&home) {
+    let open = || open_stored(&home, (tikv, genesis, tip), limits, findings);
+    match open() {
+        Err(lost) if pruned_to > Height(0) && home.is_named_by(&lost) => {
+            let backup = directory.backup.as_ref();
+            Rebuild { home: &home, limits, genesis, pruned_to, backup, findings }
+                .run(&lost, || Ok(KeptKeys { tikv, genesis, tip }))?;
+            open()
+        }
+        opened => opened,
+    }
+}
+
+fn open_stored(
+    home: &Home,
+    (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
+    limits: Limits,
+    findings: &Findings,
+) -> Result<Index, StoreError> {
+    let pruned_to = tikv.keyring.pruned_to();
+    if is_earlier(home) {
         tracing::info!(target: "cairn_node::store::tikv", "converts the store of an earlier version, which cannot open it afterwards");
         let convert = || {
-            let tree = TikvTree::open(&home)?;
+            let tree = TikvTree::open(home)?;
             let is_needed = pruned_to > Height(0) || tree.snapshot > Height(0);
             if !is_needed || !(pruned_to..=tip.height).contains(&tree.height) {
                 return Ok(());
@@ -101,22 +138,22 @@ pub(super) fn open_index(
             };
             tree.convert(block, limits, pruned_to)
         };
-        let why = match guarded(&home, convert) {
+        let why = match guarded(home, convert) {
             Ok(()) => "it is of another block".to_owned(),
             Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
             Err(error) => return Err(error),
         };
-        match is_earlier(&home) {
+        match is_earlier(home) {
             true if pruned_to > Height(0) => return Err(home.irreplaceable(&why)),
             true => home.remove()?,
             false => {}
         }
     }
-    let index = Index::open(&home, pruned_to, findings)?;
+    let index = Index::open(home, pruned_to, findings)?;
     let (height, block) = index.progress(|it| (it.height, it.block));
     if height < tip.height || height == Height(0) || (height, block) == (tip.height, tip.block) {
         return Ok(index);
     }
     let why = format!("it is of another block {height} than the store has");
-    Index::replace_unusable(&home, &why, pruned_to, findings)
+    Index::replace_unusable(home, &why, pruned_to, findings)
 }

@@ -10,6 +10,7 @@ mod lists;
 mod memory_keys;
 mod packed;
 mod random_chains;
+mod rebuilding;
 mod removal;
 
 use std::{collections::BTreeMap, fs, sync::atomic::Ordering};

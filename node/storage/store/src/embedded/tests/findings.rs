@@ -10,7 +10,7 @@ fn examine(
     damaged: DamagedBlocks,
 ) -> Vec<(Problem, String, bool)> {
     let (genesis, findings) = (Arc::clone(&scenario.federation.genesis), Findings::recorded());
-    if let Ok(opened) = Opened::open(path, genesis, damaged, OPTIONS, &findings) {
+    if let Ok(opened) = Opened::open(path, genesis, damaged, None, OPTIONS, &findings) {
         let store = Embedded::start(opened, OPTIONS, &findings).unwrap();
         store.scrub().unwrap();
         store.stop();

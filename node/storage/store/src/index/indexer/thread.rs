@@ -198,6 +198,8 @@ impl Indexer {
         let head = self.head.read();
         if head.index.height() == head.tip.height {
             head.index.update(|it| it.state = Some(head.state.clone()));
+            drop(head);
+            self.home.remove_aside();
         }
         Ok(())
     }

@@ -1,0 +1,133 @@
+//! Keeps a node that has lost its blocks from answering as if the ledger were empty.
+//!
+//! A node that is behind answers from the height that it has. But one that has lost its volume would deny what it has
+//! confirmed before. So it answers no read until it has caught up once. The file `catching-up` says so after a restart.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+use cairn_chain::role::Role;
+use cairn_ledger::ids::Height;
+use cairn_store::{StoreError, replace};
+
+use crate::LOG_TARGET;
+
+const FILE: &str = "catching-up";
+
+const WHY: &str = "it began with an empty store, and has not caught up with its peers yet";
+
+/// Whether a node has yet to catch up.
+#[derive(Debug)]
+pub(crate) struct CatchingUp {
+    path: PathBuf,
+    is_pending: AtomicBool,
+}
+
+impl CatchingUp {
+    /// Records that the node of a data directory lacks blocks.
+    pub(crate) fn record(data: &Path) -> Result<(), StoreError> {
+        if Self::is_recorded(data) { Ok(()) } else { replace(&data.join(FILE), |_| Ok(())) }
+    }
+
+    pub(crate) fn is_recorded(data: &Path) -> bool {
+        data.join(FILE).exists()
+    }
+
+    pub(crate) fn open(data: &Path) -> Self {
+        Self { path: data.join(FILE), is_pending: Self::is_recorded(data).into() }
+    }
+
+    /// Why the node answers no reads.
+    pub(crate) fn pending_because(&self) -> Option<String> {
+        self.is_pending.load(Relaxed).then(|| WHY.to_owned())
+    }
+
+    pub(crate) fn finish(&self) {
+        if self.is_pending.swap(false, Relaxed) {
+            tracing::info!(target: LOG_TARGET, "has caught up");
+            // Ignore errors: the next start only waits for its peers again.
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}
+
+/// What a validator knows of its own height and of the others'.
+#[derive(Clone, Debug)]
+pub(crate) struct Heights {
+    pub(crate) role: Role,
+    pub(crate) tip: Height,
+    /// The highest block that its journal knows.
+    pub(crate) highest_stored: Height,
+    /// The first height that more than a third of the voting power has reported in this epoch. A chain in use is
+    /// always a little further.
+    pub(crate) target: Option<Height>,
+    /// Whether it is close to the highest block that is proven to exist.
+    pub(crate) is_near_best: bool,
+    /// For each other validator, the height that it has reported.
+    pub(crate) reported: Vec<Option<Height>>,
+    /// Whether a quorum is connected and votes.
+    pub(crate) has_quorum: bool,
+}
+
+impl Heights {
+    pub(crate) fn has_caught_up(&self) -> bool {
+        match self.role {
+            // Either its journal knows what it had, or it has the block that registered its key after the loss.
+            Role::Voter(..) => self.tip >= self.highest_stored,
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {
+                let has_reached = self.target.is_some_and(|it| self.tip >= it);
+                self.is_near_best && (has_reached || self.is_level())
+            }
+        }
+    }
+
+    /// Whether the others have no more blocks. If all have lost their volumes, that proves nothing.
+    fn is_level(&self) -> bool {
+        let reported = Vec::from_iter(self.reported.iter().flatten());
+        let have_all_reported = reported.len() == self.reported.len() && self.tip > Height(0);
+        let are_enough = !reported.is_empty() && (self.has_quorum || have_all_reported);
+        are_enough && reported.iter().all(|it| **it <= self.tip)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_consensus::ValidatorIndex;
+    use cairn_store::testing::Federation;
+
+    use super::*;
+
+    #[test]
+    fn a_node_has_caught_up_only_when_enough_peers_say_so() {
+        let me = ValidatorIndex::of_peer(Federation::new(4).genesis.set(), 0).unwrap();
+        let (lost, voter) = (Role::WithoutKey(me), Role::Voter(me, ()));
+        #[rustfmt::skip]
+        let cases = [
+            ("no peer",              lost,  0, None,    vec![None, None, None],          false, false),
+            ("the only validator",   lost,  0, None,    vec![],                          false, false),
+            ("one peer's word",      lost,  9, None,    vec![Some(9), None, None],       false, false),
+            ("on its way",           lost,  8, Some(9), vec![Some(9), Some(9), Some(9)], true,  false),
+            ("a chain in use",       lost,  9, Some(9), vec![Some(11), Some(11), None],  false, true),
+            ("a chain of no blocks", lost,  0, None,    vec![Some(0), Some(0), Some(0)], true,  true),
+            ("all volumes are lost", lost,  0, None,    vec![Some(0), Some(0), Some(0)], false, false),
+            ("one light peer",       lost,  9, None,    vec![Some(9)],                   false, true),
+            ("below its journal",    voter, 4, Some(4), vec![Some(4), Some(4), None],    true,  false),
+            ("at its journal",       voter, 5, None,    vec![None, None, None],          false, true),
+        ];
+        for (name, role, tip, target, reported, has_quorum, expected) in cases {
+            let heights = Heights {
+                role,
+                tip: Height(tip),
+                highest_stored: Height(5),
+                target: target.map(Height),
+                is_near_best: true,
+                reported: reported.into_iter().map(|it| it.map(Height)).collect(),
+                has_quorum,
+            };
+            assert_eq!(heights.has_caught_up(), expected, "{name}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Adds decided blocks to an index without executing them, and computes the state after them.
+
+use std::path::Path;
+
+use cairn_ledger::{
+    block::Header,
+    ids::{BlockId, ChainId, Height},
+    state::StateHash,
+};
+
+use super::{Encoded, Index};
+use crate::{Rows, StoreError, files::corrupt};
+
+/// The blocks that are replayed.
+#[derive(Clone, Copy)]
+pub(crate) struct BlockOrigin<'a> {
+    pub(crate) chain: ChainId,
+    /// The path that errors name.
+    pub(crate) path: &'a Path,
+}
+
+impl BlockOrigin<'_> {
+    pub(crate) fn diverged(self, height: Height, what: &str) -> StoreError {
+        corrupt(self.path, 0, format!("STATE_DIVERGED: block {height} {what}"))
+    }
+}
+
+impl Index {
+    /// Adds the next block, if it names the block and the state before it. `with_past` gives that state its past, for
+    /// the first block of protocol 4.
+    pub(crate) fn replay(
+        &self,
+        origin: BlockOrigin<'_>,
+        header: &Header,
+        rows: &Rows,
+        state: &mut StateHash,
+        with_past: impl FnOnce(&StateHash) -> Option<StateHash>,
+    ) -> Result<(), StoreError> {
+        let BlockOrigin { chain, .. } = origin;
+        let height = header.height;
+        let parent =
+            if height == Height(1) { BlockId(chain.0) } else { self.progress(|it| it.block) };
+        if header.parent != parent || header.chain != chain {
+            return Err(origin.diverged(height, "does not follow from the block before it"));
+        }
+        if header.state_root != state.root() {
+            let what = "is built upon another state than its blocks lead to";
+            let with_past = state.blocks().is_none().then(|| with_past(state)).flatten();
+            let with_past = with_past.filter(|it| it.root() == header.state_root);
+            *state = with_past.ok_or_else(|| origin.diverged(height, what))?;
+        }
+        self.push(header, Encoded::of(rows), None);
+        if !self.advance(state, rows)? {
+            return Err(origin.diverged(height, "spends what is not there"));
+        }
+        state.end_block(header.id());
+        self.update(|it| it.state = Some(state.clone()));
+        Ok(())
+    }
+}
