@@ -18,6 +18,7 @@ mod conversion;
 mod cores;
 mod damage;
 mod erasing;
+mod heights;
 mod opening;
 mod pruning;
 mod reading;
@@ -54,7 +55,7 @@ use crate::{
 };
 
 /// Its files and directories in the data directory.
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
     "index-partial",
     "index-new",
     "index-removed",
@@ -62,6 +63,7 @@ const FILES: [&str; 8] = [
     opening::INDEX,
     "index.damaged",
     conversion::SNAPSHOT,
+    scrub::POSITION,
     "blocks",
 ];
 
@@ -255,7 +257,7 @@ impl Maintenance for Embedded {
         self.index.wait_for_repairs()?;
         if self.blocks.has_peers {
             let _rewriting = self.blocks.rewriting();
-            self.damaged().into_iter().for_each(|height| self.blocks.log().give_up(height));
+            self.damaged().into_iter().try_for_each(|height| self.blocks.log().give_up(height))?;
         }
         Ok(())
     }
@@ -301,13 +303,12 @@ impl Maintenance for Embedded {
     }
 
     fn prunable_for(&self, bytes: u64) -> Height {
-        self.height_for(bytes)
+        // Nothing more is prunable while the places cannot be read.
+        self.blocks.log().height_for(bytes).unwrap_or_else(|_| self.blocks.pruned_to())
     }
 
     fn block_bytes(&self) -> u64 {
-        let (log, mut bytes) = (self.blocks.log(), 0);
-        log.visit(log.kept(), |_, span| bytes += span.bytes());
-        bytes
+        self.blocks.log().kept_bytes().unwrap_or_default()
     }
 }
 
@@ -331,8 +332,8 @@ impl Snapshots for Embedded {
         let (draft, state) =
             self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
         let _pruning = self.pruning.lock();
-        let skipped = self.blocks.log().height().next().0..last.header.height.0;
-        self.blocks.damage().absent.extend(skipped.map(Height));
+        let skipped = self.blocks.log().height().next()..last.header.height;
+        self.blocks.damage().absent.insert_all(skipped);
         self.blocks.append(last)?;
         draft.finish()?;
         self.blocks.set_pruned(Height(0))?;
@@ -343,10 +344,10 @@ impl Snapshots for Embedded {
     }
 
     fn first_absent(&self) -> Option<Height> {
-        self.blocks.damage().absent.first().copied()
+        self.blocks.damage().absent.first()
     }
 
     fn absent_count(&self) -> usize {
-        self.blocks.damage().absent.len()
+        self.blocks.damage().absent.count() as usize
     }
 }

@@ -10,9 +10,11 @@
 //! | [`lookups`], [`lists`], [`chunks`] | read single rows, lists, and the snapshot for a validator that joins |
 //! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
 //! | [`replay`], [`rebuilding`] | add stored blocks, and those of a backup |
+//! | [`checking`] | compares all files with their checksums |
 //! | [`indexer`] | keeps the tip and the index of a store together, and has the thread that works behind the commits |
 
 mod cache;
+mod checking;
 mod chunks;
 pub(crate) mod conversion;
 mod draft;
@@ -42,10 +44,7 @@ use std::{
     },
 };
 
-use cairn_base::{
-    files::{RESERVE_BYTES, check_room, open_uncached},
-    pace::Pace,
-};
+use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
@@ -56,6 +55,7 @@ use self::{
     run::Run,
 };
 pub(crate) use self::{
+    checking::CheckedTo,
     draft::Draft,
     indexer::{Head, Indexer, Limits, StoredBlocks, read_from_index},
     manifest::Progress,
@@ -330,32 +330,6 @@ impl Index {
     pub(crate) fn bytes(&self) -> u64 {
         let tables = self.tables.read();
         tables.active.start + tables.runs.iter().map(|run| run.name.bytes).sum::<u64>()
-    }
-
-    /// Reads all its files from the disk, and compares them with their checksums.
-    pub(crate) fn check_files(&self, pace: &Pace<'_>) -> Result<(), StoreError> {
-        let manifest = {
-            let saved = self.saved.lock();
-            let Some(manifest) = &*saved else { return Ok(()) };
-            if Manifest::read(&self.home)?.runs != manifest.runs {
-                return Err(corrupt(&self.home.path, 0, "its manifest is an older one"));
-            }
-            manifest.clone()
-        };
-        let path = self.home.path.join(ROWS);
-        let rows = open_uncached(&path).map_err(unreadable(&path, 0));
-        let checked = rows.and_then(|it| row::check(it, &path, manifest.row_bytes, pace));
-        if checked.is_err() && self.saved.lock().is_some() {
-            return checked;
-        }
-        for name in manifest.runs {
-            let checked = Run::check(&self.home.path, name, self.salt, pace);
-            // A run that was merged into another is removed.
-            if checked.is_err() && self.saved.lock().iter().any(|it| it.runs.contains(&name)) {
-                return checked;
-            }
-        }
-        Ok(())
     }
 }
 

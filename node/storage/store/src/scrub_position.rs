@@ -75,8 +75,9 @@ mod tests {
 
     #[test]
     fn a_position_is_read_back_and_a_damaged_one_is_the_beginning() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("scrub");
+        let directory = cairn_testing::Scratch::in_memory();
+        fs::create_dir_all(&directory.0).unwrap();
+        let path = directory.0.join("scrub");
         let mut file = PositionFile::at(path.clone());
         assert_eq!(file.read(), ScrubPosition::default());
 

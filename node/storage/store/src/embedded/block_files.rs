@@ -97,7 +97,7 @@ impl BlockFiles {
         let _rewriting = self.rewriting();
         pruned::write(&self.directory, to)?;
         let mut damage = self.damage();
-        damage.absent.extend((to.next().0..=self.log.pruned_to().0).map(Height));
+        damage.absent.insert_all(to.next()..self.log.pruned_to().next());
         self.log.set_pruned(to);
         damage.forget_to(to);
         self.uncache(|height| height <= to);
@@ -112,7 +112,7 @@ impl BlockFiles {
 
     pub(super) fn distrust(&self, height: Height) {
         let mut damage = self.damage();
-        if self.log.kept().contains(&height) && !damage.absent.contains(&height) {
+        if self.log.kept().contains(&height) && !damage.absent.contains(height) {
             damage.add(height);
             damage.distrusted.insert(height);
             self.uncache(|it| it == height);
@@ -193,8 +193,8 @@ impl BlockFiles {
     ) -> Result<T, StoreError> {
         {
             let absent = &self.damage.lock().absent;
-            if absent.contains(&height) {
-                return Err(StoreError::Unreachable(crate::lacks_history(absent.len() as u64)));
+            if absent.contains(height) {
+                return Err(StoreError::Unreachable(crate::lacks_history(absent.count())));
             }
         }
         read().map_err(|error| match error {

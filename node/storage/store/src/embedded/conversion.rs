@@ -84,7 +84,7 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
         Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
     let height = saved.as_ref().map_or(tree.height, |it| it.height.max(tree.height));
     let known = Progress { height, unread, ..Progress::default() };
-    let (log, _) = opening.open_log(&known, *pruned_to)?;
+    let (log, _) = opening.open_log(&known, *pruned_to, Height(0))?;
     let saved = saved.map_err(|it| match is_damage(&it) {
         true => corrupt(&path, 0, it.to_string()),
         false => io_error("reading", &path)(it),
@@ -115,5 +115,5 @@ fn write_places(opening: &Opening<'_>, saved: &SavedState) -> Result<(), StoreEr
     for (height, span) in places::entries(&moved).flatten() {
         spans.get_mut(height.0 as usize - 1).into_iter().for_each(|it| *it = span);
     }
-    places::write(opening.blocks, &spans).map(drop)
+    places::write(opening.blocks, &spans)
 }

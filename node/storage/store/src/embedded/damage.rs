@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cairn_ledger::ids::Height;
 
+use super::heights::Heights;
 use crate::DamageCounts;
 
 /// The damage since the start.
@@ -13,7 +14,7 @@ pub(super) struct Damage {
     pub(super) heights: BTreeSet<Height>,
     /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
     /// counted as damaged.
-    pub(super) absent: BTreeSet<Height>,
+    pub(super) absent: Heights,
     /// Those of `heights` whose records are intact, but must not be served.
     pub(super) distrusted: BTreeSet<Height>,
     pub(super) found: u64,
@@ -28,18 +29,29 @@ pub(super) struct Damage {
 
 impl Damage {
     /// Starts with the blocks that were damaged, and absent, when the store was opened.
-    pub(super) fn of(heights: BTreeSet<Height>, absent: BTreeSet<Height>) -> Self {
+    pub(super) fn of(
+        lacking: impl Iterator<Item = Height>,
+        is_absent: impl Fn(Height) -> bool,
+    ) -> Self {
+        let (mut heights, mut absent) = (BTreeSet::new(), Heights::default());
+        for height in lacking {
+            if is_absent(height) {
+                absent.insert(height);
+            } else {
+                heights.insert(height);
+            }
+        }
         Self { found: heights.len() as u64, heights, absent, ..Self::default() }
     }
 
     /// Whether a block has to come from a peer.
     pub(super) fn lacks(&self, height: Height) -> bool {
-        self.heights.contains(&height) || self.absent.contains(&height)
+        self.heights.contains(&height) || self.absent.contains(height)
     }
 
     /// Records a damaged block. Returns whether it is new and does not follow the last one found.
     pub(super) fn add(&mut self, height: Height) -> bool {
-        if self.absent.contains(&height) || !self.heights.insert(height) {
+        if self.absent.contains(height) || !self.heights.insert(height) {
             return false;
         }
         self.found += 1;
@@ -48,7 +60,7 @@ impl Damage {
 
     /// Records that a damaged or absent block is stored.
     pub(super) fn remove(&mut self, height: Height) {
-        self.absent.remove(&height);
+        self.absent.remove(height);
         self.distrusted.remove(&height);
         self.repaired += u64::from(self.heights.remove(&height));
     }
@@ -56,7 +68,8 @@ impl Damage {
     /// Forgets pruned blocks. A damaged one counts as repaired, because nothing is left to do.
     pub(super) fn forget_to(&mut self, to: Height) {
         self.repaired += self.heights.range(..=to).count() as u64;
-        for heights in [&mut self.heights, &mut self.absent, &mut self.distrusted] {
+        self.absent.remove_all(Height(0)..to.next());
+        for heights in [&mut self.heights, &mut self.distrusted] {
             *heights = heights.split_off(&to.next());
         }
     }

@@ -20,24 +20,30 @@ impl Scrub {
     /// Packs the blocks that an earlier version has stored, so that they take less space and single transactions are
     /// read without them. What is left, the next start tries again.
     pub(super) fn pack_plain_blocks(&self) {
-        let (log, mut by_segment) = (self.blocks.log(), BTreeMap::<u32, Height>::new());
-        log.visit(log.kept(), |height, span| _ = by_segment.insert(span.segment, height));
-        by_segment.retain(|_, first| self.is_plain(*first));
-        if by_segment.is_empty() {
-            return;
-        }
-        let mut heights = Vec::new();
-        log.visit(log.kept(), |height, span| {
-            heights.extend(by_segment.contains_key(&span.segment).then_some(height));
-        });
-        match self.erase_blocks(&heights, &mut |_| ()) {
-            Ok(()) => {
-                tracing::info!(target: "cairn_node::store::embedded", blocks = heights.len(), "the blocks of an earlier version are packed")
+        match self.pack_plain_segments() {
+            Ok(0) => {}
+            Ok(blocks) => {
+                tracing::info!(target: "cairn_node::store::embedded", blocks, "the blocks of an earlier version are packed")
             }
             Err(error) => {
                 tracing::info!(target: "cairn_node::store::embedded", %error, "some blocks of an earlier version stay unpacked until the next start")
             }
         }
+    }
+
+    /// Returns the number of their blocks. Of other segments it reads only the first block.
+    fn pack_plain_segments(&self) -> Result<usize, StoreError> {
+        let (log, mut heights) = (self.blocks.log(), Vec::new());
+        for (segment, first) in log.first_heights()? {
+            let first = first.max(log.pruned_to().next());
+            if log.span(first)?.is_some_and(|it| it.segment == segment) && self.is_plain(first) {
+                heights.extend(log.records_in(segment)?.into_iter().map(|(height, _)| height));
+            }
+        }
+        if !heights.is_empty() {
+            self.erase_blocks(&heights, &mut |_| ())?;
+        }
+        Ok(heights.len())
     }
 
     fn is_plain(&self, height: Height) -> bool {
@@ -59,11 +65,11 @@ impl Scrub {
         }
         let mut by_segment = BTreeMap::<u32, BTreeSet<Height>>::new();
         for &height in heights.iter().filter(|height| **height <= tip) {
-            if let Some(span) = log.span(height) {
+            if let Some(span) = log.span(height)? {
                 by_segment.entry(span.segment).or_default().insert(height);
             }
         }
-        let (open, usage) = (log.last_segment(), log.usage()?);
+        let usage = log.usage()?;
         let segments: BTreeSet<_> = usage.keys().chain(by_segment.keys()).copied().collect();
         let mut unfinished = None;
         for segment in segments {
@@ -88,7 +94,7 @@ impl Scrub {
             if payloads.is_empty() && !usage.is_some_and(|it| log.has_leftovers(segment, it)) {
                 continue;
             }
-            let compacted = log.compact(segment, usage.filter(|_| segment < open), &payloads);
+            let compacted = log.compact(segment, &payloads);
             self.blocks.uncache(|height| payloads.contains_key(&height));
             compacted?;
             drop((rewriting, payloads));
@@ -109,11 +115,11 @@ impl Scrub {
         segment: u32,
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some(span) = self.blocks.log().span(height) else { return Ok(None) };
+        let Some(span) = self.blocks.log().span(height)? else { return Ok(None) };
         if span.segment != segment {
             return Err(StoreError::Unreachable(format!("block {height} was repaired meanwhile")));
         }
-        if span.sectors == 0 && self.blocks.damage().absent.contains(&height) {
+        if span.sectors == 0 && self.blocks.damage().absent.contains(height) {
             return Ok(None);
         }
         let read = || self.blocks.reader().read(height, Block::decode_own);

@@ -15,6 +15,7 @@ use super::{
     block_files::BlockFiles,
     conversion,
     damage::Damage,
+    heights::Heights,
     record::Framing,
     replay::{Blocks, KeptLog, Replay, Replayed},
     scan::Scan,
@@ -135,7 +136,7 @@ impl Opening<'_> {
         let limits = self.options.index;
         Rebuild { home, limits, genesis, pruned_to, backup: *backup, findings }.run(lost, || {
             let saved = Progress { height: home.saved_height(), ..Progress::default() };
-            Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to)?.0 })
+            Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to, Height(0))?.0 })
         })
     }
 
@@ -176,31 +177,32 @@ impl Opening<'_> {
             DamagedBlocks::Fetch => before_reset,
             DamagedBlocks::Refuse => Height(0),
         };
-        let (log, missing) = self.open_log(&saved, dropped_to.max(*pruned_to))?;
+        let (log, missing) = self.open_log(&saved, *pruned_to, dropped_to)?;
         let Replayed { head, damaged } = self.replay(index, &log, (*pruned_to, dropped_to))?;
         if dropped_to == Height(0) && !log.has_forgotten_blocks() {
             self.home.remove_aside();
         }
         let kept = pruned_to.next()..=head.tip.height;
-        let lacking = damaged.into_iter().chain(missing).filter(|it| kept.contains(it));
+        let lacking = damaged.into_iter().chain(missing.iter()).filter(|it| kept.contains(it));
         // A validator starts with a damaged last block, but not with an absent one.
-        let is_absent = |it: &Height| head.index.progress(|p| p.is_unread(*it) && *it < p.snapshot);
-        let (absent, damaged) = lacking.partition(is_absent);
-        let (genesis, damage) = (Arc::clone(&self.genesis), Damage::of(damaged, absent));
+        let is_absent = |it: Height| head.index.progress(|p| p.is_unread(it) && it < p.snapshot);
+        let (genesis, damage) = (Arc::clone(&self.genesis), Damage::of(lacking, is_absent));
         let has_peers = self.damaged == DamagedBlocks::Fetch || genesis.validators().len() > 1;
         let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
         Ok((blocks, head))
     }
 
-    /// Also returns the blocks that the log lacks.
+    /// Also returns the blocks that the log lacks. Those up to `dropped_to` were pruned before a reset.
     pub(super) fn open_log(
         &self,
         saved: &Progress,
         pruned_to: Height,
-    ) -> Result<(Log, Vec<Height>), StoreError> {
+        dropped_to: Height,
+    ) -> Result<(Log, Heights), StoreError> {
         let unread_to = saved.unread.last().map_or(0, |it| it.end.0 - 1);
-        let known = Known { committed: saved.height, absent_to: pruned_to.max(Height(unread_to)) };
+        let absent_to = pruned_to.max(dropped_to).max(Height(unread_to));
+        let known = Known { committed: saved.height, absent_to, pruned_to };
         let (chain, bytes) = (self.genesis.chain(), self.options.segment_bytes);
         Log::open(self.blocks, &chain, bytes, known, self.damaged, self.findings)
     }

@@ -28,27 +28,14 @@ impl Embedded {
         Ok(log.pruned_to())
     }
 
-    /// The least height up to which blocks must be pruned so that at most `bytes` stay.
-    pub(super) fn height_for(&self, bytes: u64) -> Height {
-        let log = self.blocks.log();
-        let (mut sum, mut to) = (0, log.pruned_to());
-        log.visit(log.kept(), |height, span| {
-            sum += span.bytes();
-            if sum > bytes {
-                to = to.max(height);
-            }
-        });
-        to
-    }
-
     /// Removes the segments without blocks, and compacts those of which at most half is in use.
     fn remove_segments(&self) -> Result<(), StoreError> {
         let log = self.blocks.log();
         let (open, usage) = (log.last_segment(), log.usage()?);
-        for (segment, usage) in usage.range(..open).filter(|(_, it)| it.bytes <= it.length / 2) {
+        for (segment, _) in usage.range(..open).filter(|(_, it)| it.bytes <= it.length / 2) {
             self.index.check_running()?;
             let _rewriting = self.blocks.rewriting();
-            match log.compact(*segment, Some(usage), &BTreeMap::new()) {
+            match log.compact(*segment, &BTreeMap::new()) {
                 // A later segment may be removed without a copy.
                 Ok(()) | Err(StoreError::Full { .. }) => {}
                 Err(error) => return Err(error),

@@ -14,8 +14,11 @@ use std::{
 use cairn_ledger::ids::Height;
 
 use super::{
+    heights::Heights,
     record::{Framing, Head, SECTOR, Sector},
-    segments::{Known, Span, is_compacted, lengths, read_back, read_padded, segment_path},
+    segments::{
+        Known, Span, is_compacted, lengths, places::Places, read_back, read_padded, segment_path,
+    },
 };
 use crate::{
     StoreError,
@@ -35,8 +38,6 @@ pub(super) struct Scan<'a> {
 /// The result of a scan.
 #[derive(Debug)]
 pub(super) struct Found {
-    /// The record of each block, from height 1 on.
-    pub(super) spans: Vec<Span>,
     /// The place of the next record.
     pub(super) segment: u32,
     /// Its first sector.
@@ -44,14 +45,14 @@ pub(super) struct Found {
     /// The rest of a write that was interrupted by a crash. It is overwritten with zeros.
     pub(super) torn: Vec<Span>,
     /// Blocks whose file, or a part of it, is missing.
-    pub(super) missing: Vec<Height>,
+    pub(super) missing: Heights,
     /// The first damage.
     pub(super) damage: Option<StoreError>,
 }
 
 /// The progress of a scan.
-struct Progress {
-    spans: Vec<Span>,
+struct Progress<'a> {
+    places: &'a mut Places,
     /// The last record found. Only this one may be incomplete after a crash.
     last: Option<(Height, Span)>,
     /// The first place without a record where one was expected.
@@ -60,6 +61,8 @@ struct Progress {
     height_max: u64,
     /// Missing blocks up to this height are no damage.
     absent_to: Height,
+    /// No block up to this height is looked for.
+    checked_to: Height,
 }
 
 /// The end of the records of a segment, and the bytes after it.
@@ -70,16 +73,23 @@ struct SegmentEnd {
 }
 
 impl Scan<'_> {
-    /// Finds the records after `spans`, the places of the first blocks.
-    pub(super) fn run(&self, known: Known, spans: Vec<Span>) -> Result<Found, StoreError> {
+    /// Finds the records after the known places and adds them, and the missing blocks after `checked_to`.
+    pub(super) fn run(
+        &self,
+        known: Known,
+        places: &mut Places,
+        checked_to: Height,
+    ) -> Result<Found, StoreError> {
         let lengths = lengths(self.directory)?;
-        let Known { committed, absent_to } = known;
-        let (first, from) = spans.last().map_or((0, 0), |last| (last.segment, last.end()));
+        let Known { committed, absent_to, .. } = known;
+        let last = places.get(places.height());
+        let (first, from) = last.map_or((0, 0), |last| (last.segment, last.end()));
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
         let sectors = self.segment_bytes / SECTOR as u64;
         let mut progress = Progress {
-            last: spans.last().map(|last| (Height(spans.len() as u64), *last)),
-            spans,
+            last: last.map(|last| (places.height(), last)),
+            places,
+            checked_to,
             unreadable: None,
             height_max: committed.0 + (u64::from(last_used) + 1) * sectors,
             absent_to,
@@ -98,9 +108,11 @@ impl Scan<'_> {
 
     /// Lists the readable blocks for an error message, by reading all records.
     pub(super) fn intact(&self) -> Result<String, StoreError> {
-        let spans = self.run(Known::default(), Vec::new())?.spans;
+        let mut places = Places::temporary(self.directory);
+        self.run(Known::default(), &mut places, Height(0))?;
         let mut ranges: Vec<(u64, u64)> = Vec::new();
-        for (height, span) in (1..).zip(&spans) {
+        for (Height(height), span) in places.iter(Height(1)) {
+            let Some(span) = span.filter(|it| it.sectors > 0) else { continue };
             let (path, at) = (segment_path(self.directory, span.segment), u64::from(span.sector));
             let record = read_back(&path, at * SECTOR as u64, span.sectors as usize * SECTOR);
             if !record.is_ok_and(|record| self.is_whole(Height(height), &record)) {
@@ -141,7 +153,7 @@ impl Scan<'_> {
         &self,
         segment: u32,
         from: u32,
-        progress: &mut Progress,
+        progress: &mut Progress<'_>,
     ) -> Result<SegmentEnd, StoreError> {
         let path = segment_path(self.directory, segment);
         let file = match File::open(&path) {
@@ -163,7 +175,7 @@ impl Scan<'_> {
         } else {
             self.segment_bytes.max(length)
         };
-        let record = |progress: &Progress, sector, first: &[u8]| {
+        let record = |progress: &Progress<'_>, sector, first: &[u8]| {
             let fits =
                 |span: &Span| u64::from(span.end()) * SECTOR as u64 <= end.max(self.segment_bytes);
             self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
@@ -178,8 +190,8 @@ impl Scan<'_> {
             if let Some((height, span)) = record(progress, sector, &first) {
                 // A second record of a block counts only if it is intact, because an earlier one
                 // may be.
-                let index = usize::try_from(height.0 - 1).expect("spans fit memory");
-                let needs_no_check = progress.spans.get(index).is_none_or(|known| *known == span);
+                let places = &progress.places;
+                let needs_no_check = height > places.height() || places.get(height) == Some(span);
                 if needs_no_check
                     || self.is_whole(height, &read(sector, span.sectors as usize * SECTOR)?)
                 {
@@ -204,7 +216,7 @@ impl Scan<'_> {
     /// The record that begins at a sector.
     fn record(
         &self,
-        progress: &Progress,
+        progress: &Progress<'_>,
         segment: u32,
         sector: u32,
         first: &[u8],
@@ -225,18 +237,18 @@ impl Scan<'_> {
     fn settle(
         &self,
         end: &SegmentEnd,
-        progress: Progress,
+        progress: Progress<'_>,
         lengths: &[u64],
         committed: Height,
     ) -> Result<Found, StoreError> {
-        let Progress { mut spans, last, unreadable, absent_to, .. } = progress;
+        let Progress { places, last, unreadable, absent_to, checked_to, .. } = progress;
         let (mut segment, mut sector) = (end.segment, end.sector);
         let (mut torn, mut damage) = (Vec::new(), None);
         let damaged = |Span { segment, sector, .. }: Span, height| {
             let (path, at) = (segment_path(self.directory, segment), u64::from(sector));
             corrupt(&path, at * SECTOR as u64, format!("block {height} is damaged"))
         };
-        let next = Height(spans.len() as u64 + 1);
+        let next = places.height().next();
         match self.classify_rest(next, &end.bytes, committed) {
             AfterLastRecord::Nothing => {}
             AfterLastRecord::Torn(sectors) => torn.push(Span { segment, sector, sectors }),
@@ -251,7 +263,7 @@ impl Scan<'_> {
                 Sector::Whole => {}
                 // The first sector exists, and some others do not.
                 Sector::Unwritten if height.next() == next && height > committed => {
-                    spans.pop();
+                    places.truncate(Height(height.0 - 1));
                     (segment, sector) = (last.segment, last.sector);
                     torn.push(last);
                 }
@@ -267,15 +279,15 @@ impl Scan<'_> {
         } else if is_closed(segment) {
             (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
         }
-        let committed = usize::try_from(committed.0).expect("spans fit memory");
-        let nowhere = Span { segment: end.segment, sector: end.sector, sectors: 0 };
-        spans.resize(spans.len().max(committed), nowhere);
-        let missing = missing(&spans, lengths);
-        if let (Some(height), None) = (missing.iter().find(|it| **it > absent_to), &damage) {
-            let span = spans[usize::try_from(height.0 - 1).expect("spans fit memory")];
-            damage = unreadable.or_else(|| Some(damaged(span, *height)));
+        if committed > places.height() {
+            places.set(committed, Span { segment: end.segment, sector: end.sector, sectors: 0 });
         }
-        Ok(Found { spans, segment, sector, torn, missing, damage })
+        let missing = missing(places, checked_to, lengths);
+        if let (Some(height), None) = (missing.iter().find(|it| *it > absent_to), &damage) {
+            let span = places.get(height).unwrap_or_default();
+            damage = unreadable.or_else(|| Some(damaged(span, height)));
+        }
+        Ok(Found { segment, sector, torn, missing, damage })
     }
 
     /// Classifies the data after the last record.
@@ -329,13 +341,16 @@ impl Scan<'_> {
 }
 
 /// Blocks whose file, or the part of it with their record, is missing.
-fn missing(spans: &[Span], lengths: &[u64]) -> Vec<Height> {
-    let is_missing = |span: &Span| {
+fn missing(places: &Places, after: Height, lengths: &[u64]) -> Heights {
+    let is_missing = |span: Span| {
         let length = lengths.get(span.segment as usize).copied().unwrap_or_default();
         span.sectors == 0 || u64::from(span.end()) * SECTOR as u64 > length
     };
-    let all = (1..).map(Height).zip(spans);
-    all.filter(|(_, span)| is_missing(span)).map(|(height, _)| height).collect()
+    let mut missing = Heights::default();
+    for (height, _) in places.iter(after.next()).filter(|(_, span)| span.is_some_and(is_missing)) {
+        missing.insert(height);
+    }
+    missing
 }
 
 /// The data after the last record.
@@ -347,7 +362,7 @@ enum AfterLastRecord {
     Damaged,
 }
 
-impl Progress {
+impl Progress<'_> {
     fn no_record(&mut self, path: &Path, sector: u32, what: &str) {
         if self.unreadable.is_none() {
             self.unreadable = Some(corrupt(path, u64::from(sector) * SECTOR as u64, what));
@@ -356,11 +371,9 @@ impl Progress {
 
     /// Takes a record as that of its height; heights between the others and it have none so far.
     fn place(&mut self, height: Height, span: Span) {
-        let index = usize::try_from(height.0 - 1).expect("spans fit memory");
-        if self.spans.len() <= index {
-            self.spans.resize(index + 1, Span { sectors: 0, ..span });
+        if self.places.get(height) != Some(span) {
+            self.places.set(height, span);
         }
-        self.spans[index] = span;
         self.last = Some((height, span));
     }
 }

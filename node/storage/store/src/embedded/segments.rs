@@ -12,14 +12,20 @@ mod compaction;
 pub(super) mod places;
 pub(super) mod pruned;
 mod reading;
+mod relocation;
+mod usage;
 
 use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write},
+    ops::RangeInclusive,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
     thread::{self, JoinHandle},
 };
 
@@ -30,9 +36,10 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
-use self::places::Places;
 pub(super) use self::{compaction::is_compacted, reading::binary_form};
+use self::{places::Places, relocation::Segments};
 use super::{
+    heights::Heights,
     record::{Framing, Payload, SECTOR},
     scan::{Found, Scan},
 };
@@ -51,8 +58,8 @@ const WRITE_SECTORS_MAX: usize = 2 * 1024 * 1024 / SECTOR;
 // A full block with its checksums fits into a segment.
 const _: () = assert!(SEGMENT_BYTES as usize > FRAME_BYTES_MAX / 504 * 512 + 4096);
 
-/// The place of a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The place of a record. A block without a record has no sectors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) segment: u32,
     /// Its first sector.
@@ -84,17 +91,22 @@ pub(super) struct Known {
     pub(super) committed: Height,
     /// Blocks up to this height may be absent, because the store began with a snapshot or prunes.
     pub(super) absent_to: Height,
+    /// Blocks up to this height are not needed.
+    pub(super) pruned_to: Height,
 }
 
-/// The block log of one chain.
+/// The block log of one chain. Its locks are taken in this order: `names`, `moving`, `tail`, `places`.
 #[derive(Debug)]
 pub(super) struct Log {
     directory: PathBuf,
     framing: Framing,
     segment_bytes: u64,
-    /// The first element is that of height 1.
-    spans: RwLock<Vec<Span>>,
-    /// A new record is in `spans` before this lock is released.
+    places: RwLock<Places>,
+    /// Held while places of earlier blocks change, or are searched. Commits do not need it.
+    moving: Mutex<()>,
+    /// Whether places were repaired that the scrub has not reported yet.
+    has_lost_places: AtomicBool,
+    /// A new record is in `places` before this lock is released.
     tail: Mutex<Tail>,
     /// Readers hold it from the look at a place until its file is open. Commits do not need it.
     names: RwLock<()>,
@@ -115,7 +127,6 @@ struct Tail {
     next: Option<JoinHandle<Result<(), StoreError>>>,
     /// A write or sync failed, so nothing more is written.
     poisoned: bool,
-    places: Places,
     /// The buffer of the last write, which is reused because allocating a new one is slower.
     buffer: Vec<[u8; SECTOR]>,
 }
@@ -145,20 +156,22 @@ impl Log {
         mut known: Known,
         damaged: DamagedBlocks,
         findings: &Findings,
-    ) -> Result<(Self, Vec<Height>), StoreError> {
+    ) -> Result<(Self, Heights), StoreError> {
         fs::create_dir_all(directory).map_err(io_error("making", directory))?;
         let framing = Framing::new(chain);
-        let (mut places, recorded) = Places::open(directory);
-        let mut spans = recorded.spans.clone();
-        compaction::relocate(directory, &framing, &mut spans)?;
-        known.committed = known.committed.max(recorded.committed);
+        let segments = Segments { directory, framing: &framing };
+        let (mut places, committed) = Places::open(directory, known.pruned_to);
+        let complete_to = segments.check(&mut places)?;
+        known.committed = known.committed.max(committed);
         let absent_to = known.absent_to;
         let scan = Scan { directory, framing: &framing, segment_bytes };
-        let Found { spans, segment, sector, torn, missing, damage } = scan.run(known, spans)?;
+        let checked_to = complete_to.unwrap_or_default().max(known.pruned_to);
+        let Found { segment, sector, torn, missing, damage } =
+            scan.run(known, &mut places, checked_to)?;
         match damage {
             Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
             Some(damage) => {
-                let missing = missing.iter().filter(|height| **height > absent_to).count();
+                let missing = missing.iter().filter(|height| *height > absent_to).count();
                 tracing::warn!(target: "cairn_node::store::embedded", error = %damage, blocks = missing, "the block log is damaged: what is missing is fetched from peers");
                 let path = damaged_path(&damage, directory);
                 findings.add(Problem::DamagedBlockLog { missing }, path, &damage);
@@ -174,16 +187,20 @@ impl Log {
         }
         let path = segment_path(directory, segment);
         let file = open_segment(&path, segment_bytes)?;
-        if !places.is_open() || spans != recorded.spans {
-            // The last process may have ended before its sync. Without the file, the next start searches longer.
+        places.fingerprints = segments.fingerprints(segment)?;
+        places.last_gap = missing.last().unwrap_or_default();
+        if complete_to.is_none() || places.has_changed() {
+            // The last process may have ended before its sync.
             file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
-            let _ = places.rewrite(directory, &spans);
+            let _ = places.save();
         }
         let log = Self {
             directory: directory.to_owned(),
             framing,
             segment_bytes,
-            spans: RwLock::new(spans),
+            places: RwLock::new(places),
+            moving: Mutex::default(),
+            has_lost_places: AtomicBool::default(),
             names: RwLock::default(),
             pruned_to: AtomicU64::default(),
             forgotten_to: Mutex::new(Height(0)),
@@ -194,7 +211,6 @@ impl Log {
                 sector,
                 next: None,
                 poisoned: false,
-                places,
                 buffer: Vec::new(),
             }),
         };
@@ -208,22 +224,21 @@ impl Log {
 
     /// The last height.
     pub(super) fn height(&self) -> Height {
-        Height(self.spans.read().len() as u64)
+        self.places.read().height()
     }
 
-    /// The places of the records between two heights.
-    pub(super) fn spans(&self, after: Height, to: Height) -> Vec<Span> {
-        let index = |height: Height| usize::try_from(height.0).expect("spans fit memory");
-        self.spans.read()[index(after)..index(to)].to_vec()
+    /// The places of the records of one of the [`places::pages`].
+    fn spans(&self, page: RangeInclusive<Height>) -> Result<Vec<(Height, Span)>, StoreError> {
+        self.read_places(|places| places.spans(page.clone()))
     }
 
     /// Forgets the blocks above a height. Their records stay in the files. The next opening finds
     /// them again, unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
         *self.forgotten_to.lock() = self.height();
-        let places = &mut self.tail.lock().places;
-        self.spans.write().truncate(usize::try_from(height.0).expect("spans fit memory"));
-        let _ = places.rewrite(&self.directory, &self.spans.read());
+        let places = &mut *self.places.write();
+        places.truncate(height);
+        let _ = places.save();
     }
 
     /// Whether the files have forgotten blocks that were not fetched again. They may be the last intact copies.
@@ -237,32 +252,31 @@ impl Log {
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
         let span = self.write(&mut tail, height, payload)?;
-        tail.places.add(height, span);
-        let mut spans = self.spans.write();
-        spans.resize(index_of(height), Span { sectors: 0, ..span });
-        spans.push(span);
+        self.places.write().append(height, span);
         Ok(())
     }
 
     /// Writes and syncs the record of a damaged or missing block.
     pub(super) fn write_again(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
+        let _moving = self.moving.lock();
         let mut tail = self.tail.lock();
         let span = self.write(&mut tail, height, &[payload])?;
-        self.change_place(&mut tail, height, span);
+        self.change_place(height, span);
         Ok(())
     }
 
     /// Forgets where a damaged block is, so that the next opening reports it as missing.
-    pub(super) fn give_up(&self, height: Height) {
-        if let Some(span) = self.span(height) {
-            self.change_place(&mut self.tail.lock(), height, Span { sectors: 0, ..span });
+    pub(super) fn give_up(&self, height: Height) -> Result<(), StoreError> {
+        if let Some(span) = self.span(height)? {
+            let _moving = self.moving.lock();
+            self.change_place(height, Span { sectors: 0, ..span });
         }
+        Ok(())
     }
 
-    fn change_place(&self, tail: &mut Tail, height: Height, span: Span) {
-        self.spans.write()[index_of(height)] = span;
+    fn change_place(&self, height: Height, span: Span) {
+        self.places.write().change(height, span);
         self.zeros_from.lock().clear();
-        tail.places.add(height, span);
     }
 
     /// The size of all segments in use.
@@ -321,10 +335,19 @@ impl Log {
         Ok(())
     }
 
-    /// The place of a record.
-    pub(super) fn span(&self, height: Height) -> Option<Span> {
-        let index = usize::try_from(height.0.checked_sub(1)?).ok()?;
-        self.spans.read().get(index).copied()
+    /// The place of a record; `None` after the end of the log.
+    pub(super) fn span(&self, height: Height) -> Result<Option<Span>, StoreError> {
+        Ok(self.spans(height..=height)?.pop().map(|(_, span)| span))
+    }
+
+    /// The height of the first record of each segment that begins with one.
+    pub(super) fn first_heights(&self) -> Result<Vec<(u32, Height)>, StoreError> {
+        let first = |(segment, _)| {
+            let sector = read_back(&segment_path(&self.directory, segment), 0, SECTOR).ok()?;
+            Some((segment, self.framing.head(&sector)?.height))
+        };
+        let files = (0..).zip(lengths(&self.directory)?).filter(|(_, length)| *length > 0);
+        Ok(files.filter_map(first).collect())
     }
 
     /// Continues in the next segment. After an error the state is unchanged, and the same call makes the
@@ -346,6 +369,8 @@ impl Log {
         })?;
         tail.file = Arc::new(open_segment(&path, self.segment_bytes)?);
         tail.segment += 1;
+        let fingerprint = self.segments().fingerprint(tail.segment, self.segment_bytes);
+        self.places.write().fingerprints.insert(tail.segment, fingerprint);
         tail.sector = 0;
         self.prepare_next(tail);
         Ok(())
@@ -380,6 +405,11 @@ impl Log {
         tail.file = Arc::new(open_segment(&path, self.segment_bytes).unwrap());
     }
 
+    /// The number of entries that were read from the file of places.
+    pub(super) fn places_read(&self) -> u64 {
+        self.places.read().entries_read.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Waits for the background thread.
     pub(super) fn finish_preparing(&self) {
         if let Some(making) = self.tail.lock().next.take() {
@@ -399,11 +429,6 @@ impl Drop for Log {
 
 pub(super) fn segment_path(directory: &Path, segment: u32) -> PathBuf {
     directory.join(format!("{segment:08}.seg"))
-}
-
-/// The index of a block among the places.
-fn index_of(height: Height) -> usize {
-    usize::try_from(height.0 - 1).expect("spans fit memory")
 }
 
 /// The length of each segment file by its number; 0 for missing files.

@@ -4,8 +4,10 @@ mod erasing;
 mod findings;
 mod joining;
 mod packed;
+mod places;
 mod pruning;
 mod rebuilding;
+mod scrubbing;
 
 use std::{
     fs, io,
@@ -197,7 +199,7 @@ fn a_truncated_index_is_completed_from_blocks() {
 fn last_record(path: &Path, scenario: &Scenario) -> (PathBuf, u64, u64) {
     let chain = scenario.federation.genesis.chain();
     let log = open_log(&path.join("blocks"), &chain).unwrap();
-    let last = *log.spans(Height(0), log.height()).last().unwrap();
+    let last = log.span(log.height()).unwrap().unwrap();
     let file = path.join("blocks").join(format!("{:08}.seg", last.segment));
     let from = u64::from(last.sector) * SECTOR as u64;
     (file, from, from + u64::from(last.sectors) * SECTOR as u64)

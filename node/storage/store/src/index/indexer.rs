@@ -6,7 +6,10 @@
 mod reading;
 mod thread;
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    cell::Cell,
+    sync::{Arc, OnceLock},
+};
 
 use cairn_base::{clock::Stopwatch, pace::Pace};
 use cairn_ledger::{
@@ -20,7 +23,7 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 pub(crate) use self::reading::read_from_index;
-use super::{Draft, Encoded, Home, Index};
+use super::{CheckedTo, Draft, Encoded, Home, Index};
 use crate::{
     BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
     chunk::refused,
@@ -330,8 +333,13 @@ impl Indexer {
 
     /// Reads the files of the index, and begins to replace it if they are damaged.
     pub(crate) fn scrub(&self, pace: &Pace<'_>) {
+        self.scrub_from(&Cell::default(), pace);
+    }
+
+    /// The same from a position, which it advances.
+    pub(crate) fn scrub_from(&self, position: &Cell<CheckedTo>, pace: &Pace<'_>) {
         let index = self.index();
-        if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(pace) {
+        if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
             self.found_damaged(&index, &error);
         }
     }

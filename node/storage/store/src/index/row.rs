@@ -11,11 +11,11 @@
 
 use std::{
     fs::File,
-    io::{BufReader, Read},
+    io::{BufReader, Read, Seek, SeekFrom},
+    ops::Range,
     path::Path,
 };
 
-use cairn_base::pace::Pace;
 use cairn_ledger::{
     condition::Fingerprint,
     encoding::{DecodeError, Reader, Writer},
@@ -324,9 +324,16 @@ impl RowWriter {
     }
 }
 
-/// Compares the rows in the first bytes of a file with their checksums.
-pub(super) fn check(file: File, path: &Path, end: u64, pace: &Pace<'_>) -> Result<(), StoreError> {
-    let (mut file, mut bytes, mut at) = (BufReader::with_capacity(256 << 10, file), vec![], 0);
+/// Compares the rows in a part of a file with their checksums. After each row, `has_read` gets the offset of the next one
+/// and the bytes read, and returns whether to continue.
+pub(super) fn check(
+    mut file: File,
+    path: &Path,
+    Range { start: mut at, end }: Range<u64>,
+    has_read: &dyn Fn(u64, u64) -> bool,
+) -> Result<(), StoreError> {
+    file.seek(SeekFrom::Start(at)).map_err(unreadable(path, at))?;
+    let (mut file, mut bytes) = (BufReader::with_capacity(256 << 10, file), vec![]);
     while at < end {
         let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
         // No row is shorter, and no length is longer.
@@ -336,7 +343,7 @@ pub(super) fn check(file: File, path: &Path, end: u64, pace: &Pace<'_>) -> Resul
         file.read_exact(&mut bytes[4..]).map_err(unreadable(path, at))?;
         Row::read(&mut Reader::new("row of the index", &bytes)).map_err(malformed)?;
         at += bytes.len() as u64;
-        if !pace.has_read(bytes.len() as u64) {
+        if !has_read(at, bytes.len() as u64) {
             break;
         }
     }

@@ -15,7 +15,7 @@ use std::{
     sync::Arc,
 };
 
-use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_base::files::open_uncached;
 use cairn_ledger::{
     block::Place,
     encoding::{DecodeError, Reader, Writer},
@@ -97,18 +97,25 @@ impl Run {
         Ok(Self { name, path, file, salt, sections })
     }
 
-    /// Reads a run from the disk, and compares it with its checksums.
+    /// Reads a run from the disk, and compares it with its checksums. `has_read` is as in [`super::row::check`], with
+    /// pages for offsets.
     pub(super) fn check(
         directory: &Path,
         name: RunName,
         salt: u64,
-        pace: &Pace<'_>,
+        first_page: u64,
+        has_read: &dyn Fn(u64, u64) -> bool,
     ) -> Result<(), StoreError> {
         // A missing file is found below.
         let _ = open_uncached(&path_of(directory, name.number));
         let run = Self::open(directory, name, salt)?;
-        let mut pages = (0..name.pages).take_while(|_| pace.has_read(PAGE_BYTES as u64));
-        pages.try_for_each(|page| run.read_page(page, &((0, 1)..=(0, 0)), &mut Vec::new()))
+        for page in first_page..name.pages {
+            run.read_page(page, &((0, 1)..=(0, 0)), &mut Vec::new())?;
+            if !has_read(page + 1, PAGE_BYTES as u64) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn count(&self, family: Family) -> u64 {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use cairn_base::pace::Pace;
 use cairn_ledger::{
     block::{Header, Place, Tip},
     condition::Fingerprint,
@@ -130,7 +131,7 @@ fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
             }
         }
         model.check(&index);
-        index.check_files(&Pace::at_once()).unwrap();
+        index.check_files(&Default::default(), &Pace::at_once()).unwrap();
         assert!(files_below(&index.home.path).len() <= 2 + 4, "runs are merged, and then removed");
     }
 }
@@ -188,7 +189,8 @@ fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
             let mut changed = bytes.clone();
             changed[at] ^= 1 << (at % 8);
             fs::write(&path, changed).unwrap();
-            let checked = Index::read(&index.home).and_then(|it| it.check_files(&Pace::at_once()));
+            let checked = Index::read(&index.home)
+                .and_then(|it| it.check_files(&Default::default(), &Pace::at_once()));
             assert!(
                 matches!(checked, Err(StoreError::Corrupt { .. })),
                 "{at} of {path:?}: {checked:?}"

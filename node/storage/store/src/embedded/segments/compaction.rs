@@ -1,6 +1,6 @@
 //! Removes bytes from the block log. A segment is compacted: the records in use, some of them changed,
 //! are copied into a new file, which one rename puts in its place. After a crash there is the old
-//! file or the new one, and no other file has to agree with it.
+//! file or the new one, and a start [corrects](super::relocation) the places by it.
 //!
 //! ```text
 //! compacted segment = records ‖ hash of their heights and places (16 bytes)
@@ -13,7 +13,6 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write},
-    ops::RangeInclusive,
     path::Path,
     thread,
     time::Duration,
@@ -23,9 +22,7 @@ use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::ids::Height;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{
-    Framing, Log, Payload, SECTOR, Span, index_of, lengths, read_back, read_padded, segment_path,
-};
+use super::{Log, Payload, SECTOR, Span, read_back, read_padded, segment_path, usage::Usage};
 use crate::{
     StoreError,
     embedded::record::Sector,
@@ -34,63 +31,19 @@ use crate::{
 
 /// The name of the file while it is written.
 pub(super) const DRAFT: &str = "packing";
-const HASH_BYTES: usize = 16;
+pub(super) const HASH_BYTES: usize = 16;
 /// The new file is synced in pieces of this size, so that the sync of a vote never waits for more.
 const PIECE_BYTES: usize = 1024 * 1024;
-/// The number of places that are read at a time. A commit waits for that.
-const SLICE_SPANS: usize = 64 * 1024;
 
 /// Whether a segment with this length is compacted.
 pub(in crate::embedded) fn is_compacted(length: u64) -> bool {
     length % SECTOR as u64 == HASH_BYTES as u64
 }
 
-/// The part of a segment's file that blocks use.
-#[derive(Debug, Default)]
-pub(in crate::embedded) struct Usage {
-    /// The length of the file.
-    pub(in crate::embedded) length: u64,
-    /// The size of the records in use.
-    pub(in crate::embedded) bytes: u64,
-    /// The offset after the last of them.
-    end: u64,
-    /// Their lowest and highest height.
-    heights: Option<RangeInclusive<Height>>,
-}
-
 impl Log {
     /// The segment to which blocks are appended. Earlier ones get no more records.
     pub(in crate::embedded) fn last_segment(&self) -> u32 {
         self.tail.lock().segment
-    }
-
-    /// Visits the records in use in a range of heights, the highest first.
-    pub(in crate::embedded) fn visit(
-        &self,
-        heights: RangeInclusive<Height>,
-        mut visit: impl FnMut(Height, Span),
-    ) {
-        let (first, mut to) = heights.into_inner();
-        while to >= first {
-            let after = Height(to.0.saturating_sub(SLICE_SPANS as u64).max(first.0 - 1));
-            let slice = (1..=to.0).rev().map(Height).zip(self.spans(after, to).into_iter().rev());
-            slice.filter(|(_, span)| span.sectors > 0).for_each(|(at, span)| visit(at, span));
-            to = after;
-        }
-    }
-
-    /// The usage of each segment that has a file.
-    pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
-        let files = (0..).zip(lengths(&self.directory)?).filter(|(_, length)| *length > 0);
-        let mut all: BTreeMap<_, _> =
-            files.map(|(number, length)| (number, Usage { length, ..Usage::default() })).collect();
-        self.visit(self.kept(), |height, span| {
-            let Some(usage) = all.get_mut(&span.segment) else { return };
-            usage.bytes += span.bytes();
-            usage.end = usage.end.max(span.offset() + span.bytes());
-            usage.heights = Some(height..=usage.heights.as_ref().map_or(height, |it| *it.end()));
-        });
-        Ok(all)
     }
 
     /// Whether a segment has bytes that no block uses: the record of a repaired or pruned block, or
@@ -128,8 +81,8 @@ impl Log {
 
     /// Whether one of the last blocks has its record at this offset.
     fn is_appended(&self, segment: u32, at: u64) -> bool {
-        let spans = self.spans.read();
-        let mut last = spans.iter().rev().take_while(|span| span.segment == segment);
+        let spans = (1..=self.height().0).rev().map_while(|it| self.span(Height(it)).ok()?);
+        let mut last = spans.take_while(|span| span.segment == segment);
         last.any(|span| (span.offset()..span.offset() + span.bytes()).contains(&at))
     }
 
@@ -155,39 +108,47 @@ impl Log {
     }
 
     /// Compacts a segment, with new payloads for some of its blocks. A segment without blocks is removed.
-    /// `usage` is used if the segment got no record since. The caller keeps repairs out.
+    /// The caller keeps repairs out.
     pub(in crate::embedded) fn compact(
         &self,
         segment: u32,
-        usage: Option<&Usage>,
         payloads: &BTreeMap<Height, Vec<u8>>,
     ) -> Result<(), StoreError> {
         self.close(segment)?;
-        let mut records = Vec::new();
-        if let Some(heights) = usage.map_or_else(|| Some(self.kept()), |it| it.heights.clone()) {
-            self.visit(heights, |height, span| {
-                records.extend((span.segment == segment).then_some((height, span)));
-            });
-        }
-        records.sort_by_key(|(_, span)| span.sector);
+        let mut records = self.records_in(segment)?;
         self.zeros_from.lock().remove(&segment);
         let (path, draft) = (segment_path(&self.directory, segment), self.directory.join(DRAFT));
         if records.is_empty() {
+            let _moving = self.moving.lock();
             remove_if_there(&path)?;
-            return sync_directory(&self.directory);
+            self.places.write().fingerprints.remove(&segment);
+            sync_directory(&self.directory)?;
+        } else {
+            // While the old file is open, the rename need not free its space, and readers wait less.
+            let old = File::open(&path).map_err(io_error("opening", &path))?;
+            let copied = self.copy(&old, &draft, &mut records, payloads);
+            let replaced = copied.and_then(|()| self.replace(segment, &draft, &records));
+            remove_if_there(&draft)?;
+            replaced.map_err(io_error("compacting", &path))?;
         }
-        // While the old file is open, the rename need not free its space, and readers wait less.
-        let old = File::open(&path).map_err(io_error("opening", &path))?;
-        let replaced = self.copy(&old, &draft, &mut records, payloads).and_then(|()| {
-            let _names = self.names.write();
-            fs::rename(&draft, &path)?;
-            let mut spans = self.spans.write();
-            records.iter().for_each(|(height, span)| spans[index_of(*height)] = *span);
-            Ok(())
-        });
-        remove_if_there(&draft)?;
-        replaced.map_err(io_error("compacting", &path))?;
-        sync_directory(&self.directory)
+        // Without the checkpoint, the next start corrects the places.
+        let _ = self.places.write().save();
+        Ok(())
+    }
+
+    /// Puts the new file of a segment in its place, and changes the places to those in it.
+    fn replace(&self, segment: u32, draft: &Path, records: &[(Height, Span)]) -> io::Result<()> {
+        let length = fs::metadata(draft)?.len();
+        let _names = self.names.write();
+        let _moving = self.moving.lock();
+        fs::rename(draft, segment_path(&self.directory, segment))?;
+        // A start can correct old places by the new file, but not new places by the old one.
+        let synced = cairn_base::files::sync_directory(&self.directory);
+        let fingerprint = self.segments().fingerprint(segment, length);
+        let places = &mut *self.places.write();
+        records.iter().for_each(|(height, span)| places.set(*height, *span));
+        places.fingerprints.insert(segment, fingerprint);
+        synced
     }
 
     /// Writes the new file, and changes the places to those in it.
@@ -243,57 +204,6 @@ impl Log {
     }
 }
 
-fn hash_of(height: Height, span: &Span) -> u128 {
+pub(super) fn hash_of(height: Height, span: &Span) -> u128 {
     xxh3_128(&span.encode(height))
-}
-
-/// Corrects the places in segments that were compacted after these were recorded. A block that
-/// is not found there has no record.
-pub(super) fn relocate(
-    directory: &Path,
-    framing: &Framing,
-    spans: &mut [Span],
-) -> Result<(), StoreError> {
-    let compacted = (0..).zip(lengths(directory)?).filter(|(_, length)| is_compacted(*length));
-    let mut compacted: BTreeMap<u32, (u64, u128)> =
-        compacted.map(|(segment, length)| (segment, (length - HASH_BYTES as u64, 0))).collect();
-    for (height, span) in (1..).map(Height).zip(&*spans).filter(|(_, span)| span.sectors > 0) {
-        compacted.entry(span.segment).and_modify(|(_, hash)| *hash ^= hash_of(height, span));
-    }
-    let mut found = BTreeMap::new();
-    for (&segment, &(end, hash)) in &compacted {
-        let path = segment_path(directory, segment);
-        if hash != 0 && !read_back(&path, end, HASH_BYTES).is_ok_and(|it| it == hash.to_be_bytes())
-        {
-            let records = walk(&path, framing, segment, end);
-            found.insert(segment, records.map_err(io_error("reading", &path))?);
-        }
-    }
-    for (height, span) in (1..).map(Height).zip(spans) {
-        let nowhere = Span { sector: 0, sectors: 0, ..*span };
-        if span.sectors == 0 && compacted.contains_key(&span.segment) {
-            *span = nowhere;
-        } else if let Some(records) = found.get(&span.segment) {
-            *span = records.get(&height).copied().unwrap_or(nowhere);
-        }
-    }
-    Ok(())
-}
-
-/// The records of a segment whose first sector is intact.
-fn walk(
-    path: &Path,
-    framing: &Framing,
-    segment: u32,
-    end: u64,
-) -> io::Result<BTreeMap<Height, Span>> {
-    let (file, mut records) = (File::open(path)?, BTreeMap::new());
-    let mut span = Span { segment, sector: 0, sectors: 0 };
-    while span.offset() < end {
-        let head = framing.head(&read_padded(&file, span.offset(), SECTOR)?);
-        span.sectors = head.and_then(|head| head.sectors().try_into().ok()).unwrap_or(1);
-        records.extend(head.map(|head| (head.height, span)));
-        span.sector = span.end();
-    }
-    Ok(records)
 }

@@ -1,27 +1,48 @@
-//! The file `places` says where the record of each block is, so that a start need not search all segments, and notices
-//! the loss of the last blocks.
+//! The file `places` says where the record of each block is, so that neither a start nor the memory grows with the
+//! blocks. It also shows the loss of the last blocks.
 //!
 //! ```text
-//! entry = height (u64) ‖ segment (u32) ‖ sector (u32) ‖ sectors (u32) ‖ CRC-32
+//! file       = checkpoint ‖ the entry of each height, from 1 on
+//! checkpoint = "places/2" ‖ height ‖ pruned to ‖ last gap ‖ digest (u64 each) ‖ segment (u32) ‖ CRC-32
+//! entry      = height (u64) ‖ segment (u32) ‖ sector (u32) ‖ sectors (u32) ‖ CRC-32
 //! ```
 //!
-//! An entry is appended when its record is synced, and the last one of a height counts. The file itself is not synced.
-//! Entries are in the order of the log, so a start finds the records of lost ones after those of the others.
+//! An entry is written when its record is synced. The file is synced only before a [`Checkpoint`], so a start checks the
+//! entries after that. Any entry can be [found again](super::relocation) in the segments.
+//!
+//! Version 0.2 has no checkpoint, and appends the entries in the order of the log. It takes this file for a damaged one,
+//! and searches all segments.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
-    io::{Read, Write},
+    io::{self, BufReader, Read, Write},
+    ops::RangeInclusive,
+    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::open_uncached;
-use cairn_ledger::{encoding::Reader, ids::Height};
+use cairn_base::files::sync_directory;
+use cairn_ledger::{
+    encoding::{Reader, Writer},
+    ids::Height,
+};
+use parking_lot::Mutex;
 
-use super::{Log, Span, index_of};
+use super::{Span, read_padded, usage::Usage};
 use crate::{StoreError, files::replace};
 
 pub(in crate::embedded) const FILE: &str = "places";
+/// The name of the file until its first checkpoint.
+const DRAFT: &str = "places.new";
+const TAG: &[u8; 8] = b"places/2";
 const ENTRY_BYTES: usize = 8 + 3 * 4 + 4;
+const CHECKPOINT_BYTES: usize = 2 * ENTRY_BYTES;
+
+/// The number of entries that are read or written at a time. A commit waits for that.
+const PAGE_ENTRIES: u64 = 4096;
+/// The number of appended entries after which the file is synced.
+const UNSYNCED_MAX: u64 = 1024;
 
 impl Span {
     pub(super) fn encode(&self, height: Height) -> [u8; ENTRY_BYTES] {
@@ -44,99 +65,385 @@ impl Span {
     }
 }
 
-/// The entries in the bytes of a file; `None` for a damaged one.
+/// The entries in the bytes of an earlier version's file; `None` for a damaged one.
 pub(in crate::embedded) fn entries(bytes: &[u8]) -> impl Iterator<Item = Option<(Height, Span)>> {
     bytes.chunks(ENTRY_BYTES).map(Span::decode)
 }
 
-/// What the file says.
-#[derive(Debug, Default)]
-pub(super) struct Recorded {
-    /// The places according to the entries before the first damaged one, from height 1 on.
-    pub(super) spans: Vec<Span>,
-    /// The last block of any intact entry.
-    pub(super) committed: Height,
+/// Writes the places from height 1 on, without a checkpoint.
+pub(in crate::embedded) fn write(directory: &Path, spans: &[Span]) -> Result<(), StoreError> {
+    let entries = (1..).map(Height).zip(spans).flat_map(|(height, span)| span.encode(height));
+    replace(&directory.join(FILE), |file| file.write_all(&Vec::from_iter(entries)))
 }
 
-/// The open file.
+/// Splits heights at the borders of pages.
+pub(in crate::embedded) fn pages(
+    heights: RangeInclusive<Height>,
+) -> impl DoubleEndedIterator<Item = RangeInclusive<Height>> {
+    let (Height(first), Height(last)) = heights.into_inner();
+    let page = move |number: u64| {
+        Height(first.max(number * PAGE_ENTRIES + 1))..=Height(last.min((number + 1) * PAGE_ENTRIES))
+    };
+    (page_of(Height(first))..last.div_ceil(PAGE_ENTRIES)).map(page).filter(|it| !it.is_empty())
+}
+
+fn page_of(height: Height) -> u64 {
+    height.0.saturating_sub(1) / PAGE_ENTRIES
+}
+
+fn offset_of(height: Height) -> u64 {
+    CHECKPOINT_BYTES as u64 + (height.0 - 1) * ENTRY_BYTES as u64
+}
+
+/// What a start may take for granted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Checkpoint {
+    /// The entries up to here are synced.
+    pub(super) height: Height,
+    /// Compaction has not kept the entries up to here right.
+    pub(super) pruned_to: Height,
+    /// No later block up to `height` lacks its record.
+    pub(super) last_gap: Height,
+    /// The sum of the fingerprints of the segments up to `segment`. With another one, entries may be outdated.
+    pub(super) digest: u64,
+    pub(super) segment: u32,
+}
+
+impl Checkpoint {
+    fn encode(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        writer.raw(TAG).u64(self.height.0).u64(self.pruned_to.0).u64(self.last_gap.0);
+        writer.u64(self.digest).u32(self.segment);
+        let mut bytes = writer.finish();
+        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
+        bytes
+    }
+
+    fn read(file: &File) -> Option<Self> {
+        let bytes = read_padded(file, 0, CHECKPOINT_BYTES).ok()?;
+        let mut reader = Reader::new("checkpoint of the places", bytes.strip_prefix(TAG)?);
+        let checkpoint = Self {
+            height: Height(reader.u64().ok()?),
+            pruned_to: Height(reader.u64().ok()?),
+            last_gap: Height(reader.u64().ok()?),
+            digest: reader.u64().ok()?,
+            segment: reader.u32().ok()?,
+        };
+        (checkpoint.encode() == bytes).then_some(checkpoint)
+    }
+}
+
+/// The place of each block. Errors of the file lose none: entries stay in memory until they are written.
 #[derive(Debug, Default)]
-pub(super) struct Places {
-    /// `None` after a write has failed, because no entry may follow a gap.
+pub(in crate::embedded) struct Places {
+    directory: PathBuf,
     file: Option<File>,
-    /// The length and the checksum of what was written.
-    written: (u64, crc32fast::Hasher),
+    is_draft: bool,
+    height: Height,
+    unwritten: BTreeMap<Height, Span>,
+    saved: Option<Checkpoint>,
+    /// Whether an entry was set since the checkpoint, and whether one that it covers was.
+    has_changed: bool,
+    has_moved: bool,
+    pruned_to: Height,
+    pub(super) last_gap: Height,
+    /// The fingerprint of each segment as the entries describe it.
+    pub(super) fingerprints: BTreeMap<u32, u64>,
+    /// The usage of segments by each whole page that was asked for.
+    usage: Mutex<BTreeMap<u64, Vec<(u32, Usage)>>>,
+    #[cfg(test)]
+    pub(super) entries_read: std::sync::atomic::AtomicU64,
 }
 
 impl Places {
-    pub(super) fn open(directory: &Path) -> (Self, Recorded) {
+    /// Also returns the last block of any intact entry. It has no entries after a damaged one that was not synced.
+    pub(super) fn open(directory: &Path, pruned_to: Height) -> (Self, Height) {
+        let mut places = Self::default();
+        places.directory = directory.to_owned();
+        places.pruned_to = pruned_to;
         let path = directory.join(FILE);
-        // Without the file, all segments are searched.
-        let (bytes, mut recorded) = (fs::read(&path).unwrap_or_default(), Recorded::default());
-        let mut is_intact = true;
-        for entry in entries(&bytes) {
-            is_intact &= entry.is_some();
-            let Some((height, span)) = entry else { continue };
-            recorded.committed = recorded.committed.max(height);
-            if is_intact {
-                let length = recorded.spans.len().max(index_of(height) + 1);
-                recorded.spans.resize(length, Span { sectors: 0, ..span });
-                recorded.spans[index_of(height)] = span;
+        let file = File::options().read(true).write(true).open(&path).ok();
+        let committed = match file.as_ref().and_then(Checkpoint::read) {
+            Some(saved) => {
+                places.file = file;
+                places.resume(saved)
+            }
+            None => {
+                places.file = create(&directory.join(DRAFT)).ok();
+                places.is_draft = true;
+                File::open(&path).map_or(Height(0), |earlier| places.import(earlier))
+            }
+        };
+        (places, committed)
+    }
+
+    /// Places in a file without a name, which are never saved.
+    pub(in crate::embedded) fn temporary(directory: &Path) -> Self {
+        let mut places = Self::default();
+        let path = directory.join("places.temporary");
+        places.file = create(&path).ok();
+        // Ignore errors: a leftover file only wastes space.
+        let _ = fs::remove_file(path);
+        places
+    }
+
+    fn resume(&mut self, saved: Checkpoint) -> Height {
+        let length = self.file.iter().flat_map(File::metadata).map(|it| it.len()).sum::<u64>();
+        let in_file = length.saturating_sub(CHECKPOINT_BYTES as u64) / ENTRY_BYTES as u64;
+        self.height = saved.height.max(Height(in_file));
+        let (mut intact_to, mut committed) = (saved.height, saved.height);
+        for (height, _) in self.iter(saved.height.next()).filter(|(_, span)| span.is_some()) {
+            committed = height;
+            if height == intact_to.next() {
+                intact_to = height;
             }
         }
-        (if is_intact { Self::after(&path, &bytes) } else { Self::default() }, recorded)
+        self.height = intact_to;
+        self.last_gap = saved.last_gap;
+        self.saved = Some(saved);
+        committed
     }
 
-    fn after(path: &Path, bytes: &[u8]) -> Self {
-        let mut hasher = crc32fast::Hasher::new();
-        hasher.update(bytes);
-        Self {
-            file: File::options().append(true).open(path).ok(),
-            written: (bytes.len() as u64, hasher),
+    /// Takes the entries before the first damaged one from a file without a checkpoint. The last one of a height counts.
+    fn import(&mut self, earlier: File) -> Height {
+        let (mut reader, mut bytes) = (BufReader::new(earlier), [0; ENTRY_BYTES]);
+        let (mut is_intact, mut committed) = (true, Height(0));
+        while reader.read_exact(&mut bytes).is_ok() {
+            let entry = Span::decode(&bytes);
+            is_intact &= entry.is_some();
+            let Some((height, span)) = entry else { continue };
+            committed = committed.max(height);
+            if is_intact {
+                self.set(height, span);
+            }
+        }
+        committed
+    }
+
+    /// The last height.
+    pub(in crate::embedded) fn height(&self) -> Height {
+        self.height
+    }
+
+    pub(super) fn pruned_to(&self) -> Height {
+        self.pruned_to
+    }
+
+    pub(super) fn saved(&self) -> Option<Checkpoint> {
+        self.saved
+    }
+
+    /// Whether a checkpoint is worth its sync at a start.
+    pub(super) fn has_changed(&self) -> bool {
+        self.has_changed || self.saved.is_none_or(|it| it.last_gap != self.last_gap)
+    }
+
+    /// `None` if the entry is damaged, or there is none.
+    pub(in crate::embedded) fn get(&self, height: Height) -> Option<Span> {
+        self.read(height..=height).pop()?.1
+    }
+
+    /// The entries from a height on; `None` for a damaged one.
+    pub(in crate::embedded) fn iter(
+        &self,
+        first: Height,
+    ) -> impl Iterator<Item = (Height, Option<Span>)> {
+        pages(first..=self.height).flat_map(|page| self.read(page))
+    }
+
+    /// The same for at most a page.
+    pub(super) fn read(&self, heights: RangeInclusive<Height>) -> Vec<(Height, Option<Span>)> {
+        let first = Height(1).max(*heights.start());
+        let count = (self.height.min(*heights.end()).0 + 1).saturating_sub(first.0);
+        #[cfg(test)]
+        self.entries_read.fetch_add(count, std::sync::atomic::Ordering::Relaxed);
+        let length = count as usize * ENTRY_BYTES;
+        let bytes =
+            self.file.as_ref().and_then(|it| read_padded(it, offset_of(first), length).ok());
+        let bytes = bytes.unwrap_or_else(|| vec![0; length]);
+        let entry = |(height, found): (Height, Option<(Height, Span)>)| {
+            let found = found.filter(|(named, _)| *named == height).map(|(_, span)| span);
+            (height, self.unwritten.get(&height).copied().or(found))
+        };
+        (first.0..).map(Height).zip(entries(&bytes)).map(entry).collect()
+    }
+
+    /// The places of at most a page of blocks, of which pruned ones have no sectors. `None` if an entry is damaged.
+    pub(super) fn spans(&self, heights: RangeInclusive<Height>) -> Option<Vec<(Height, Span)>> {
+        let span = |(height, span): (Height, Option<Span>)| match height <= self.pruned_to {
+            true => Some((height, Span { sectors: 0, ..span.unwrap_or_default() })),
+            false => Some((height, span?)),
+        };
+        self.read(heights).into_iter().map(span).collect()
+    }
+
+    /// What one of the [`pages`] uses of each segment. `None` if an entry is damaged.
+    pub(super) fn usage(&self, heights: RangeInclusive<Height>) -> Option<Vec<(u32, Usage)>> {
+        let page = page_of(*heights.start());
+        let is_whole = heights.end().0 - heights.start().0 + 1 == PAGE_ENTRIES;
+        if is_whole && let Some(known) = self.usage.lock().get(&page) {
+            return Some(known.clone());
+        }
+        let mut usage = BTreeMap::<u32, Usage>::new();
+        for (_, span) in self.spans(heights)?.into_iter().filter(|(_, span)| span.sectors > 0) {
+            usage.entry(span.segment).or_default().add(Usage::of(span));
+        }
+        let usage = Vec::from_iter(usage);
+        if is_whole {
+            self.usage.lock().insert(page, usage.clone());
+        }
+        Some(usage)
+    }
+
+    /// Sets a place. Blocks between the last one and this one have no record. The file gets it with a later write.
+    pub(in crate::embedded) fn set(&mut self, height: Height, span: Span) {
+        for skipped in (self.height.next().0..height.0).map(Height) {
+            self.set_one(skipped, Span { sectors: 0, ..span });
+        }
+        self.set_one(height, span);
+    }
+
+    fn set_one(&mut self, height: Height, span: Span) {
+        // This comes first, so that a start can take back the entry of an incomplete last record.
+        if (self.unwritten.len() as u64 + 1).is_multiple_of(PAGE_ENTRIES) {
+            let _ = self.write();
+        }
+        self.unwritten.insert(height, span);
+        self.usage.get_mut().remove(&page_of(height));
+        self.has_changed = true;
+        self.has_moved |= height <= self.height;
+        self.height = self.height.max(height);
+        if span.sectors == 0 {
+            self.last_gap = self.last_gap.max(height);
         }
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.file.is_some()
+    /// Adds the place of a new last block, and writes it.
+    pub(super) fn append(&mut self, height: Height, span: Span) {
+        // A start searches only after the last block, so it would not find the record of an earlier one again.
+        if self.has_moved {
+            let _ = self.save();
+        }
+        self.set(height, span);
+        let _ = if self.unsynced() >= UNSYNCED_MAX { self.save() } else { self.write() };
     }
 
-    pub(super) fn add(&mut self, height: Height, span: Span) {
-        let entry = span.encode(height);
-        self.file = self.file.take().filter(|mut file| file.write_all(&entry).is_ok());
-        self.written.0 += ENTRY_BYTES as u64;
-        self.written.1.update(&entry);
+    /// Changes the place of an earlier block, and writes it.
+    pub(super) fn change(&mut self, height: Height, span: Span) {
+        // A start would search after this record for the blocks whose entries a crash has lost.
+        if self.unsynced() > 0 {
+            let _ = self.save();
+        }
+        self.set(height, span);
+        let _ = if span.sectors == 0 { self.save() } else { self.write() };
     }
 
-    /// Replaces the file. After an error there is none, because the old one may be wrong.
-    pub(super) fn rewrite(&mut self, directory: &Path, spans: &[Span]) -> Result<(), StoreError> {
-        *self = Self::default();
-        let path = directory.join(FILE);
-        let bytes = write(directory, spans).inspect_err(|_| drop(fs::remove_file(&path)))?;
-        *self = Self::after(&path, &bytes);
+    fn unsynced(&self) -> u64 {
+        self.height.0.saturating_sub(self.saved.map_or(0, |it| it.height.0))
+    }
+
+    /// Forgets the blocks above a height.
+    pub(in crate::embedded) fn truncate(&mut self, height: Height) {
+        self.height = height;
+        self.unwritten.split_off(&height.next());
+        self.usage.get_mut().split_off(&page_of(height.next()));
+        self.has_changed = true;
+    }
+
+    /// Blocks that were pruned and are above `to` have no record afterwards.
+    pub(super) fn set_pruned(&mut self, to: Height) {
+        let before = std::mem::replace(&mut self.pruned_to, to);
+        if to != before {
+            self.usage.get_mut().retain(|page, _| *page > page_of(to.max(before)));
+        }
+        if to < before {
+            for height in (to.next().0..=before.min(self.height).0).map(Height) {
+                self.set(height, Span::default());
+            }
+            let _ = self.save();
+        }
+    }
+
+    /// Writes the entries that are only in memory, the lowest first.
+    fn write(&mut self) -> io::Result<()> {
+        let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        while let Some((&first, _)) = self.unwritten.first_key_value() {
+            let run = self.unwritten.iter().zip(first.0..first.0 + PAGE_ENTRIES);
+            let run = run.take_while(|((height, _), expected)| height.0 == *expected);
+            let entries = Vec::from_iter(run.map(|((height, span), _)| span.encode(*height)));
+            file.write_all_at(entries.as_flattened(), offset_of(first))?;
+            self.unwritten = self.unwritten.split_off(&Height(first.0 + entries.len() as u64));
+        }
+        Ok(())
+    }
+
+    /// Syncs the entries, and writes a checkpoint. After an error the next start only searches longer.
+    pub(super) fn save(&mut self) -> io::Result<()> {
+        self.write()?;
+        let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        file.set_len(offset_of(self.height.next()))?;
+        file.sync_data()?;
+        let checkpoint = Checkpoint {
+            height: self.height,
+            pruned_to: self.pruned_to,
+            last_gap: self.last_gap,
+            digest: self.fingerprints.values().fold(0, |sum, it| sum ^ it),
+            segment: self.fingerprints.keys().next_back().copied().unwrap_or_default(),
+        };
+        file.write_all_at(&checkpoint.encode(), 0)?;
+        if self.is_draft {
+            file.sync_all()?;
+            fs::rename(self.directory.join(DRAFT), self.directory.join(FILE))?;
+            self.is_draft = false;
+            sync_directory(&self.directory)?;
+        }
+        self.saved = Some(checkpoint);
+        (self.has_changed, self.has_moved) = (false, false);
+        Ok(())
+    }
+
+    /// Whether it has never had a file under its name.
+    pub(super) fn is_draft(&self) -> bool {
+        self.is_draft
+    }
+
+    /// Whether the open file has its name and its checkpoint.
+    pub(super) fn is_in_place(&self) -> bool {
+        let Some(file) = &self.file else { return false };
+        let identity = |it: fs::Metadata| (it.dev(), it.ino());
+        let named = fs::metadata(self.directory.join(FILE)).map(identity);
+        named.is_ok_and(|named| file.metadata().is_ok_and(|open| identity(open) == named))
+            && Checkpoint::read(file) == self.saved
+    }
+
+    /// Continues with a copy of the file. The next checkpoint gives it its name.
+    pub(super) fn copy_to_draft(&mut self) -> io::Result<()> {
+        let draft = create(&self.directory.join(DRAFT))?;
+        for page in pages(Height(1)..=self.height) {
+            let at = offset_of(*page.start());
+            let encode = |(height, span): (_, Option<Span>)| {
+                span.map_or([0; ENTRY_BYTES], |it| it.encode(height))
+            };
+            let entries = Vec::from_iter(self.read(page).into_iter().map(encode));
+            draft.write_all_at(entries.as_flattened(), at)?;
+        }
+        self.file = Some(draft);
+        self.is_draft = true;
         Ok(())
     }
 }
 
-/// Writes the file with the places from height 1 on, and returns its bytes.
-pub(in crate::embedded) fn write(directory: &Path, spans: &[Span]) -> Result<Vec<u8>, StoreError> {
-    let mut all: Vec<_> = (1..).map(Height).zip(spans).collect();
-    all.sort_by_key(|(_, span)| (span.segment, span.sector));
-    let bytes: Vec<_> = all.into_iter().flat_map(|(height, span)| span.encode(height)).collect();
-    replace(&directory.join(FILE), |file| file.write_all(&bytes)).map(|()| bytes)
+impl Drop for Places {
+    fn drop(&mut self) {
+        if self.is_draft {
+            // A start that fails leaves no file behind.
+            let _ = fs::remove_file(self.directory.join(DRAFT));
+        }
+    }
 }
 
-impl Log {
-    /// Writes the file again if it is not as it was written. Returns its path then.
-    pub(in crate::embedded) fn restore_places(&self) -> Result<Option<PathBuf>, StoreError> {
-        let (path, mut found) = (self.directory.join(FILE), Vec::new());
-        let (is_open, (length, hasher)) = {
-            let places = &self.tail.lock().places;
-            (places.is_open(), places.written.clone())
-        };
-        let read = open_uncached(&path).and_then(|file| file.take(length).read_to_end(&mut found));
-        if is_open && read.is_ok() && crc32fast::hash(&found) == hasher.finalize() {
-            return Ok(None);
-        }
-        let places = &mut self.tail.lock().places;
-        places.rewrite(&self.directory, &self.spans.read()).map(|()| is_open.then_some(path))
-    }
+/// Makes a new file. An earlier one of that name stays readable where it is open.
+fn create(path: &Path) -> io::Result<File> {
+    let _ = fs::remove_file(path);
+    File::options().read(true).write(true).create_new(true).open(path)
 }

@@ -14,7 +14,7 @@ use std::{
 
 use cairn_ledger::ids::Height;
 
-use super::{Log, index_of};
+use super::Log;
 use crate::{
     StoreError,
     files::{remove_if_there, replace},
@@ -84,9 +84,7 @@ impl Log {
     /// Forgets the records up to a height. Their bytes stay until their segments are compacted.
     pub(in crate::embedded) fn set_pruned(&self, to: Height) {
         let _names = self.names.write();
-        let before = Height(self.pruned_to.swap(to.0, Ordering::SeqCst));
-        let mut spans = self.spans.write();
-        let dropped = spans.iter_mut().take(index_of(to.next())).skip(index_of(before.next()));
-        dropped.for_each(|span| span.sectors = 0);
+        self.pruned_to.store(to.0, Ordering::SeqCst);
+        self.places.write().set_pruned(to);
     }
 }

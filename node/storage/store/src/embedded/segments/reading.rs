@@ -56,7 +56,7 @@ impl Log {
     pub(in crate::embedded) fn record(&self, height: Height) -> Result<Option<Record>, StoreError> {
         let _names = self.names.read();
         Horizon(self.pruned_to()).check(height)?;
-        let Some(span) = self.span(height) else { return Ok(None) };
+        let Some(span) = self.span(height)? else { return Ok(None) };
         let path = segment_path(&self.directory, span.segment);
         let file = File::open(&path).map_err(unreadable(&path, span.offset()))?;
         Ok(Some(Record { file, path, height, span, framing: self.framing }))

@@ -161,7 +161,7 @@ fn a_store_with_a_damaged_block_keeps_its_state() {
     let released = Released::new();
     let (all, data) = (released.data(0), released.data(0));
     let whole = released.open(&all).unwrap();
-    let span = whole.blocks.log().span(Height(2)).unwrap();
+    let span = whole.blocks.log().span(Height(2)).unwrap().unwrap();
     let path = segments::segment_path(&data.0.join("blocks"), span.segment);
     let file = fs::File::options().write(true).open(path).unwrap();
     file.write_all_at(b"damage", u64::from(span.sector) * SECTOR as u64 + 100).unwrap();

@@ -204,7 +204,7 @@ fn without_peers_the_error_lists_the_damage_and_files_stay() {
     for height in 1..=4 {
         let copy = Scratch::copy_of(&scratch.0);
         let spans = open_log(&copy.0.join("blocks"), &scenario.federation.genesis.chain());
-        let span = spans.unwrap().spans(Height(height - 1), Height(height))[0];
+        let span = spans.unwrap().span(Height(height)).unwrap().unwrap();
         let file = copy.0.join(format!("blocks/{:08}.seg", span.segment));
         let mut bytes = fs::read(&file).unwrap();
         bytes[span.sector as usize * SECTOR + 60] ^= 1;
@@ -229,7 +229,7 @@ fn the_error_of_a_single_validator_lists_intact_blocks() {
     store.stop();
     drop(store);
     let log = open_log(&scratch.0.join("blocks"), &scenario.federation.genesis.chain()).unwrap();
-    let spans = log.spans(Height(0), Height(4));
+    let spans = [1, 2, 3, 4].map(|it| log.span(Height(it)).unwrap().unwrap());
     drop(log);
     keep_only_blocks(&scratch.0);
     for (damaged, intact) in [(3, "1, 2, 4"), (2, "1, 4"), (1, "4")] {

@@ -1,0 +1,259 @@
+//! Corrects the [`places`](super::places) from the segments: damaged entries, and those that a compaction has outdated.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+    sync::atomic::Ordering::Relaxed,
+};
+
+use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_ledger::ids::Height;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    Framing, Log, SECTOR, Span,
+    compaction::{HASH_BYTES, hash_of, is_compacted},
+    lengths,
+    places::{FILE, Places, pages},
+    read_back, read_padded, segment_path,
+};
+use crate::{StoreError, embedded::heights::Heights, files::io_error};
+
+/// The segments of a log.
+#[derive(Clone, Copy)]
+pub(super) struct Segments<'a> {
+    pub(super) directory: &'a Path,
+    pub(super) framing: &'a Framing,
+}
+
+/// The blocks whose entries are damaged.
+#[derive(Default)]
+struct Lost {
+    heights: Heights,
+    /// The segment of the block before the first of them.
+    near: u32,
+}
+
+impl Lost {
+    fn note(&mut self, (height, span): (Height, Option<Span>)) {
+        match span {
+            None => self.heights.insert(height),
+            Some(span) if self.heights.count() == 0 => self.near = span.segment,
+            Some(_) => {}
+        }
+    }
+}
+
+impl Segments<'_> {
+    /// A number that changes when the file of a segment is cut or compacted.
+    pub(super) fn fingerprint(self, segment: u32, length: u64) -> u64 {
+        let hash = is_compacted(length).then(|| self.hash_in(segment, length)).flatten();
+        let hash = hash.unwrap_or_default().to_be_bytes();
+        xxh3_64(&[&segment.to_be_bytes()[..], &length.to_be_bytes(), &hash].concat())
+    }
+
+    /// The fingerprint of each file up to a segment.
+    pub(super) fn fingerprints(self, last: u32) -> Result<BTreeMap<u32, u64>, StoreError> {
+        let files = (0..=last).zip(lengths(self.directory)?).filter(|(_, length)| *length > 0);
+        Ok(files.map(|(segment, length)| (segment, self.fingerprint(segment, length))).collect())
+    }
+
+    /// The hash at the end of a compacted segment.
+    fn hash_in(self, segment: u32, length: u64) -> Option<u128> {
+        let path = segment_path(self.directory, segment);
+        let bytes = read_back(&path, length - HASH_BYTES as u64, HASH_BYTES).ok()?;
+        Some(u128::from_be_bytes(bytes.try_into().ok()?))
+    }
+
+    /// Makes the places fit the segments at a start. Returns the height up to which its checkpoint says that no kept
+    /// block is missing, or `None` if all entries had to be read.
+    pub(super) fn check(self, places: &mut Places) -> Result<Option<Height>, StoreError> {
+        let pruned_to = places.pruned_to();
+        let has_last = places.height() == Height(0)
+            || places.get(places.height()).is_some_and(|it| it.sectors > 0);
+        if let Some(saved) = places.saved().filter(|it| has_last && it.pruned_to <= pruned_to) {
+            let digest = self.fingerprints(saved.segment)?.values().fold(0, |sum, it| sum ^ it);
+            let mut later = lengths(self.directory)?.into_iter().skip(saved.segment as usize + 1);
+            if digest == saved.digest && !later.any(is_compacted) {
+                return Ok(Some(if saved.last_gap > pruned_to { pruned_to } else { saved.height }));
+            }
+        }
+        let mut lost = Lost::default();
+        places.iter(Height(1)).for_each(|entry| lost.note(entry));
+        self.search(lost, pruned_to, |height, span| places.set(height, span))?;
+        self.relocate(places).map(|()| None)
+    }
+
+    /// Gives each lost block a place: that of an intact record if there is one.
+    fn search(
+        self,
+        Lost { mut heights, near }: Lost,
+        pruned_to: Height,
+        mut place: impl FnMut(Height, Span),
+    ) -> Result<(), StoreError> {
+        let mut unplaced = heights.clone();
+        heights.remove_all(Height(0)..pruned_to.next());
+        let files = (0..).zip(lengths(self.directory)?).filter(|(_, length)| *length > 0);
+        let (earlier, later): (Vec<_>, Vec<_>) = files.partition(|(segment, _)| *segment < near);
+        for (segment, length) in later.into_iter().chain(earlier) {
+            if heights.count() == 0 {
+                break;
+            }
+            for (height, span) in self.walk(segment, length)? {
+                if !heights.contains(height) {
+                    continue;
+                }
+                let is_whole = self.is_whole(height, span)?;
+                if unplaced.remove(height) || is_whole {
+                    place(height, span);
+                }
+                if is_whole {
+                    heights.remove(height);
+                }
+            }
+        }
+        unplaced.iter().for_each(|it| place(it, Span { segment: near, ..Span::default() }));
+        Ok(())
+    }
+
+    fn is_whole(self, height: Height, span: Span) -> Result<bool, StoreError> {
+        let path = segment_path(self.directory, span.segment);
+        match read_back(&path, span.offset(), span.sectors as usize * SECTOR) {
+            Err(StoreError::Corrupt { .. }) => Ok(false),
+            record => Ok(self.framing.payload(height, &record?).is_ok()),
+        }
+    }
+
+    /// Corrects the places in segments that were compacted after these were recorded. A block that
+    /// is not found there has no record.
+    fn relocate(self, places: &mut Places) -> Result<(), StoreError> {
+        let lengths = lengths(self.directory)?;
+        let compacted = (0..).zip(&lengths).filter(|(_, length)| is_compacted(**length));
+        let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (segment, 0)).collect();
+        if hashes.is_empty() {
+            return Ok(());
+        }
+        for (height, span) in places.iter(Height(1)) {
+            let Some(span) = span.filter(|it| it.sectors > 0) else { continue };
+            hashes.entry(span.segment).and_modify(|hash| *hash ^= hash_of(height, &span));
+        }
+        let is_right = |(segment, hash): (&u32, &u128)| {
+            (*segment, self.hash_in(*segment, lengths[*segment as usize]) == Some(*hash))
+        };
+        let are_right: BTreeMap<u32, bool> = hashes.iter().map(is_right).collect();
+        // Only the segments of one page are in memory.
+        let mut walked = BTreeMap::<u32, BTreeMap<Height, Span>>::new();
+        for page in pages(Height(1)..=places.height()) {
+            let mut before = std::mem::take(&mut walked);
+            for (height, span) in places.read(page) {
+                let Some(span) = span.filter(|it| are_right.contains_key(&it.segment)) else {
+                    continue;
+                };
+                let Span { segment, .. } = span;
+                let found = if span.sectors == 0 {
+                    None
+                } else if are_right[&segment] {
+                    continue;
+                } else {
+                    if let Entry::Vacant(entry) = walked.entry(segment) {
+                        let walk = || self.walk(segment, lengths[segment as usize]);
+                        entry.insert(before.remove(&segment).map_or_else(walk, Ok)?);
+                    }
+                    walked[&segment].get(&height).copied()
+                };
+                let found = found.unwrap_or(Span { segment, ..Span::default() });
+                if found != span {
+                    places.set(height, found);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The records of a segment whose first sector is intact.
+    fn walk(self, segment: u32, length: u64) -> Result<BTreeMap<Height, Span>, StoreError> {
+        let path = segment_path(self.directory, segment);
+        let walk = || -> io::Result<_> {
+            let (file, mut records) = (File::open(&path)?, BTreeMap::new());
+            let mut span = Span { segment, ..Span::default() };
+            while span.offset() + SECTOR as u64 <= length {
+                let head = self.framing.head(&read_padded(&file, span.offset(), SECTOR)?);
+                span.sectors = head.and_then(|head| head.sectors().try_into().ok()).unwrap_or(1);
+                records.extend(head.map(|head| (head.height, span)));
+                span.sector = span.end();
+            }
+            Ok(records)
+        };
+        walk().map_err(io_error("reading", &path))
+    }
+}
+
+impl Log {
+    pub(super) fn segments(&self) -> Segments<'_> {
+        Segments { directory: &self.directory, framing: &self.framing }
+    }
+
+    /// Reads the places. If `read` finds a damaged entry, it is repeated after a repair.
+    pub(super) fn read_places<T>(
+        &self,
+        read: impl Fn(&Places) -> Option<T>,
+    ) -> Result<T, StoreError> {
+        if let Some(found) = read(&self.places.read()) {
+            return Ok(found);
+        }
+        self.find_lost_places()?;
+        let path = self.directory.join(FILE);
+        let unreadable = || io_error("reading", &path)(io::ErrorKind::InvalidData.into());
+        read(&self.places.read()).ok_or_else(unreadable)
+    }
+
+    /// Commits and the reads of other blocks go on meanwhile.
+    fn find_lost_places(&self) -> Result<(), StoreError> {
+        let _moving = self.moving.lock();
+        let mut lost = Lost::default();
+        for page in pages(Height(1)..=self.height()) {
+            self.places.read().read(page).into_iter().for_each(|entry| lost.note(entry));
+        }
+        if lost.heights.count() == 0 {
+            return Ok(());
+        }
+        let place = |height, span| self.places.write().set(height, span);
+        self.segments().search(lost, self.pruned_to(), place)?;
+        self.has_lost_places.store(true, Relaxed);
+        // The places stay in memory until they can be written.
+        let _ = self.places.write().save();
+        Ok(())
+    }
+
+    /// Reads the whole file, and repairs it. Returns its path if it was damaged since the last call.
+    pub(in crate::embedded) fn restore_places(
+        &self,
+        pace: &Pace<'_>,
+    ) -> Result<Option<PathBuf>, StoreError> {
+        let path = self.directory.join(FILE);
+        // So that it is read from the disk. A missing file is found below.
+        let _ = open_uncached(&path);
+        if !self.places.read().is_in_place() {
+            let _names = self.names.write();
+            let _moving = self.moving.lock();
+            let places = &mut *self.places.write();
+            self.has_lost_places.fetch_or(!places.is_draft(), Relaxed);
+            places.copy_to_draft().map_err(io_error("writing", &path))?;
+            // An older copy may have been written over it.
+            self.segments().relocate(places)?;
+            places.save().map_err(io_error("writing", &path))?;
+        }
+        for page in pages(Height(1)..=self.height()) {
+            let entries = self.places.read().read(page);
+            if entries.iter().any(|(_, span)| span.is_none()) {
+                self.find_lost_places()?;
+            }
+            if !pace.has_read(size_of_val(&entries[..]) as u64) {
+                break;
+            }
+        }
+        Ok(self.has_lost_places.swap(false, Relaxed).then_some(path))
+    }
+}

@@ -1,0 +1,93 @@
+//! Adds up what the kept blocks use of the segments. The sums of whole pages of [`places`](super::places) are cached.
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
+use cairn_ledger::ids::Height;
+
+use super::{Log, Span, lengths, places::pages};
+use crate::StoreError;
+
+/// The part of a segment's file that blocks use.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::embedded) struct Usage {
+    /// The length of the file.
+    pub(in crate::embedded) length: u64,
+    /// The size of the records in use.
+    pub(in crate::embedded) bytes: u64,
+    /// The offset after the last of them.
+    pub(super) end: u64,
+}
+
+impl Usage {
+    pub(super) fn of(span: Span) -> Self {
+        Self { length: 0, bytes: span.bytes(), end: span.offset() + span.bytes() }
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.bytes += other.bytes;
+        self.end = self.end.max(other.end);
+    }
+}
+
+impl Log {
+    /// The usage of each segment that has a file.
+    pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
+        let files = (0..).zip(lengths(&self.directory)?).filter(|(_, length)| *length > 0);
+        let mut all: BTreeMap<_, _> =
+            files.map(|(number, length)| (number, Usage { length, ..Usage::default() })).collect();
+        for page in pages(self.kept()) {
+            for (segment, usage) in self.usage_by(&page)? {
+                all.entry(segment).and_modify(|it| it.add(usage));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The size of the records of the kept blocks.
+    pub(in crate::embedded) fn kept_bytes(&self) -> Result<u64, StoreError> {
+        pages(self.kept()).map(|page| self.bytes_of(&page)).sum()
+    }
+
+    /// The least height up to which blocks must be pruned so that at most `bytes` stay.
+    pub(in crate::embedded) fn height_for(&self, bytes: u64) -> Result<Height, StoreError> {
+        let mut sum = 0;
+        for page in pages(self.kept()).rev() {
+            let of_page = self.bytes_of(&page)?;
+            if sum + of_page <= bytes {
+                sum += of_page;
+                continue;
+            }
+            for (height, span) in self.spans(page)?.into_iter().rev() {
+                sum += span.bytes();
+                if sum > bytes {
+                    return Ok(height);
+                }
+            }
+        }
+        Ok(self.pruned_to())
+    }
+
+    /// The records in use in a segment, in the order of the file.
+    pub(in crate::embedded) fn records_in(
+        &self,
+        segment: u32,
+    ) -> Result<Vec<(Height, Span)>, StoreError> {
+        let mut records = Vec::new();
+        for page in pages(self.kept()) {
+            if self.usage_by(&page)?.iter().any(|(used, _)| *used == segment) {
+                let spans = self.spans(page)?.into_iter();
+                records.extend(spans.filter(|(_, it)| it.segment == segment && it.sectors > 0));
+            }
+        }
+        records.sort_by_key(|(_, span)| span.sector);
+        Ok(records)
+    }
+
+    fn bytes_of(&self, page: &RangeInclusive<Height>) -> Result<u64, StoreError> {
+        Ok(self.usage_by(page)?.iter().map(|(_, usage)| usage.bytes).sum())
+    }
+
+    fn usage_by(&self, page: &RangeInclusive<Height>) -> Result<Vec<(u32, Usage)>, StoreError> {
+        self.read_places(|places| places.usage(page.clone()))
+    }
+}
