@@ -69,7 +69,7 @@ fn a_lone_validator_that_prunes_loses_no_write_with_its_index() {
 
     // Only the scrub finds this.
     flip_bit(node, "index/rows", 60);
-    assert!(shell.says(&doctor).contains("from the backup and the kept blocks"));
+    assert!(shell.says(&doctor).contains("repaired"));
     starts_with_all(node, &mut acknowledged);
 
     fs::remove_dir_all(node.data().join("index")).unwrap();
@@ -98,7 +98,10 @@ fn a_validator_with_an_empty_volume_answers_no_read_until_it_has_caught_up() {
     for _ in 0..2 {
         node.start_and_serve();
         until("it has waited for its peers", || {
-            node.status()?["not_ready_because"].as_str()?.contains("empty store").then_some(())
+            node.status()?["not_ready_because"]
+                .as_str()?
+                .contains("has not caught up")
+                .then_some(())
         });
         assert_eq!(answers(node), [503; 3]);
         node.kill();

@@ -17,7 +17,8 @@ use crate::LOG_TARGET;
 
 const FILE: &str = "catching-up";
 
-const WHY: &str = "it began with an empty store, and has not caught up with its peers yet";
+const WHY: &str =
+    "it began with an empty or restored store, and has not caught up with its peers yet";
 
 /// Whether a node has yet to catch up.
 #[derive(Debug)]

@@ -124,13 +124,14 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::general)?;
     let _within = runtime.enter();
-    let opened = open_scrubbed(config, &found.store)?;
+    let opened = OpenedNode::open(config, None, &found.store)?;
     if let Some(tls) = &opened.http.api.tls
         && let Some(expiry) = tls.expiry()
     {
         found.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
     }
     let store = &opened.store;
+    store.scrub()?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
     let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
     if is_alone && !damaged.is_empty() {
@@ -183,20 +184,6 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because, needs_attention })
-}
-
-/// A pruned store rebuilds its index only when it is opened. So it is opened again if the scrub finds damage there.
-fn open_scrubbed(config: &Config, findings: &Findings) -> Result<OpenedNode, CannotStart> {
-    let opened = OpenedNode::open(config, None, findings)?;
-    match opened.store.scrub() {
-        Ok(()) => return Ok(opened),
-        Err(StoreError::Corrupt { .. }) if config.pruning_backup().is_some() => opened.store.stop(),
-        Err(error) => return Err(error.into()),
-    }
-    drop(opened);
-    let opened = OpenedNode::open(config, None, findings)?;
-    opened.store.scrub()?;
-    Ok(opened)
 }
 
 fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {

@@ -5,6 +5,7 @@ use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::Block,
+    erasure::ErasureSet,
     genesis::Genesis,
     ids::{BlockId, Height},
 };
@@ -90,24 +91,33 @@ impl History {
         data: &Path,
         backup: &BackupBlocks,
     ) -> Result<(), String> {
-        let founders = genesis.validators().len();
-        let copies = Copies::of(data, founders);
-        let first_kept = store.header(store.pruned_to().next()).map_err(|it| it.to_string())?;
+        let copies = Copies::of(data, genesis.validators().len());
+        let mut cursor = backup.open()?;
+        let mut history = Self::founded(genesis);
         let mut parent = BlockId(genesis.chain().0);
         let mut lost = Vec::new();
-        for (height, bytes) in (1..=store.pruned_to().0).map(Height).zip(backup.open()?) {
-            let block =
-                Block::decode(&bytes?, founders).map_err(|it| format!("block {height}: {it}"))?;
+        for height in (1..=store.tip().0.height.0).map(Height) {
+            let is_pruned = height <= store.pruned_to();
+            let block = match is_pruned {
+                true => Arc::new(cursor.block(height)?),
+                false => store.block_to_follow(height).map_err(|it| it.to_string())?,
+            };
             if block.header.parent != parent {
                 return Err(format!("block {height} does not follow from the block before it"));
             }
             parent = block.header.id();
-            if block.header.changes_federation() && copies.block(height).is_none() {
-                lost.push(block);
+            if is_pruned && block.header.changes_federation() {
+                // The id of a block does not cover its certificate.
+                history.verify(&block).map_err(|it| format!("block {height}: {it}"))?;
+                history.execute(&block).map_err(|it| it.to_string())?;
+                lost.extend(copies.block(height).is_none().then(|| Block::clone(&block)));
             }
-        }
-        if first_kept.is_none_or(|it| it.parent != parent) {
-            return Err("its blocks do not lead to the first kept one".to_owned());
+            // The backup may still have data that was erased since.
+            let mut erasures = ErasureSet::default();
+            erasures.add(block.erasures());
+            for copy in &mut lost {
+                erasures.apply(copy);
+            }
         }
         match lost.iter().all(|block| copies.write_block(block)) {
             true => Ok(()),

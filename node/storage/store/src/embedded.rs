@@ -138,7 +138,10 @@ impl Embedded {
         genesis: Arc<Genesis>,
     ) -> Result<Self, StoreError> {
         let (options, findings) = (Options::default(), &Findings::ignored());
-        let opened = Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
+        let has_peers = genesis.validators().len() > 1;
+        let mut opened =
+            Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
+        opened.blocks.has_peers = has_peers;
         Self::start(opened, options, findings)
     }
 

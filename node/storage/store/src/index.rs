@@ -48,6 +48,7 @@ use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
+pub use self::indexer::SMALL_INDEX;
 use self::{
     cache::{LongLists, UnspentCache},
     manifest::Manifest,
@@ -63,17 +64,15 @@ pub(crate) use self::{
     rebuilding::{KeptBlocks, Rebuild},
     replay::BlockOrigin,
 };
-pub use self::{
-    indexer::SMALL_INDEX,
-    rebuilding::{BackupBlocks, EncodedBlocks},
-};
 use crate::{
-    Findings, Problem, StoreError,
+    BackupBlocks, Findings, Problem, StoreError,
     files::{corrupt, io_error, is_damage, remove_if_there, remove_tree, sync_directory},
 };
 
 /// The name of the file with the rows.
 const ROWS: &str = "rows";
+/// The mark of an index that was set aside although it could be opened.
+const REJECTED: &str = "rejected";
 
 /// Where an index is, and whose it is.
 #[derive(Clone, Debug)]
@@ -81,6 +80,8 @@ pub(crate) struct Home {
     pub(crate) path: PathBuf,
     /// The id of the chain, or of the store in TiKV. An index with another label is not used.
     pub(crate) label: [u8; 32],
+    /// The backup that has the pruned blocks.
+    pub(crate) backup: Option<BackupBlocks>,
     /// What to do when the index is lost, blocks are pruned, and no backup has them.
     pub(crate) remedy: &'static str,
     /// The key with which an earlier version has hashed the ids of refused transactions, if it has.
@@ -144,13 +145,29 @@ impl Home {
         self.beside("-unusable").path
     }
 
-    /// Makes way for another index. If one is aside already, this one is only its unfinished replacement.
+    /// Makes way for another index. It is removed only if it is the unfinished replacement of one that is aside
+    /// already, or if the disk has no room for both.
     pub(crate) fn set_aside(&self) -> Result<(), StoreError> {
-        if self.path.exists() && !self.aside().exists() {
+        if self.path.exists() && !self.aside().exists() && self.check_room_for_copy().is_ok() {
+            if Index::read(self).is_ok() {
+                let mark = self.path.join(REJECTED);
+                File::create(&mark).map_err(io_error("making", &mark))?;
+            }
             fs::rename(&self.path, self.aside()).map_err(io_error("renaming", &self.path))?;
             sync_directory(&self.path.with_file_name(""))?;
+            tracing::warn!(target: "cairn_node::store::index", path = %self.aside().display(), "the unusable index is kept until it is replaced: a start takes it back if its files are put back there");
         }
         self.remove()
+    }
+
+    /// Takes the index that is aside, if its files were put back and it is further than its replacement.
+    pub(crate) fn take_back(&self) -> Result<(), StoreError> {
+        let aside = Self { path: self.aside(), ..self.clone() };
+        let is_further = aside.saved_height() > self.saved_height();
+        if is_further && !aside.path.join(REJECTED).exists() && Index::read(&aside).is_ok() {
+            self.take(&aside)?;
+        }
+        Ok(())
     }
 
     /// Is called when the index is complete again.
@@ -159,11 +176,15 @@ impl Home {
         let _ = remove_tree(&self.aside());
     }
 
-    /// Whether the disk has room to build a second index of the same size.
-    fn has_room_for_copy(&self) -> bool {
+    /// Fails unless the disk has room to build a second index of the same size.
+    fn check_room_for_copy(&self) -> Result<(), StoreError> {
         let files = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let bytes: u64 = files.filter_map(|it| it.metadata().ok()).map(|it| it.len()).sum();
-        check_room(&self.path, RESERVE_BYTES + bytes).is_ok()
+        check_room(&self.path, RESERVE_BYTES + bytes).map_err(|source| {
+            let mib = (RESERVE_BYTES + bytes).div_ceil(1 << 20);
+            let path = format!("the {mib} MiB of a new {}", self.path.display());
+            StoreError::Full { path, source, again: false }
+        })
     }
 
     /// Removes the index. It is renamed first, so that a crash never leaves a part of it to be read.
@@ -266,9 +287,7 @@ impl Index {
         tracing::warn!(target: "cairn_node::store::index", path = %home.path.display(), why, "rebuilds the query index from the blocks");
         findings.add(Problem::UnusableIndex, &home.path, why);
         // The rebuild may meet a damaged block that only this index covers.
-        if home.has_room_for_copy() {
-            home.set_aside()?;
-        }
+        home.set_aside()?;
         Self::create(home)
     }
 

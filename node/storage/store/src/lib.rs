@@ -15,6 +15,7 @@ use cairn_ledger::{
     rules::OutputRow,
 };
 
+mod backup_blocks;
 mod block_tree;
 mod certified;
 pub mod change;
@@ -51,12 +52,13 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use backup_blocks::{BackupBlocks, BackupCursor, EncodedBlocks};
 pub use block_tree::BlockTree;
 pub use copied::with_changes;
 pub use error::StoreError;
 pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
-pub use index::{BackupBlocks, EncodedBlocks, SMALL_INDEX};
+pub use index::SMALL_INDEX;
 pub use lookup::{AssetRange, Located, Spent, Stretch};
 pub use past::add_past;
 pub use rows::{Committed, Created, Rows};

@@ -37,7 +37,7 @@ pub fn open_store(
     copy: Option<&TemporaryCopy>,
 ) -> Result<Arc<dyn Store>, Failure> {
     let store: Arc<dyn Store> = if let Some(copy) = copy {
-        let backup = config.pruning_backup().map(blocks_at);
+        let backup = config.pruning_backup().map(|place| blocks_at(place, genesis));
         let (genesis, findings) = (Arc::clone(genesis), &Findings::ignored());
         let store =
             Embedded::open_recording(copy.path(), genesis, DamagedBlocks::Refuse, backup, findings);
@@ -128,7 +128,7 @@ impl StoreLocation {
             record,
             wanted: config.store,
             genesis: Arc::clone(genesis),
-            backup: config.pruning_backup().map(blocks_at),
+            backup: config.pruning_backup().map(|place| blocks_at(place, genesis)),
             metrics,
             tikv,
         })

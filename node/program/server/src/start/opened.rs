@@ -6,7 +6,7 @@ use cairn_base::exit::Failure;
 use cairn_chain::role::Role;
 use cairn_history::History;
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{genesis::Genesis, ids::Height};
+use cairn_ledger::{genesis::Genesis, ids::Height, validator_set::ValidatorSet};
 use cairn_store::{DamagedBlocks, Findings, Store};
 
 use super::{
@@ -27,6 +27,7 @@ use crate::{
         signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
     },
     failures::{create_dir_failure, store_failure},
+    governance::listed_addresses,
     recovery::{adopt_spare_key, fork},
 };
 
@@ -113,6 +114,12 @@ impl OpenedNode {
             return record_if_empty().map(|()| None);
         }
         check_not_misplaced(config)?;
+        // A directory that was restored from a backup lacks the newest blocks. Opening makes a new key.
+        let has_signing_state =
+            ["consensus.key", "journal"].iter().any(|it| config.data.join(it).exists());
+        if self.has_peers && !has_signing_state {
+            CatchingUp::record(&config.data).map_err(store_failure)?;
+        }
         adopt_spare_key(&config.data, &self.history, self.role)?;
         set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
         let signing = open_signing(&config.data, &self.history, self.role, tip, findings)?;
@@ -133,12 +140,21 @@ impl OpenedNode {
 
 /// Whether another validator exists now, from which the node can fetch what it has lost.
 fn has_peers(config: &Config, genesis: &Genesis, member_key: &MemberKey) -> bool {
-    // A node that catches up may not have the blocks yet in which the others were elected.
-    if config.observer.is_some() || CatchingUp::is_recorded(&config.data) {
+    if config.observer.is_some() {
         return true;
     }
-    History::last_validators(genesis, &config.data).is_none_or(|set| match set.validators() {
+    let has_other = |set: &ValidatorSet| match set.validators() {
         [only] => only.member_key != member_key.public() && only.name != config.name,
         _ => true,
-    })
+    };
+    match History::last_validators(genesis, &config.data) {
+        Some(set) if has_other(&set) => true,
+        Some(_) if !CatchingUp::is_recorded(&config.data) => false,
+        // It may lack the blocks in which the others were elected.
+        Some(_) | None => {
+            let listed = config.desired_members.as_deref().and_then(|it| listed_addresses(it).ok());
+            let mut names = config.peers.keys().chain(listed.iter().flat_map(|it| it.keys()));
+            has_other(genesis.set()) || names.any(|name| *name != config.name)
+        }
+    }
 }

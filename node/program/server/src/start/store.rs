@@ -31,15 +31,16 @@ pub(crate) fn read_history(
 /// Lost copies of pruned blocks come from the backup.
 pub(crate) fn read_or_restore_history(
     config: &Config,
-    genesis: &Genesis,
+    genesis: &Arc<Genesis>,
     store: &dyn Store,
 ) -> Result<History, Failure> {
     let read = || History::read(store, genesis, &config.data);
     match (read(), config.pruning_backup()) {
         (Err(lost @ StoreError::Corrupt { .. }), Some(place)) if store.pruned_to() > Height(0) => {
-            History::restore_copies(store, genesis, &config.data, &blocks_at(place)).map_err(
-                |why| store_failure(lost).advise(&format!("reading the backup has failed: {why}")),
-            )?;
+            History::restore_copies(store, genesis, &config.data, &blocks_at(place, genesis))
+                .map_err(|why| {
+                    store_failure(lost).advise(&format!("reading the backup has failed: {why}"))
+                })?;
             read().map_err(store_failure)
         }
         (history, _) => history.map_err(store_failure),

@@ -123,7 +123,7 @@ impl Backup {
     }
 
     /// Reads from the first block up to a height.
-    pub(super) fn reader(&self, height: u64) -> LedgerReader {
+    fn reader(&self, height: u64) -> LedgerReader {
         let Self { place, manifest } = self;
         let mut manifest = manifest.clone();
         manifest.height = height;

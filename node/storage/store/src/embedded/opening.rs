@@ -46,7 +46,7 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let (chain, is_alone) = (genesis.chain(), genesis.validators().len() == 1);
+        let (chain, is_alone) = (genesis.chain(), damaged == DamagedBlocks::Refuse);
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
         let opened = Directory::claim(path, chain, findings, is_of_chain)
             .map(|it| Arc::new(it.with_backup(backup)))
@@ -74,13 +74,12 @@ impl Opened {
         let home = Home {
             path: directory.join(INDEX),
             label: genesis.chain().0,
+            backup: directory.backup.clone(),
             remedy,
             earlier_key: None,
         };
         let blocks = directory.join("blocks");
-        let backup = directory.backup.as_ref();
-        let opening =
-            Opening { home, blocks: &blocks, genesis, damaged, backup, options, findings };
+        let opening = Opening { home, blocks: &blocks, genesis, damaged, options, findings };
         let (blocks, head) = opening.read_or_rebuild()?;
         Ok(Self { blocks, head, directory })
     }
@@ -93,7 +92,6 @@ pub(super) struct Opening<'a> {
     pub(super) blocks: &'a Path,
     pub(super) genesis: Arc<Genesis>,
     pub(super) damaged: DamagedBlocks,
-    pub(super) backup: Option<&'a BackupBlocks>,
     pub(super) options: Options,
     pub(super) findings: &'a Findings,
 }
@@ -102,10 +100,11 @@ impl Opening<'_> {
     fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
         let mut pruned_to = pruned::read(self.blocks);
         let fetches = self.damaged == DamagedBlocks::Fetch;
+        self.home.take_back()?;
         self.undo_reset()?;
         // The index is the only one that there is, and its files may have been put back.
         let tries_noted_index = !fetches && pruned_to > Height(0);
-        if tries_noted_index && self.backup.is_none() {
+        if tries_noted_index && self.home.backup.is_none() {
             remove_if_there(&self.home.damage_note())?;
         }
         let lost = match self.read(&mut pruned_to) {
@@ -132,9 +131,9 @@ impl Opening<'_> {
     }
 
     fn rebuild_index(&self, lost: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
-        let Self { home, genesis, backup, findings, .. } = self;
+        let Self { home, genesis, findings, .. } = self;
         let limits = self.options.index;
-        Rebuild { home, limits, genesis, pruned_to, backup: *backup, findings }.run(lost, || {
+        Rebuild { home, limits, genesis, pruned_to, findings }.run(lost, || {
             let saved = Progress { height: home.saved_height(), ..Progress::default() };
             Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to, Height(0))?.0 })
         })
@@ -144,7 +143,7 @@ impl Opening<'_> {
     fn undo_reset(&self) -> Result<(), StoreError> {
         let pruned_to = pruned::before_reset(self.blocks, self.home.saved_height())?;
         if pruned_to > Height(0)
-            && self.backup.is_some()
+            && self.home.backup.is_some()
             && let Err(error) =
                 self.rebuild_index(&self.home.irreplaceable(&"it was lost"), pruned_to)
         {
@@ -158,7 +157,7 @@ impl Opening<'_> {
 
     /// Sets the index of a pruned store aside. Its blocks stay.
     fn forget_state(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
-        tracing::warn!(target: "cairn_node::store::embedded", %error, aside = %self.home.aside().display(), "a pruned store has lost its state: it is fetched from peers");
+        tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
         self.findings.add(Problem::IrreplaceableFile, damaged_path(error, &self.home.path), error);
         self.home.set_aside()?;
         conversion::remove_earlier_files(self)?;
@@ -187,7 +186,7 @@ impl Opening<'_> {
         // A validator starts with a damaged last block, but not with an absent one.
         let is_absent = |it: Height| head.index.progress(|p| p.is_unread(it) && it < p.snapshot);
         let (genesis, damage) = (Arc::clone(&self.genesis), Damage::of(lacking, is_absent));
-        let has_peers = self.damaged == DamagedBlocks::Fetch || genesis.validators().len() > 1;
+        let has_peers = self.damaged == DamagedBlocks::Fetch;
         let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
         Ok((blocks, head))

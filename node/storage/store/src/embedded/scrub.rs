@@ -2,7 +2,7 @@
 //! be repaired.
 //!
 //! * A damaged block is fetched from a peer ([`BlockFiles::repair`]).
-//! * An index with a damaged or missing file is replaced by a new one, unless blocks are pruned.
+//! * An index with a damaged or missing file is replaced by a new one. Pruned blocks come from the backup.
 //! * Small files are written again.
 //!
 //! A pass continues after a restart.

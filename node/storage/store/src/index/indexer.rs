@@ -307,13 +307,14 @@ impl Indexer {
         Ok(())
     }
 
-    /// Records that an index is damaged. The one in use is rebuilt, unless blocks are pruned.
+    /// Records that an index is damaged. The one in use is rebuilt, unless it is irreplaceable.
     pub(crate) fn found_damaged(&self, index: &Arc<Index>, error: &StoreError) {
         if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
             return;
         }
-        let (path, is_pruned) = (damaged_path(error, &self.home.path), self.is_pruned());
-        if is_pruned {
+        let path = damaged_path(error, &self.home.path);
+        let is_irreplaceable = self.is_irreplaceable();
+        if is_irreplaceable {
             let error = self.home.irreplaceable(error);
             tracing::error!(target: "cairn_node::store::index", %error, "the query index of a pruned store is damaged");
             self.findings.add(Problem::IrreplaceableFile, path, error);
@@ -323,8 +324,13 @@ impl Indexer {
         }
         self.work.update(|work| {
             work.counts.damaged += 1;
-            work.renewal = work.renewal.or((!is_pruned).then_some(Height(1)));
+            work.renewal = work.renewal.or((!is_irreplaceable).then_some(Height(1)));
         });
+    }
+
+    /// Whether blocks are pruned, and no backup is known that has them.
+    fn is_irreplaceable(&self) -> bool {
+        self.is_pruned() && self.home.backup.is_none()
     }
 
     fn is_pruned(&self) -> bool {

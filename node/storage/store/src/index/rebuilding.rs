@@ -3,7 +3,7 @@
 //! The backup is not trusted. Each block must have the Merkle root of its header, and name the block and the state before
 //! it. The last block is the store's own, so its id proves all others. The old index stays until then.
 
-use std::{fmt, fs, sync::Arc};
+use std::fs;
 
 use cairn_ledger::{
     block::Block,
@@ -15,35 +15,10 @@ use cairn_ledger::{
 
 use super::{BlockOrigin, Home, Index, Limits};
 use crate::{
-    Findings, Problem, Rows, StoreError,
+    BackupCursor, Findings, Problem, Rows, StoreError,
     files::{corrupt, io_error, sync_directory},
     progress_log::ProgressLog,
 };
-
-/// The binary form of each block of a chain, from the first one on. An error is a sentence for a person.
-pub type EncodedBlocks = Box<dyn Iterator<Item = Result<Vec<u8>, String>>>;
-
-/// The backup that has the blocks which a store has pruned.
-#[derive(Clone)]
-pub struct BackupBlocks(Arc<dyn Fn() -> Result<EncodedBlocks, String> + Send + Sync>);
-
-impl BackupBlocks {
-    /// `open` is called only if a file is lost that follows from those blocks.
-    pub fn new(open: impl Fn() -> Result<EncodedBlocks, String> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(open))
-    }
-
-    /// Begins to read the blocks. The caller has to verify them.
-    pub fn open(&self) -> Result<EncodedBlocks, String> {
-        self.0()
-    }
-}
-
-impl fmt::Debug for BackupBlocks {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BackupBlocks")
-    }
-}
 
 /// The blocks that a store has itself.
 pub(crate) trait KeptBlocks {
@@ -60,7 +35,6 @@ pub(crate) struct Rebuild<'a> {
     pub(crate) limits: Limits,
     pub(crate) genesis: &'a Genesis,
     pub(crate) pruned_to: Height,
-    pub(crate) backup: Option<&'a BackupBlocks>,
     pub(crate) findings: &'a Findings,
 }
 
@@ -78,10 +52,11 @@ impl Rebuild<'_> {
             StoreError::Corrupt { what, .. } => what.clone(),
             other => other.to_string(),
         };
-        let Some(backup) = self.backup else {
+        let Some(backup) = &self.home.backup else {
             return Err(self.fail(why));
         };
         tracing::warn!(target: "cairn_node::store::index", error = %lost, "rebuilds the query index from the backup and the kept blocks");
+        self.home.check_room_for_copy()?;
         let draft = self.home.renewal();
         let built = backup
             .open()
@@ -108,7 +83,7 @@ impl Rebuild<'_> {
     fn build(
         &self,
         draft: &Home,
-        backup: EncodedBlocks,
+        mut backup: BackupCursor,
         kept: &impl KeptBlocks,
     ) -> Result<(), StoreError> {
         let last = kept.last();
@@ -116,7 +91,7 @@ impl Rebuild<'_> {
             return Err(self.fail("the store has no block after the pruned ones"));
         }
         let index = Index::create(draft)?;
-        let mut backup = (1..).map(Height).zip(backup);
+        let mut read_backup = |height| backup.block(height).map_err(|cause| self.fail(cause));
         let mut progress = ProgressLog::start("reading blocks", last.0);
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.home.path };
         let mut state = StateHash::default();
@@ -125,10 +100,8 @@ impl Rebuild<'_> {
         for height in (1..=last.0).map(Height) {
             progress.reached(height.0);
             let block = match (height > self.pruned_to).then(|| kept.read(height)) {
-                None => self.read_backup(&mut backup, height)?,
-                Some(Err(StoreError::Corrupt { .. })) if height < last => {
-                    self.read_backup(&mut backup, height)?
-                }
+                None => read_backup(height)?,
+                Some(Err(StoreError::Corrupt { .. })) if height < last => read_backup(height)?,
                 Some(own) => own?,
             };
             let rows = Rows::replayed(&block)
@@ -144,23 +117,6 @@ impl Rebuild<'_> {
         }
         index.update(|it| it.pruned_to = self.pruned_to);
         index.flush().map(drop)
-    }
-
-    /// Skips the blocks before a height.
-    fn read_backup(
-        &self,
-        backup: &mut impl Iterator<Item = (Height, Result<Vec<u8>, String>)>,
-        height: Height,
-    ) -> Result<Block, StoreError> {
-        let found = backup.find(|(at, read)| *at == height || read.is_err());
-        let (_, read) = found.ok_or_else(|| self.fail(format!("it ends before block {height}")))?;
-        let bytes = read.map_err(|cause| self.fail(cause))?;
-        let block = Block::decode(&bytes, self.genesis.validators().len())
-            .map_err(|error| self.fail(format!("block {height}: {error}")))?;
-        if block.header.height != height {
-            return Err(self.fail(format!("it has another block in place of block {height}")));
-        }
-        Ok(block)
     }
 
     fn fail(&self, what: impl Into<String>) -> StoreError {

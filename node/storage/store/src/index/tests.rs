@@ -109,7 +109,13 @@ impl Model {
 }
 
 fn home(scratch: &Scratch) -> Home {
-    Home { path: scratch.0.join("index"), label: [1; 32], remedy: "", earlier_key: None }
+    Home {
+        path: scratch.0.join("index"),
+        label: [1; 32],
+        backup: None,
+        remedy: "",
+        earlier_key: None,
+    }
 }
 
 fn reopen(home: &Home) -> Index {

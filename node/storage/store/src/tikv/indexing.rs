@@ -101,13 +101,18 @@ pub(super) fn open_index(
 ) -> Result<Index, StoreError> {
     let (binding, pruned_to) = (tikv.binding(), tikv.keyring.pruned_to());
     let (path, earlier_key) = (directory.join(INDEX), Some(binding.key));
-    let home = Home { path, label: binding.label, remedy: REMEDY, earlier_key };
+    let home = Home {
+        path,
+        label: binding.label,
+        backup: directory.backup.clone(),
+        remedy: REMEDY,
+        earlier_key,
+    };
     home.resolve_drafts(tip.height)?;
     let open = || open_stored(&home, (tikv, genesis, tip), limits, findings);
     match open() {
         Err(lost) if pruned_to > Height(0) && home.is_named_by(&lost) => {
-            let backup = directory.backup.as_ref();
-            Rebuild { home: &home, limits, genesis, pruned_to, backup, findings }
+            Rebuild { home: &home, limits, genesis, pruned_to, findings }
                 .run(&lost, || Ok(KeptKeys { tikv, genesis, tip }))?;
             open()
         }

@@ -30,7 +30,7 @@ fn open_backed_up(
 }
 
 fn away() -> BackupBlocks {
-    BackupBlocks::new(|| Err("the bucket is away".to_owned()))
+    BackupBlocks::new(&Federation::new(1).genesis, || Err("the bucket is away".to_owned()))
 }
 
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -139,4 +139,37 @@ fn a_rebuild_is_reported_as_a_repair() {
     Opened::open(&scratch.0, genesis, DamagedBlocks::Refuse, backup, OPTIONS, &findings).unwrap();
     let found = Vec::from_iter(findings.take().into_iter().map(|it| (it.problem, it.is_repaired)));
     assert_eq!(found, [(Problem::IndexRebuiltFromBackup, true)]);
+}
+
+#[test]
+fn damage_that_is_found_while_the_store_is_open_is_repaired_from_a_backup_that_is_right() {
+    let (whole, scenario) = pruned(Federation::new(1));
+    let Scenario { federation, blocks, .. } = &scenario;
+    let mut twin = Block::clone(&blocks[1]);
+    twin.header.time_ms += 1;
+    twin.certificate = federation.certify(&twin.header);
+    for (second, is_right) in [(blocks[1].clone(), true), (twin.into(), false)] {
+        let copy = Scratch::copy_of(&whole.0);
+        let backup = backup_of(federation, &[blocks[0].clone(), second]);
+        let store = open_backed_up(&copy.0, &scenario, DamagedBlocks::Refuse, backup).unwrap();
+        let rows = fs::File::options().write(true).open(copy.0.join("index/rows")).unwrap();
+        rows.write_all_at(b"damage", 10).unwrap();
+        assert_eq!(store.scrub().is_ok(), is_right);
+        assert_eq!(store.damage_counts().repaired, u64::from(is_right));
+        if is_right {
+            scenario.check_pruned(&store, 2);
+            drop(store);
+            scenario.check_pruned(&open(&copy.0, federation).unwrap(), 2);
+        }
+    }
+}
+
+#[test]
+fn an_index_that_was_set_aside_is_taken_back_when_its_files_are() {
+    let (scratch, scenario) = pruned(Federation::new(4));
+    let open = || open_backed_up(&scratch.0, &scenario, DamagedBlocks::Fetch, away()).unwrap();
+    fs::rename(scratch.0.join("index/rows"), scratch.0.join("rows")).unwrap();
+    assert_eq!(open().tip().0.height, Height(0));
+    fs::rename(scratch.0.join("rows"), scratch.0.join("index-unusable/rows")).unwrap();
+    scenario.check_pruned(&open(), 2);
 }

@@ -1,6 +1,7 @@
 //! The thread that flushes and merges the index, and rebuilds it from the blocks.
 //!
 //! A damaged index is rebuilt beside the one in use, which meanwhile answers what it can, so that the chain goes on.
+//! Pruned blocks come from the backup. The first kept block proves them, because each block must name the one before it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,11 +9,11 @@ use cairn_base::{
     clock::Stopwatch,
     files::{RESERVE_BYTES, check_room},
 };
-use cairn_ledger::ids::Height;
+use cairn_ledger::{block::Header, ids::Height};
 
 use super::{Indexer, Work};
 use crate::{
-    Problem, StoreError,
+    BackupCursor, Problem, Rows, StoreError,
     files::{corrupt, io_error},
     index::{Encoded, Index},
     progress_log::ProgressLog,
@@ -47,6 +48,13 @@ impl Task {
             Self::Renew | Self::Merge => 60 * PAUSE,
         }
     }
+}
+
+/// The index that replaces a damaged one.
+struct Renewal {
+    index: Index,
+    /// Set if blocks are pruned.
+    backup: Option<BackupCursor>,
 }
 
 impl Indexer {
@@ -160,15 +168,17 @@ impl Indexer {
 
     /// Its directory may be gone, so a new index is made.
     fn report_flush(&self, error: &StoreError, failures: usize) {
-        let (mut work, is_pruned) = (self.work.lock(), self.is_pruned());
+        let (mut work, is_irreplaceable) = (self.work.lock(), self.is_irreplaceable());
         if failures == 1 {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
             self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
-        } else if !is_pruned && work.renewal.is_none() {
+        } else if !is_irreplaceable && work.renewal.is_none() {
             work.counts.damaged += 1;
             work.renewal = Some(Height(1));
         }
-        if failures > FAILURES_MAX && (is_pruned || work.failed[Task::Renew as usize].is_some()) {
+        if failures > FAILURES_MAX
+            && (is_irreplaceable || work.failed[Task::Renew as usize].is_some())
+        {
             tracing::error!(target: "cairn_node::store::index", %error, "the index takes no more blocks");
             self.findings.add(Problem::IndexStopped, &self.home.path, error);
             work.error = Some(error.to_string());
@@ -177,8 +187,26 @@ impl Indexer {
 
     /// Adds the next block to an index.
     fn read_next(&self, index: &Index) -> Result<(), StoreError> {
+        Self::add_next(index, self.blocks.read_rows(index.height().next())?)
+    }
+
+    /// The same for a new index, whose next block may be pruned.
+    fn renew_next(&self, Renewal { index, backup }: &mut Renewal) -> Result<(), StoreError> {
+        let height = index.height().next();
+        let Some(backup) = backup.as_mut().filter(|_| height <= self.blocks.pruned_to()) else {
+            return self.read_next(index);
+        };
+        let block = backup.block(height).map_err(|why| self.backup_error(&why))?;
+        let rows = Rows::replayed(&block).map_err(|why| self.backup_error(why))?;
+        Self::add_next(index, (block.header, rows))
+    }
+
+    fn backup_error(&self, why: &str) -> StoreError {
+        corrupt(&self.home.path, 0, format!("the rebuild from the backup has failed: {why}"))
+    }
+
+    fn add_next(index: &Index, (header, rows): (Header, Rows)) -> Result<(), StoreError> {
         let (height, last) = index.progress(|it| (it.height, it.block));
-        let (header, rows) = self.blocks.read_rows(height.next())?;
         if height > Height(0) && header.parent != last {
             return Err(corrupt(&index.home.path, 0, "it does not match the stored blocks"));
         }
@@ -205,11 +233,11 @@ impl Indexer {
     }
 
     /// Adds some blocks to the new index. When it has all, it takes the place of the old one.
-    fn renew(&self, renewal: &mut Option<Index>) -> Result<(), StoreError> {
-        let added = if self.is_pruned() { Ok(true) } else { self.add_blocks(renewal) };
+    fn renew(&self, renewal: &mut Option<Renewal>) -> Result<(), StoreError> {
+        let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
             Ok(false) | Err(StoreError::Damaged { .. }) => {
-                renewal.as_ref().map(|it| it.height().next())
+                renewal.as_ref().map(|it| it.index.height().next())
             }
             Ok(true) | Err(_) => {
                 *renewal = None;
@@ -224,21 +252,27 @@ impl Indexer {
     }
 
     /// Returns whether the new index is in place.
-    fn add_blocks(&self, renewal: &mut Option<Index>) -> Result<bool, StoreError> {
+    fn add_blocks(&self, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
         let home = self.home.renewal();
         // The rest of the disk is for blocks.
         check_room(&home.path.with_file_name(""), 4 * RESERVE_BYTES)
             .map_err(io_error("making", &home.path))?;
-        let new = match renewal {
-            Some(new) => new,
-            None => renewal.insert(Index::create(&home)?),
+        let renewal = match renewal {
+            Some(renewal) => renewal,
+            None => {
+                let backup = self.home.backup.as_ref().filter(|_| self.is_pruned());
+                let backup = backup.map(|it| it.open()).transpose();
+                let backup = backup.map_err(|why| self.backup_error(&why))?;
+                renewal.insert(Renewal { index: Index::create(&home)?, backup })
+            }
         };
         for _ in 0..STEP_BLOCKS {
-            if new.height() < self.height() {
-                self.read_next(new)?;
-                new.flush_above(self.limits.flush_weight)?;
+            if renewal.index.height() < self.height() {
+                self.renew_next(renewal)?;
+                renewal.index.flush_above(self.limits.flush_weight)?;
             }
         }
+        let new = &renewal.index;
         if new.height() < self.height() {
             return Ok(false);
         }
