@@ -8,7 +8,7 @@ use super::{
     admin::{TikvAdmin, leading_store},
     client::Load,
     crashes::further,
-    federation::{Federation, Scratch},
+    federation::{Federation, Scratch, until},
     in_tikv,
 };
 
@@ -70,6 +70,6 @@ fn a_ledger_in_many_regions_is_written_read_and_scrubbed() {
     admin.put(foreign.clone(), "junk");
     fs::write(node.data().join("tikv.damaged"), "").unwrap();
     node.start_and_serve();
-    assert_eq!(admin.get(&foreign), None, "the scrub has reached the last region");
+    until("the scrub has reached the last region", || admin.get(&foreign).is_none().then_some(()));
     federation.agrees_on(&acknowledged);
 }

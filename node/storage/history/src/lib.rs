@@ -347,7 +347,8 @@ impl History {
             StoreError::Unreachable(_) if store.incomplete_because().is_some() => {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
-                let files = "index/ (with TiKV: tikv.secret, tikv.keys and tip.pinned)";
+                let files =
+                    "index/ (with TiKV: tikv.secret, tikv.keys, tikv.keys.d and tip.pinned)";
                 corrupt(height, &format!("{why}: remove {files}, so that it joins again"))
             }
             StoreError::Pruned { .. } => {

@@ -171,6 +171,16 @@ impl StoreWriter for RetryingStore {
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         self.wait("storing a block", || self.store.commit(block, changes))
     }
+
+    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+        let mut rest = blocks;
+        self.wait("storing a block", || {
+            self.store.commit_all(rest).inspect_err(|_| {
+                let tip = self.store.tip().0.height;
+                rest = &rest[rest.partition_point(|(block, _)| block.header.height <= tip)..];
+            })
+        })
+    }
 }
 
 impl Maintenance for RetryingStore {
@@ -189,6 +199,10 @@ impl Maintenance for RetryingStore {
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
         // The caller retries repairs itself.
         self.store.repair(block)
+    }
+
+    fn repair_all(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        self.store.repair_all(blocks)
     }
 
     fn distrust(&self, height: Height) {

@@ -13,13 +13,14 @@
 //! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
 //! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
 //! and [`fault_injection`] the faults for the simulation. [`install`] begins with a snapshot,
-//! and [`backfill`] is the history before it.
+//! and [`backfill`] is the history before it. [`batch`] reads many small blocks at once, and [`sizes`] adds up their bytes.
 //!
 //! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
 //! [`BlockKeys::rewriting`], those of the [`Indexer`].
 
 mod authenticated;
 mod backfill;
+mod batch;
 mod block_keys;
 mod commit;
 mod families;
@@ -33,6 +34,7 @@ mod remote;
 mod removal;
 mod scrub;
 mod signals;
+mod sizes;
 mod stored_tip;
 #[cfg(test)]
 mod tests;
@@ -70,20 +72,15 @@ use super::{
 const INDEX: &str = "rows";
 const SECRET: &str = "tikv.secret";
 const KEYS: &str = "tikv.keys";
+const KEY_PARTS: &str = "tikv.keys.d";
 const NOTE: &str = "tikv.damaged";
+const DIVERGED: &str = "tikv.diverged";
+const SCRUB_POSITION: &str = "tikv.scrub";
 
 /// Limits that tests reduce.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Options {
     index: Limits,
-    /// The interval between scrubs.
-    scrub_every: Duration,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { index: Limits::default(), scrub_every: Duration::from_secs(24 * 60 * 60) }
-    }
 }
 
 /// Blocks and state in TiKV.
@@ -98,7 +95,9 @@ pub struct TikvStore {
     signals: Arc<Signals>,
     /// The keys of all volumes that this validator has had.
     all_volumes: Option<TikvKeys>,
-    pruning: Mutex<removal::PruningProgress>,
+    /// This process has deleted the pruned blocks up to here from TiKV.
+    deleted_to: Mutex<Height>,
+    sizes: Mutex<sizes::GroupSizes>,
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
     directory: Arc<Directory>,
@@ -227,6 +226,7 @@ impl TikvStore {
     ) -> Result<(), StoreError> {
         directory.remove(&[
             KEYS,
+            KEY_PARTS,
             pinned::FILE,
             "rows-partial",
             "rows-new",
@@ -235,6 +235,8 @@ impl TikvStore {
             INDEX,
             "rows.damaged",
             NOTE,
+            DIVERGED,
+            SCRUB_POSITION,
         ])?;
         if let Some(space) = space
             && let Some(path) = Self::path_in_tikv(directory.path(), validator)?
@@ -276,7 +278,7 @@ impl TikvStore {
     /// # Errors
     /// [`StoreError::Unreachable`] when TiKV does not respond.
     pub fn scrub(&self) -> Result<ScrubReport, StoreError> {
-        self.scrub.run(true)
+        self.scrub.run()
     }
 
     fn of_trusted_block<T>(
@@ -333,7 +335,10 @@ impl StoreReader for TikvStore {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.of_trusted_block(height, || self.blocks.block(height))
+        self.of_trusted_block(height, || {
+            let last = backfill::last_in_sequence(&self.index, height, self.index.height());
+            self.blocks.block(height, last)
+        })
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
@@ -378,16 +383,16 @@ impl Maintenance for TikvStore {
     }
 
     fn scrub(&self) -> Result<(), StoreError> {
-        self.scrub.run(true).map(|_| ())
+        self.scrub.run().map(|_| ())
     }
 
     fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
-        self.signals.request(|work| work.scrub_every = Some(period));
-        Ok(())
+        let scrub = Arc::clone(&self.scrub);
+        self.workers.spawn("scrub", self.directory.path(), move || scrub.run_periodically(period))
     }
 
     fn suspect(&self) {
-        self.tikv.suspect();
+        self.tikv.leave_note(&self.directory.join(DIVERGED));
     }
 
     fn damaged(&self) -> Vec<Height> {
@@ -395,11 +400,19 @@ impl Maintenance for TikvStore {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        self.index.make_room()?;
-        match self.absent().contains(&block.header.height) {
-            true => self.add_earlier(block),
-            false => self.scrub.repair(block),
+        self.repair_all(std::slice::from_ref(block))
+    }
+
+    fn repair_all(&self, mut blocks: &[Block]) -> Result<(), StoreError> {
+        while let Some(first) = blocks.first() {
+            self.index.make_room()?;
+            let done = match self.absent().contains(&first.header.height) {
+                true => self.add_earlier(blocks)?.max(1),
+                false => self.scrub.repair(first).map(|()| 1)?,
+            };
+            blocks = &blocks[done..];
         }
+        Ok(())
     }
 
     fn unindexed(&self) -> Option<Height> {
@@ -427,19 +440,13 @@ impl Maintenance for TikvStore {
         self.prune_blocks(to)
     }
 
+    /// Nothing more is prunable while TiKV is unreachable.
     fn prunable_for(&self, bytes: u64) -> Height {
-        let mut kept = 0;
-        self.with_sizes(|sizes| {
-            let too_old = sizes.iter().rev().find(|(_, size)| {
-                kept += **size;
-                kept > bytes
-            });
-            too_old.map_or(self.pruned_to(), |(height, _)| *height)
-        })
+        self.newest_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
     }
 
     fn block_bytes(&self) -> u64 {
-        self.with_sizes(|sizes| sizes.values().sum())
+        self.newest_within(u64::MAX).map_or(0, |newest| newest.bytes)
     }
 }
 

@@ -205,7 +205,8 @@ pub trait StoreWriter {
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
 
     /// Stores the next blocks, of a few MiB together. In TiKV that takes about as long as one commit. After an
-    /// error, the store must be opened again, and may have some of them.
+    /// error, the store may have the first ones. The errors that allow to repeat a commit allow to repeat this call
+    /// for the blocks above the tip.
     fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
         blocks.iter().try_for_each(|(block, changes)| self.commit(block, changes))
     }
@@ -259,6 +260,15 @@ pub trait Maintenance {
     /// was stored at its height.
     fn repair(&self, _block: &Block) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    /// Repairs several blocks, of a few MiB together. In TiKV, consecutive blocks from before the snapshot take one
+    /// write.
+    ///
+    /// # Errors
+    /// Those of [`Maintenance::repair`]. Some of the blocks may be stored then.
+    fn repair_all(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        blocks.iter().try_for_each(|block| self.repair(block))
     }
 
     /// Treats an intact block as damaged, until it is repaired or the store is opened again. Its

@@ -4,14 +4,17 @@
 //! The keys are the leaves of a binary tree in which each node derives its children: the puncturable
 //! pseudorandom function of Goldreich, Goldwasser and Micali. At first only the root is kept. To destroy a leaf, its
 //! ancestors are replaced by their other children. So using a further key changes nothing that is stored.
+//!
+//! Each destroyed leaf leaves nodes behind. A crowded subtree can be *moved out* into a tree of its own.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
-/// The version of the encoded tree.
+/// The versions of the encoded tree: without moved subtrees, and with them.
 const FORMAT: u8 = 1;
-/// First leaf, level, whether it was replaced, seed.
+const FORMAT_WITH_MOVED: u8 = 2;
+/// First leaf, level, kind, seed.
 const NODE_BYTES: usize = 8 + 1 + 1 + 32;
 
 /// A key for each number.
@@ -22,14 +25,22 @@ pub struct KeyTree(BTreeMap<u64, TreeKey>);
 #[derive(Clone, Copy)]
 pub struct TreeKey {
     level: u8,
-    is_replacement: bool,
+    kind: Kind,
     seed: [u8; 32],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Derived = 0,
+    Replacement = 1,
+    /// Another tree has these keys, and the seed means nothing.
+    Moved = 2,
 }
 
 impl KeyTree {
     /// The keys that follow from random bytes.
     pub fn new(seed: [u8; 32]) -> Self {
-        Self([(0, TreeKey { level: 64, is_replacement: false, seed })].into())
+        Self([(0, TreeKey { level: 64, kind: Kind::Derived, seed })].into())
     }
 
     /// The least number that has a key.
@@ -37,30 +48,72 @@ impl KeyTree {
         self.0.keys().next().copied().unwrap_or(0)
     }
 
-    /// The key of a number; `None` below [`KeyTree::first`].
+    /// The key of a number; `None` below [`KeyTree::first`], and if it was moved out.
     pub fn key(&self, number: u64) -> Option<TreeKey> {
-        let (_, ancestor) = self.0.range(..=number).next_back()?;
+        let (_, ancestor) =
+            self.0.range(..=number).next_back().filter(|_| !self.is_moved(number))?;
         Some((0..ancestor.level).rev().fold(*ancestor, |node, bit| node.child(number >> bit & 1)))
     }
 
+    /// Whether the key of a number was moved out.
+    pub fn is_moved(&self, number: u64) -> bool {
+        self.0.range(..=number).next_back().is_some_and(|(_, node)| node.kind == Kind::Moved)
+    }
+
+    /// The first number of each node that stands for moved keys.
+    pub fn moved(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().filter(|(_, node)| node.kind == Kind::Moved).map(|(first, _)| *first)
+    }
+
+    /// The first number of each other node that stands for fewer than `2^level` numbers.
+    pub fn nodes_below(&self, level: u8) -> impl Iterator<Item = u64> {
+        let small = self.0.iter().filter(move |(_, it)| it.level < level && it.kind != Kind::Moved);
+        small.map(|(first, _)| *first)
+    }
+
+    /// Moves the subtree of `2^level` numbers that contains `number` into the returned tree.
+    ///
+    /// # Panics
+    /// When the number has no key here.
+    pub fn move_out(&mut self, number: u64, level: u8) -> Self {
+        assert!(self.key(number).is_some(), "only keys of this tree are moved out");
+        self.isolate(number, level);
+        let start = number >> level << level;
+        let numbers: Range<u64> = start..start + (1 << level);
+        let moved = Self(self.0.range(numbers).map(|(first, node)| (*first, *node)).collect());
+        for first in moved.0.keys() {
+            self.0.remove(first);
+        }
+        self.0.insert(start, TreeKey { level, kind: Kind::Moved, seed: [0; 32] });
+        if moved.first() > start {
+            self.remove_below(moved.first());
+        }
+        moved
+    }
+
     /// Destroys the key of a number, and gives it another.
+    ///
+    /// # Panics
+    /// When the key was moved out.
     pub fn replace(&mut self, number: u64, key: TreeKey) {
-        self.isolate(number);
+        assert!(!self.is_moved(number), "a key is replaced in the tree that has it");
+        self.isolate(number, 0);
         self.0.entry(number).and_modify(|old| *old = key);
     }
 
-    /// Destroys the keys below a number.
+    /// Destroys the keys below a number. The trees of moved keys need the same call.
     pub fn remove_below(&mut self, number: u64) {
-        self.isolate(number);
+        self.isolate(number, 0);
         self.0 = self.0.split_off(&number);
     }
 
     /// The bytes to store, with a checksum.
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![FORMAT];
+        let mut bytes =
+            vec![if self.moved().next().is_some() { FORMAT_WITH_MOVED } else { FORMAT }];
         for (first, node) in &self.0 {
             bytes.extend(first.to_be_bytes());
-            bytes.extend([node.level, node.is_replacement.into()]);
+            bytes.extend([node.level, node.kind as u8]);
             bytes.extend(node.seed);
         }
         bytes.extend(*blake3::hash(&bytes).as_bytes());
@@ -70,21 +123,24 @@ impl KeyTree {
     /// `None` if the bytes are damaged, or of another version.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (content, checksum) = bytes.split_last_chunk::<32>()?;
-        let nodes =
-            content.strip_prefix(&[FORMAT]).filter(|_| blake3::hash(content) == *checksum)?;
+        let (&(FORMAT | FORMAT_WITH_MOVED), nodes) = content.split_first()? else { return None };
+        if blake3::hash(content) != *checksum {
+            return None;
+        }
         let node = |bytes: &[u8]| {
             let (first, rest) = bytes.split_first_chunk()?;
-            let (&[level, replaced], seed) = rest.split_first_chunk()?;
-            let key = TreeKey { level, is_replacement: replaced == 1, seed: seed.try_into().ok()? };
+            let (&[level, kind], seed) = rest.split_first_chunk()?;
+            let kind = *[Kind::Derived, Kind::Replacement, Kind::Moved].get(usize::from(kind))?;
+            let key = TreeKey { level, kind, seed: seed.try_into().ok()? };
             Some((u64::from_be_bytes(*first), key))
         };
         nodes.chunks(NODE_BYTES).map(node).collect::<Option<_>>().map(Self)
     }
 
-    /// Splits nodes until the number has one of its own.
-    fn isolate(&mut self, number: u64) {
+    /// Splits nodes until that of the number is not above a level.
+    fn isolate(&mut self, number: u64, level: u8) {
         while let Some((&first, &node)) = self.0.range(..=number).next_back()
-            && node.level > 0
+            && node.level > level
         {
             self.0.insert(first, node.child(0));
             self.0.insert(first + (1 << (node.level - 1)), node.child(1));
@@ -95,12 +151,12 @@ impl KeyTree {
 impl TreeKey {
     /// A key of random bytes, for [`KeyTree::replace`].
     pub fn replacement(seed: [u8; 32]) -> Self {
-        Self { level: 0, is_replacement: true, seed }
+        Self { level: 0, kind: Kind::Replacement, seed }
     }
 
     /// The public name of a replacement; `None` for the first key of a number.
     pub fn version(&self) -> Option<[u8; 8]> {
-        self.derive(b"version").first_chunk().copied().filter(|_| self.is_replacement)
+        self.derive(b"version").first_chunk().copied().filter(|_| self.kind == Kind::Replacement)
     }
 
     /// AES-256-GCM. The nonce is a keyed hash of the value, so a repeated write has the same bytes.
@@ -160,5 +216,25 @@ mod tests {
         assert_eq!((tree.first(), covered), (5, (1 << 64) - 5), "no ancestor is left");
         bytes[20] ^= 1;
         assert!(KeyTree::decode(&bytes).is_none());
+    }
+
+    #[test]
+    fn moved_keys_are_only_in_their_new_tree() {
+        let mut tree = KeyTree::new([1; 32]);
+        tree.remove_below(5);
+        tree.replace(20, TreeKey::replacement([2; 32]));
+        let seed = |tree: &KeyTree, number| tree.key(number).map(|key| key.seed);
+        let before = tree.clone();
+        let parts = [5, 20].map(|number| tree.move_out(number, 4));
+        let bytes = tree.encode();
+        let tree = KeyTree::decode(&bytes).unwrap();
+        assert_eq!((before.encode()[0], bytes[0], tree.first()), (1, 2, 5));
+        for number in 0..40 {
+            let is_moved = (5..32).contains(&number);
+            let home = if is_moved { &parts[number as usize / 16] } else { &tree };
+            assert_eq!(seed(home, number), seed(&before, number), "{number}");
+            assert_eq!(tree.is_moved(number), is_moved);
+            assert_eq!(tree.key(number).is_some(), number >= 32);
+        }
     }
 }

@@ -64,7 +64,8 @@ impl Copier<'_> {
         }
         if let Some(first) = snapshots(self.copy).first_absent() {
             let last = Height(first.0 + snapshots(self.copy).absent_count() as u64 - 1);
-            self.blocks(first, last)?.iter().try_for_each(|block| self.copy.repair(block))?;
+            let blocks = self.blocks(first, last)?.into_iter().map(Arc::unwrap_or_clone);
+            self.copy.repair_all(&blocks.collect::<Vec<_>>())?;
             return Ok(false);
         }
         if copied < tip.height {

@@ -86,6 +86,14 @@ impl StoreWriter for ChangingStore {
         self.tips.send_replace(block.header.height);
         Ok(())
     }
+
+    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+        let committed = self.write(|store| store.commit_all(blocks));
+        // The first blocks may be stored after an error, too.
+        let height = self.tip().0.height;
+        self.tips.send_if_modified(|last| std::mem::replace(last, height) != height);
+        committed
+    }
 }
 
 impl Maintenance for ChangingStore {
@@ -114,6 +122,10 @@ impl Maintenance for ChangingStore {
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
         self.write(|store| store.repair(block))
+    }
+
+    fn repair_all(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        self.write(|store| store.repair_all(blocks))
     }
 
     fn distrust(&self, height: Height) {

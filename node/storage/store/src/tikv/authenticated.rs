@@ -83,7 +83,7 @@ pub(super) struct AuthenticatedKeys {
     name: String,
     pub(super) keyring: Keyring,
     key: [u8; 32],
-    /// A file that exists after damage was found. The next start then verifies all rows.
+    /// A file that exists after damage was found. The scrub then verifies all rows without delay.
     note: PathBuf,
     findings: Findings,
 }
@@ -234,11 +234,18 @@ impl AuthenticatedKeys {
         &self.note
     }
 
-    /// Creates the damage note, so that the next start verifies all rows.
+    /// Creates the damage note, unless it exists.
     pub(super) fn suspect(&self) {
-        if let Err(error) = fs::write(&self.note, b"") {
+        if !self.note.exists() {
+            self.leave_note(&self.note);
+        }
+    }
+
+    /// Creates or empties a file.
+    pub(super) fn leave_note(&self, note: &Path) {
+        if let Err(error) = fs::write(note, b"") {
             tracing::warn!(target: "cairn_node::store::tikv::vault", %error, "a note of a damaged row could not be left");
-            self.findings.add(Problem::NoteNotWritten, &self.note, error);
+            self.findings.add(Problem::NoteNotWritten, note, error);
         }
     }
 

@@ -1,7 +1,8 @@
 //! The blocks in TiKV: reads, a cache in front of them, and the blocks that have to come from a peer.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    borrow::Cow,
+    collections::{BTreeSet, HashMap, VecDeque},
     sync::Arc,
 };
 
@@ -10,23 +11,26 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::Height,
 };
-use cairn_tikv::{KeyTree, Pair, TreeKey};
+use cairn_tikv::{Pair, TreeKey};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
     authenticated::AuthenticatedKeys,
+    batch::ReadAhead,
     families::{
         block_rows,
         blocks::{self, PIECE_BYTES, PIECES_MAX},
         ends::{self, Ends},
     },
-    keyring::{BlockVersion, ENCRYPTED},
+    keyring::{BlockVersion, ENCRYPTED, Keyring},
 };
 use crate::{DamageCounts, StoreError, recent::Recent, rows::Rows};
 
 /// The maximum number of damaged blocks that are recorded. Others are found after these have been
 /// repaired.
 const DAMAGED_MAX: usize = 1024;
+/// The number of readers that can go through the blocks in batches at the same time. Each takes up to a MiB.
+const READERS_MAX: usize = 6;
 
 /// The blocks of one validator. Keys above the pinned tip are no blocks, so readers compare a height
 /// with the tip first.
@@ -35,9 +39,11 @@ pub(super) struct BlockKeys {
     tikv: Arc<AuthenticatedKeys>,
     /// Held from reading a block until writing it again, so that no erased data returns.
     pub(super) rewriting: Mutex<()>,
-    /// Readers share it, so that the version of a block stays until they have read and cached it.
+    /// Readers share it, so that the version of a block stays in TiKV until they have read and cached it.
     versions: RwLock<()>,
     recent: Mutex<Recent>,
+    /// Where the latest reads have ended, the oldest first.
+    readers: Mutex<VecDeque<ReadAhead>>,
     /// Readable blocks with a false mark of erasure.
     pub(super) distrusted: Mutex<BTreeSet<Height>>,
     /// Blocks that could not be read.
@@ -47,8 +53,9 @@ pub(super) struct BlockKeys {
 
 impl BlockKeys {
     pub(super) fn new(genesis: Arc<Genesis>, tikv: Arc<AuthenticatedKeys>) -> Self {
-        let (rewriting, versions, recent, distrusted, damaged, counts) = Default::default();
-        Self { genesis, tikv, rewriting, versions, recent, distrusted, damaged, counts }
+        let (rewriting, versions, recent, readers, distrusted, damaged, counts) =
+            Default::default();
+        Self { genesis, tikv, rewriting, versions, recent, readers, distrusted, damaged, counts }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -66,11 +73,18 @@ impl BlockKeys {
     }
 
     /// The [`BlockKeys::pairs`] that TiKV lacks or has with other content. Each can be written by
-    /// itself. The caller holds [`BlockKeys::rewriting`].
-    pub(super) fn wrong_pairs(&self, block: &Block) -> Result<Vec<Pair>, StoreError> {
+    /// itself. `known` has the rows that came with the block, if all did. The caller holds [`BlockKeys::rewriting`].
+    pub(super) fn wrong_pairs(
+        &self,
+        block: &Block,
+        known: Option<&HashMap<Vec<u8>, Vec<u8>>>,
+    ) -> Result<Vec<Pair>, StoreError> {
         let version = self.tikv.keyring.version(block.header.height)?;
         let mut pairs = self.pairs_of(version, block);
-        let found = self.tikv.get_authentic(pairs.iter().map(|(key, _)| key.clone()).collect())?;
+        let found = match known {
+            Some(rows) => Cow::Borrowed(rows),
+            None => Cow::Owned(self.tikv.get_authentic(keys_of(&pairs))?),
+        };
         // An earlier version has stored the same piece as other bytes.
         let content = |key: &[u8], stored: &[u8]| {
             let row = version.row((key.to_vec(), stored.to_vec()));
@@ -84,47 +98,73 @@ impl BlockKeys {
         Ok(pairs)
     }
 
-    /// Writes the copy of a peer. The caller holds [`BlockKeys::rewriting`].
-    pub(super) fn write_copy(&self, block: &Block) -> Result<(), StoreError> {
-        let height = block.header.height;
-        // The stored block may have other bytes, which its key must no longer open.
-        if block.marks().next().is_some() || self.distrusted.lock().contains(&height) {
-            return self.switch_to(&[(height, self.write_version(block)?)]);
+    /// Writes the copies of a peer. The caller holds [`BlockKeys::rewriting`].
+    pub(super) fn write_copies(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        for block in blocks {
+            self.tikv.keyring.renew_damaged_part(block.header.height)?;
         }
-        self.tikv.put_each(self.pairs(block)?)
+        // The stored block may have other bytes, which its key must no longer open.
+        let (rekeyed, others): (Vec<_>, Vec<_>) = blocks.iter().partition(|block| {
+            block.marks().next().is_some() || self.distrusted.lock().contains(&block.header.height)
+        });
+        self.switch_to(&self.write_versions(&rekeyed)?)?;
+        let mut pairs = Vec::new();
+        for block in others {
+            pairs.extend(self.pairs(block)?);
+        }
+        if pairs.is_empty() { Ok(()) } else { self.tikv.put_each(pairs) }
     }
 
-    /// Writes a block under a new key. It counts after [`BlockKeys::switch_to`].
-    pub(super) fn write_version(&self, block: &Block) -> Result<TreeKey, StoreError> {
-        let key = TreeKey::replacement(cairn_base::clock::random());
-        let pairs = self.pairs_of(BlockVersion(key), block);
-        let keys: Vec<_> = pairs.iter().map(|(key, _)| key.clone()).collect();
+    /// Writes blocks under new keys. They count after [`BlockKeys::switch_to`].
+    pub(super) fn write_versions(
+        &self,
+        blocks: &[&Block],
+    ) -> Result<Vec<(Height, TreeKey)>, StoreError> {
+        if blocks.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut versions = Vec::new();
+        let mut pairs = Vec::new();
+        for block in blocks {
+            let key = TreeKey::replacement(cairn_base::clock::random());
+            pairs.extend(self.pairs_of(BlockVersion(key), block));
+            versions.push((block.header.height, key));
+        }
+        let keys = keys_of(&pairs);
         self.tikv.put_each(pairs)?;
         // The only other copy is about to become unreadable.
         if keys.len() != self.tikv.get_authentic(keys)?.len() {
             return Err(StoreError::Unreachable("TiKV has lost a part of a write".to_owned()));
         }
-        Ok(key)
+        Ok(versions)
     }
 
     pub(super) fn switch_to(&self, versions: &[(Height, TreeKey)]) -> Result<(), StoreError> {
         if versions.is_empty() {
             return Ok(());
         }
-        self.change_keys(|tree| {
-            versions.iter().for_each(|(height, key)| tree.replace(height.0, *key))
-        })
+        self.change_keys(|keyring| keyring.replace(versions))
     }
 
     pub(super) fn forget_through(&self, to: Height) -> Result<(), StoreError> {
-        self.change_keys(|tree| tree.remove_below(to.next().0))
+        self.change_keys(|keyring| keyring.remove_through(to))
     }
 
-    fn change_keys(&self, change: impl FnOnce(&mut KeyTree)) -> Result<(), StoreError> {
+    /// Completes a change of keys that has failed. The caller holds [`BlockKeys::rewriting`].
+    pub(super) fn settle_keys(&self) -> Result<(), StoreError> {
+        if self.tikv.keyring.is_uncertain() { self.change_keys(Keyring::settle) } else { Ok(()) }
+    }
+
+    /// Reads go on while the files are written. Afterwards no reader has an earlier key, or a block that it has opened.
+    fn change_keys(
+        &self,
+        change: impl FnOnce(&Keyring) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let changed = change(&self.tikv.keyring);
         let _no_readers = self.versions.write();
-        self.tikv.keyring.change(change)?;
         *self.recent.lock() = Recent::default();
-        Ok(())
+        self.readers.lock().clear();
+        changed
     }
 
     /// The bytes of blocks up to the end of their transactions; 0 for a damaged one.
@@ -136,18 +176,16 @@ impl BlockKeys {
         let keys = heights.map(|it| Ok(self.tikv.keyring.version(it)?.key(&ends::key(it))));
         let keys = keys.collect::<Result<Vec<_>, StoreError>>()?;
         let found = self.tikv.get_authentic(keys.clone())?;
-        let size = |it: Ends| it.first as u64 + it.ends.last().copied().map_or(0, u64::from);
         let ends = keys.iter().map(|key| Ends::decode(found.get(key)?).ok());
-        Ok(ends.map(|ends| ends.map_or(0, size)).collect())
+        Ok(ends.map(|ends| ends.map_or(0, |it| it.bytes())).collect())
     }
 
     /// Those rows of a block that exist.
     fn get(
         &self,
-        height: Height,
+        version: BlockVersion,
         keys: impl IntoIterator<Item = Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
-        let version = self.tikv.keyring.version(height)?;
         let found = self.tikv.get_many(keys.into_iter().map(|key| version.key(&key)).collect())?;
         Ok(found.into_iter().filter_map(|pair| version.row(pair)).collect())
     }
@@ -171,12 +209,30 @@ impl BlockKeys {
         })
     }
 
-    pub(super) fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+    /// For a reader that continues where it has ended, it reads ahead up to `last`.
+    pub(super) fn block(
+        &self,
+        height: Height,
+        last: Height,
+    ) -> Result<Option<Arc<Block>>, StoreError> {
         if let Some(block) = self.recent.lock().get(height) {
             return Ok(Some(block));
         }
         let _version = self.versions.read();
-        let block = Arc::new(self.read(height)?);
+        let mut readers = self.readers.lock();
+        let distances = readers.iter().map(|it| it.distance_to(height)).enumerate();
+        let nearest = distances.filter_map(|(at, distance)| Some((distance?, at))).min();
+        let reader = nearest.and_then(|(_, at)| readers.remove(at));
+        drop(readers);
+        let last = if reader.is_some() { last } else { height };
+        let mut reader = reader.unwrap_or_default();
+        let block = Arc::new(reader.block(&self.tikv, &self.genesis, height, last)?);
+        let mut readers = self.readers.lock();
+        if readers.len() >= READERS_MAX {
+            readers.pop_front();
+        }
+        readers.push_back(reader);
+        drop(readers);
         self.cache(&block);
         Ok(Some(block))
     }
@@ -186,7 +242,8 @@ impl BlockKeys {
             return Ok(Some(block.header.clone()));
         }
         let (_version, key) = (self.versions.read(), blocks::key(height, 0));
-        let Some(value) = self.get(height, [key.clone()])?.remove(&key) else {
+        let Some(value) = self.get(self.tikv.keyring.version(height)?, [key.clone()])?.remove(&key)
+        else {
             return Err(self.tikv.damaged(&key, "a block is not there"));
         };
         let front = blocks::decode(&value).and_then(|(_, piece)| block::front(&piece));
@@ -198,7 +255,8 @@ impl BlockKeys {
             return Ok(block.body.get(place.index as usize).cloned());
         }
         let (_version, key) = (self.versions.read(), ends::key(place.height));
-        let Some(value) = self.get(place.height, [key.clone()])?.remove(&key) else {
+        let version = self.tikv.keyring.version(place.height)?;
+        let Some(value) = self.get(version, [key.clone()])?.remove(&key) else {
             return Err(self.tikv.damaged(&key, "the ends of a block are not there"));
         };
         let ends = Ends::decode(&value).map_err(self.tikv.malformed(&key))?;
@@ -207,7 +265,7 @@ impl BlockKeys {
         let numbers = part.start / PIECE_BYTES..part.end.div_ceil(PIECE_BYTES);
         let number = |number| u16::try_from(number).unwrap_or(u16::MAX);
         let keys = numbers.clone().map(|at| blocks::key(place.height, number(at)));
-        let found = self.get(place.height, keys)?;
+        let found = self.get(version, keys)?;
         for at in numbers {
             let key = blocks::key(place.height, number(at));
             let piece = found.get(&key).and_then(|value| blocks::decode(value).ok());
@@ -271,17 +329,28 @@ impl AuthenticatedKeys {
     /// The keyed hashes prove that this validator wrote it, which it does only with certified blocks.
     pub(super) fn block(&self, height: Height, genesis: &Genesis) -> Result<Block, StoreError> {
         let bytes = self.block_bytes(height)?;
-        let damaged = |what: String| self.damaged(&blocks::key(height, 0), what);
-        let block = Block::decode(&bytes, genesis.validators().len())
-            .map_err(|error| damaged(error.to_string()))?;
-        if block.header.height != height || block.header.chain != genesis.chain() {
-            return Err(damaged("it holds a block of another height or chain".to_owned()));
-        }
-        if block.header.federation.is_some() {
-            return Ok(block);
-        }
-        let verified = block.certificate.verify(genesis);
-        verified.map_err(|error| damaged(format!("its certificate proves nothing: {error}")))?;
-        Ok(block)
+        decode_block(&bytes, height, genesis)
+            .map_err(|what| self.damaged(&blocks::key(height, 0), what))
     }
+}
+
+/// The checks of [`AuthenticatedKeys::block`]. The error says what is wrong.
+pub(super) fn decode_block(
+    bytes: &[u8],
+    height: Height,
+    genesis: &Genesis,
+) -> Result<Block, String> {
+    let block = Block::decode(bytes, genesis.validators().len()).map_err(|it| it.to_string())?;
+    if block.header.height != height || block.header.chain != genesis.chain() {
+        return Err("it holds a block of another height or chain".to_owned());
+    }
+    if block.header.federation.is_none() {
+        let verified = block.certificate.verify(genesis);
+        verified.map_err(|error| format!("its certificate proves nothing: {error}"))?;
+    }
+    Ok(block)
+}
+
+fn keys_of(pairs: &[Pair]) -> Vec<Vec<u8>> {
+    pairs.iter().map(|(key, _)| key.clone()).collect()
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{Block, Tip},
+    block::{Block, BlockReference, Tip},
     state::Changes,
 };
 use cairn_tikv::Pair;
@@ -36,6 +36,9 @@ pub(super) struct Commits {
     pub(super) pinned: Pinned,
     /// Why all later commits fail.
     pub(super) over: Option<String>,
+    /// The tips of unanswered writes since the last commit. TiKV may have one of them, and the next attempt may have more
+    /// blocks or fewer.
+    pub(super) unanswered: Vec<BlockReference>,
 }
 
 impl Committer {
@@ -78,30 +81,42 @@ impl Committer {
             return Err(StoreError::Foreign(why.clone()));
         }
         let before = self.index.tip().0;
-        let written = self.write(before, stored, pieces).and_then(|()| commits.pinned.pin(stored));
+        let written = self
+            .write(before, &commits.unanswered, stored, pieces)
+            .and_then(|()| commits.pinned.pin(stored));
         if let Err(error) = written {
             // An unreachable store may have stored the block, so the caller repeats the commit.
             // After any other error, all later commits fail.
             if !matches!(error, StoreError::Unreachable(_)) {
                 commits.over = Some(error.to_string());
+            } else if !commits.unanswered.contains(&stored.tip.reference()) {
+                commits.unanswered.push(stored.tip.reference());
             }
             return Err(error);
         }
+        commits.unanswered.clear();
         Ok(())
     }
 
     /// Writes the pieces of a block and updates the tip concurrently. The block is committed when
     /// the validator has pinned the tip after that.
-    fn write(&self, before: Tip, stored: &StoredTip, pieces: Vec<Pair>) -> Result<(), StoreError> {
+    fn write(
+        &self,
+        before: Tip,
+        unanswered: &[BlockReference],
+        stored: &StoredTip,
+        pieces: Vec<Pair>,
+    ) -> Result<(), StoreError> {
+        let expected = [&[before.reference()][..], unanswered].concat();
         let (stored, tikv) = (stored.clone(), Arc::clone(&self.tikv));
         let next = move |value: Option<&[u8]>| {
             let found = value.and_then(|value| StoredTip::decode(value).ok());
             match found {
-                Some(found) if found.writer == stored.writer && found.tip.reference() == before.reference() => {
-                    Ok(Some(stored.encode()))
-                }
                 // An earlier attempt whose response was lost.
                 Some(found) if found == stored => Ok(None),
+                Some(found) if found.writer == stored.writer && expected.contains(&found.tip.reference()) => {
+                    Ok(Some(stored.encode()))
+                }
                 Some(found) if found.writer != stored.writer => Err(StoreError::Foreign(format!(
                     "another process writes the keys below {} in TiKV; one is to go on alone",
                     tikv.name()

@@ -52,10 +52,8 @@ pub trait FaultInjector: Send + Sync + 'static {
 }
 
 /// Small limits, so that all code paths run within a few blocks.
-const SMALL: Options = Options {
-    index: Limits { flush_weight: 256, weight_max: 512, chunk_bytes: BLOCK_BYTES_MAX },
-    scrub_every: std::time::Duration::from_secs(3600),
-};
+const SMALL: Options =
+    Options { index: Limits { flush_weight: 256, weight_max: 512, chunk_bytes: BLOCK_BYTES_MAX } };
 
 impl TikvStore {
     /// [`TikvStore::open`] with fault injection.

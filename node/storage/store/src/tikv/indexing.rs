@@ -7,10 +7,12 @@ use cairn_ledger::{
     genesis::Genesis,
     ids::{BlockId, Height},
 };
+use parking_lot::Mutex;
 
 use super::{
     INDEX,
     authenticated::AuthenticatedKeys,
+    batch::ReadAhead,
     block_keys::BlockKeys,
     families::{WATERMARK, Watermark},
 };
@@ -29,11 +31,16 @@ pub(super) struct IndexedBlocks {
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<BlockKeys>,
     pub(super) findings: Findings,
+    /// The tip when the store was opened. Later blocks are read one by one.
+    pub(super) first_tip: Height,
+    pub(super) ahead: Mutex<ReadAhead>,
 }
 
 impl StoredBlocks for IndexedBlocks {
     fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
-        let read = self.blocks.read(height).and_then(|it| Ok((self.blocks.rows(&it)?, it.header)));
+        let block =
+            self.ahead.lock().block(&self.tikv, self.blocks.genesis(), height, self.first_tip);
+        let read = block.and_then(|it| Ok((self.blocks.rows(&it)?, it.header)));
         let Err(error @ StoreError::Corrupt { .. }) = read else {
             return read.map(|(rows, header)| (header, rows));
         };

@@ -35,7 +35,7 @@ impl TikvStore {
             for letter in LETTERS {
                 self.tikv.remove_range(keys_at(letter, before.next()..height.next()))?;
             }
-            self.blocks.write_copy(last)?;
+            self.blocks.write_copies(std::slice::from_ref(last))?;
             self.tikv.raise_watermark(Watermark { height, block: stored.tip.block })
         })?;
         draft.finish()?;

@@ -1,20 +1,34 @@
 //! The file `tikv.keys`, which has the key of each block's pieces. A rewritten block has a new key, and lies beside
 //! the old one in TiKV. So replacing this file commits the new version, and makes the old one unreadable.
+//!
+//! Each rewritten block adds keys. When they crowd the file, they move into the files of [`parts`], so that an erasure
+//! writes little and memory has few of them. The file of a part counts from the moment that it exists.
 
-use std::{fs, ops::Range, path::PathBuf};
+mod parts;
+
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    ops::Range,
+    path::{Path, PathBuf},
+};
 
 use cairn_ledger::{block::Header, ids::Height};
 use cairn_tikv::{KeyTree, Pair, TreeKey};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
-use super::families::blocks;
+use self::parts::{Parts, part_of};
+use super::{KEY_PARTS, families::blocks};
 use crate::{
     StoreError,
     files::{corrupt, io_error, replace_secret, sync_directory},
 };
 
+/// The maximum number of nodes in `tikv.keys` that are smaller than a part. They take 172 kB.
+const SMALL_NODES_MAX: usize = if cfg!(test) { 16 } else { 4096 };
+
 /// The last resort when a file on the volume cannot be rebuilt.
-pub(super) const START_ANEW: &str = "remove tikv.secret, tikv.keys and tip.pinned, so that all blocks come from peers that have them";
+pub(super) const START_ANEW: &str = "remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that all blocks come from peers that have them";
 
 /// The first byte of an encrypted piece. That of a clear one is the highest of a length.
 pub(super) const ENCRYPTED: u8 = 0xFF;
@@ -24,22 +38,26 @@ const HEAD_BYTES: usize = 1 + 8;
 
 pub(super) struct Keyring {
     path: PathBuf,
+    /// Readers hold it while they read a part, so that pruning does not remove the file meanwhile.
     tree: RwLock<KeyTree>,
+    parts: Parts,
+    /// Whether the last change has failed, so that the files may differ from `tree`. It is locked during a change.
+    is_uncertain: Mutex<bool>,
 }
 
 impl Keyring {
     /// Without the file the keys are new, and [`Keyring::create`] has to follow.
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
-        let tree = if path.exists() {
-            // The last process may have ended before this sync, and the blocks of the earlier keys are deleted next.
-            path.parent().map_or(Ok(()), sync_directory)?;
-            let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
-            let what = format!("it is damaged: restore it, or {START_ANEW}");
-            KeyTree::decode(&bytes).ok_or_else(|| corrupt(&path, 0, what))?
-        } else {
-            KeyTree::new(cairn_base::clock::random())
+        let keyring = Self {
+            tree: RwLock::new(KeyTree::new(cairn_base::clock::random())),
+            parts: Parts::at(path.with_file_name(KEY_PARTS)),
+            is_uncertain: Mutex::new(false),
+            path,
         };
-        Ok(Self { path, tree: RwLock::new(tree) })
+        if keyring.path.exists() {
+            keyring.recover()?;
+        }
+        Ok(keyring)
     }
 
     /// Writes a missing file, unless `was_used` finds a block that a lost key has encrypted.
@@ -50,34 +68,146 @@ impl Keyring {
         if self.path.exists() {
             return Ok(());
         }
-        if was_used()? {
-            return Err(corrupt(
-                &self.path,
-                0,
-                format!("it is missing: restore it, or {START_ANEW}"),
-            ));
+        if self.parts.exist() || was_used()? {
+            return Err(unusable(&self.path, "is missing"));
         }
-        self.change(|_| {})
+        self.save(self.copy())
     }
 
-    /// Changes the keys durably. The caller excludes other changes.
-    pub(super) fn change(&self, change: impl FnOnce(&mut KeyTree)) -> Result<(), StoreError> {
-        let mut tree = self.tree.read().clone();
-        change(&mut tree);
-        replace_secret(&self.path, &tree.encode())?;
-        *self.tree.write() = tree;
-        Ok(())
+    /// Gives blocks new keys, and destroys their old ones. After an error, each block has one of the two.
+    pub(super) fn replace(&self, keys: &[(Height, TreeKey)]) -> Result<(), StoreError> {
+        self.change(|| {
+            let is_moved = |(height, _): &(Height, TreeKey)| self.tree.read().is_moved(height.0);
+            let (mut moved, here): (Vec<_>, Vec<_>) = keys.iter().copied().partition(is_moved);
+            moved.sort_by_key(|(height, _)| *height);
+            for keys in moved.chunk_by(|one, other| part_of(one.0.0) == part_of(other.0.0)) {
+                let part = part_of(keys[0].0.0);
+                self.parts.write(part, &with_keys(self.parts.read(part)?, keys))?;
+            }
+            if here.is_empty() { Ok(()) } else { self.save(with_keys(self.copy(), &here)) }
+        })
+    }
+
+    /// Gives the part of a height new keys, if its file is damaged. Its blocks are then damaged, and can be repaired.
+    pub(super) fn renew_damaged_part(&self, height: Height) -> Result<(), StoreError> {
+        let Err(error @ StoreError::Corrupt { .. }) = self.version(height) else { return Ok(()) };
+        tracing::warn!(target: "cairn_node::store::tikv", %error, "a file is damaged or missing: it is made again");
+        self.change(|| {
+            let mut tree = KeyTree::new(cairn_base::clock::random());
+            tree.remove_below(self.tree.read().first());
+            self.parts.write(part_of(height.0), &tree.move_out(height.0, parts::LEVEL))
+        })
+    }
+
+    /// Destroys the keys up to a height.
+    pub(super) fn remove_through(&self, height: Height) -> Result<(), StoreError> {
+        self.change(|| {
+            let mut tree = self.copy();
+            let parts = BTreeSet::from_iter(tree.moved().map(part_of));
+            tree.remove_below(height.next().0);
+            self.save(tree)?;
+            self.parts.remove_below(parts, height.next().0)
+        })
+    }
+
+    pub(super) fn is_uncertain(&self) -> bool {
+        *self.is_uncertain.lock()
+    }
+
+    /// Completes a change that has failed, if the last one has.
+    pub(super) fn settle(&self) -> Result<(), StoreError> {
+        self.change(|| Ok(()))
     }
 
     /// Pruning destroys the keys up to this height.
     pub(super) fn pruned_to(&self) -> Height {
-        Height(self.tree.read().first().saturating_sub(1))
+        last_pruned(&self.tree.read())
     }
 
     pub(super) fn version(&self, height: Height) -> Result<BlockVersion, StoreError> {
-        let key = self.tree.read().key(height.0);
-        key.map(BlockVersion).ok_or_else(|| StoreError::Pruned { to: self.pruned_to() })
+        let tree = self.tree.read();
+        if tree.is_moved(height.0) {
+            return self.parts.key(height.0).map(BlockVersion);
+        }
+        tree.key(height.0).map(BlockVersion).ok_or(StoreError::Pruned { to: last_pruned(&tree) })
     }
+
+    fn copy(&self) -> KeyTree {
+        self.tree.read().clone()
+    }
+
+    fn change(&self, change: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
+        let mut is_uncertain = self.is_uncertain.lock();
+        if std::mem::replace(&mut *is_uncertain, true) {
+            self.recover()?;
+        }
+        change()?;
+        *is_uncertain = false;
+        Ok(())
+    }
+
+    /// Reads the files, and completes a change that has ended between two of them.
+    fn recover(&self) -> Result<(), StoreError> {
+        // The last change may have ended before this sync, and the blocks of the earlier keys are deleted next.
+        self.path.parent().map_or(Ok(()), sync_directory)?;
+        let mut tree = read_tree(&self.path)?;
+        let parts = self.parts.recover()?;
+        if let Some(part) = tree.moved().map(part_of).find(|it| !parts.contains(it)) {
+            return Err(unusable(&self.parts.path(part), "is missing"));
+        }
+        let first = tree.first();
+        let mut is_changed = false;
+        for height in parts.range(part_of(first)..).map(|part| first.max(*part)) {
+            if !tree.is_moved(height) {
+                tree.move_out(height, parts::LEVEL);
+                is_changed = true;
+            }
+        }
+        match is_changed {
+            true => self.save(tree)?,
+            false => *self.tree.write() = tree,
+        }
+        self.parts.remove_below(parts, first)
+    }
+
+    /// Replaces `tikv.keys` durably. Readers use the earlier keys until then.
+    fn save(&self, mut tree: KeyTree) -> Result<(), StoreError> {
+        if is_crowded(&tree) {
+            let first = tree.first();
+            for part in BTreeSet::from_iter(tree.nodes_below(parts::LEVEL).map(part_of)) {
+                self.parts.write(part, &tree.move_out(first.max(part), parts::LEVEL))?;
+            }
+        }
+        replace_secret(&self.path, &tree.encode())?;
+        *self.tree.write() = tree;
+        Ok(())
+    }
+}
+
+fn is_crowded(tree: &KeyTree) -> bool {
+    tree.nodes_below(parts::LEVEL).count() > SMALL_NODES_MAX
+}
+
+fn last_pruned(tree: &KeyTree) -> Height {
+    Height(tree.first().saturating_sub(1))
+}
+
+fn with_keys(mut tree: KeyTree, keys: &[(Height, TreeKey)]) -> KeyTree {
+    keys.iter().for_each(|(height, key)| tree.replace(height.0, *key));
+    tree
+}
+
+fn read_tree(path: &Path) -> Result<KeyTree, StoreError> {
+    match fs::read(path) {
+        Ok(bytes) => KeyTree::decode(&bytes).ok_or_else(|| unusable(path, "is damaged")),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(unusable(path, "is missing")),
+        Err(error) => Err(io_error("reading", path)(error)),
+    }
+}
+
+/// The error for a file with keys.
+fn unusable(path: &Path, why: &str) -> StoreError {
+    corrupt(path, 0, format!("it {why}: restore it, or {START_ANEW}"))
 }
 
 /// Whether a block is committed in clear. Earlier programs read protocols 1 and 2, and know no encryption.

@@ -14,8 +14,9 @@ use cairn_ledger::{genesis::Genesis, ids::Height};
 use parking_lot::Mutex;
 
 use super::{
-    KEYS, NOTE, Options, TikvStore,
+    DIVERGED, KEYS, NOTE, Options, SCRUB_POSITION, TikvStore,
     authenticated::{AuthenticatedKeys, Secret},
+    batch::ReadAhead,
     block_keys::BlockKeys,
     commit::{Commits, Committer},
     families::{TIP, WATERMARK, Watermark, blocks},
@@ -111,7 +112,7 @@ impl Opened {
 }
 
 impl TikvStore {
-    /// Brings the index up to the tip, and starts the threads.
+    /// Brings the index up to the tip, and starts its thread.
     pub(super) fn start(
         opened: Opened,
         options: Options,
@@ -119,7 +120,7 @@ impl TikvStore {
     ) -> Result<Self, StoreError> {
         crate::pool::start();
         let store = Self::connect(opened, options, findings)?;
-        let (index, scrub) = (Arc::clone(&store.index), Arc::clone(&store.scrub));
+        let index = Arc::clone(&store.index);
         match store.signals.retry(|| index.catch_up(u64::MAX)) {
             // The thread continues after the repair.
             Ok(()) | Err(StoreError::Damaged { .. }) => {}
@@ -130,8 +131,6 @@ impl TikvStore {
         store.workers.spawn("index", store.directory.path(), move || index.run())?;
         store.index.wait_for_repairs()?;
         store.scrub_after_damage(findings)?;
-        let work = move || scrub.run_periodically(options.scrub_every);
-        store.workers.spawn("scrub", store.directory.path(), work)?;
         Ok(store)
     }
 
@@ -145,6 +144,7 @@ impl TikvStore {
             directory,
         } = opened;
         let index = open_index((&tikv, &genesis, &tip), &directory, options.index, findings)?;
+        let first_tip = tip.height;
         let head = Head { tip, header: None, state, index: Arc::new(index) };
         let (blocks, signals) =
             (Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv))), Arc::<Signals>::default());
@@ -152,11 +152,13 @@ impl TikvStore {
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
             findings: findings.clone(),
+            first_tip,
+            ahead: Mutex::default(),
         };
         let index = Arc::new(Indexer::new(head, Arc::new(indexed), options.index, findings));
         let committer = Committer {
             me,
-            commits: Mutex::new(Commits { pinned, over: None }),
+            commits: Mutex::new(Commits { pinned, over: None, unanswered: Vec::new() }),
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
             index: Arc::clone(&index),
@@ -166,28 +168,30 @@ impl TikvStore {
             blocks: Arc::clone(&blocks),
             index: Arc::clone(&index),
             signals: Arc::clone(&signals),
+            position: directory.join(SCRUB_POSITION),
             findings: findings.clone(),
         });
-        let (fetching, all_volumes, pruning, workers): (_, _, _, Workers) = Default::default();
         Ok(Self {
             tikv,
             blocks,
             index,
-            fetching,
+            fetching: Mutex::default(),
             committer,
             scrub,
             signals,
-            all_volumes,
-            pruning,
-            workers,
+            all_volumes: None,
+            deleted_to: Mutex::default(),
+            sizes: Mutex::default(),
+            workers: Workers::default(),
             directory,
         })
     }
 
-    /// If damage was found earlier, verifies all rows before they are served.
+    /// After a divergence the index may be wrong, so it is compared with all blocks before the next vote. Damaged rows
+    /// are left to the scrub in the background, because no read returns one.
     fn scrub_after_damage(&self, findings: &Findings) -> Result<(), StoreError> {
-        let note = self.tikv.note();
-        if !note.exists() {
+        let diverged = self.directory.join(DIVERGED);
+        if !self.tikv.note().exists() && !diverged.exists() {
             return Ok(());
         }
         tracing::warn!(
@@ -195,10 +199,11 @@ impl TikvStore {
             "rows were damaged: compares all with the blocks"
         );
         findings.add(Problem::NotedDamage, self.tikv.name(), "");
-        if self.scrub.run(true)?.damaged.is_empty() {
-            findings.mark_repaired(Problem::NotedDamage);
+        if diverged.exists() {
+            self.scrub.run()?;
+            fs::remove_file(&diverged).map_err(io_error("removing", &diverged))?;
         }
-        fs::remove_file(note).map_err(io_error("removing", note))
+        Ok(())
     }
 }
 
@@ -272,8 +277,8 @@ impl TipSelection<'_> {
             }
         };
         if let (true, Some(pinned)) = (behind, pinned) {
-            // Other keys may have been rolled back as well.
-            self.tikv.suspect();
+            // Other keys may have been rolled back as well, also those that a running scrub has passed.
+            self.tikv.leave_note(self.tikv.note());
             let (expected, found) = (pinned.tip.height, there.map(|there| there.tip.height));
             tracing::error!(
                 target: "cairn_node::store::tikv::opening", code = "STORE_ROLLED_BACK",
@@ -314,8 +319,13 @@ impl TipSelection<'_> {
     fn holds(&self, stored: &StoredTip) -> Result<bool, StoreError> {
         let tip = stored.tip.height;
         let first = (self.watermark.height.0 + 1).min(tip.0).max(1);
+        let mut ahead = ReadAhead::default();
         for height in (first..=tip.0).map(Height) {
-            match self.tikv.block(height, self.genesis) {
+            // A damaged file of keys says nothing about TiKV, and can be restored.
+            if let Err(error @ StoreError::Corrupt { .. }) = self.tikv.keyring.version(height) {
+                return Err(error);
+            }
+            match ahead.block(self.tikv, self.genesis, height, tip) {
                 Ok(block) if height < tip || block.header.id() == stored.tip.block => {}
                 Ok(_) | Err(StoreError::Pruned { .. }) => return Ok(false),
                 Err(error @ StoreError::Corrupt { .. }) => {

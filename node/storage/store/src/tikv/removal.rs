@@ -1,7 +1,5 @@
 //! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete what these have encrypted.
 
-use std::collections::BTreeMap;
-
 use cairn_ledger::{block::Block, ids::Height};
 
 use super::{
@@ -12,17 +10,8 @@ use super::{
 };
 use crate::{StoreError, StoreReader, erased::edited};
 
-/// The number of blocks for which the keyring is written once, and whose sizes are read at once.
+/// The number of blocks for which the keyring is written once.
 const BLOCKS_TOGETHER: usize = 256;
-
-/// What this process has learned for pruning.
-#[derive(Default)]
-pub(super) struct PruningProgress {
-    /// TiKV has no block up to here.
-    deleted_to: Height,
-    /// The bytes of each kept block, before compression.
-    sizes: BTreeMap<Height, u64>,
-}
 
 impl TikvStore {
     pub(super) fn erase_blocks(
@@ -33,6 +22,7 @@ impl TikvStore {
         let mut damaged = None;
         for some in heights.chunks(BLOCKS_TOGETHER) {
             let _rewriting = self.blocks.rewriting.lock();
+            self.blocks.settle_keys()?;
             let (mut versions, mut headers) = (Vec::new(), Vec::new());
             for &height in some.iter().filter(|it| !self.absent().contains(it)) {
                 let stored =
@@ -51,7 +41,7 @@ impl TikvStore {
                 if let Some(block) =
                     edited(&stored, edit)?.as_ref().or(needs_key.then_some(&stored))
                 {
-                    versions.push((height, self.blocks.write_version(block)?));
+                    versions.extend(self.blocks.write_versions(&[block])?);
                 }
                 headers.push(stored.header);
             }
@@ -106,30 +96,15 @@ impl TikvStore {
     }
 
     fn delete_pruned(&self) -> Result<(), StoreError> {
-        let (from, to) = (self.pruning.lock().deleted_to, self.pruned_to());
+        if self.tikv.keyring.is_uncertain() {
+            let _rewriting = self.blocks.rewriting.lock();
+            self.blocks.settle_keys()?;
+        }
+        let (from, to) = (*self.deleted_to.lock(), self.pruned_to());
         for letter in LETTERS {
             self.tikv.remove_range(keys_at(letter, from.next()..to.next()))?;
         }
-        self.pruning.lock().deleted_to = to;
+        *self.deleted_to.lock() = to;
         Ok(())
-    }
-
-    /// Reads the sizes of the kept blocks. The newest are missing while TiKV is unreachable.
-    pub(super) fn with_sizes<T>(&self, read: impl FnOnce(&BTreeMap<Height, u64>) -> T) -> T {
-        let (pruned, tip) = (self.pruned_to(), self.index.height());
-        let has_absent = !self.absent().is_empty();
-        let sizes = &mut self.pruning.lock().sizes;
-        *sizes = sizes.split_off(&pruned.next());
-        let known = sizes.keys().next_back().copied().unwrap_or(pruned);
-        for first in (known.0 + 1..=tip.0).step_by(BLOCKS_TOGETHER) {
-            let heights = (first..=tip.0).take(BLOCKS_TOGETHER).map(Height);
-            let Ok(found) = self.blocks.sizes(heights.clone()) else { break };
-            sizes.extend(heights.zip(found));
-        }
-        let result = read(sizes);
-        if has_absent {
-            sizes.clear();
-        }
-        result
     }
 }

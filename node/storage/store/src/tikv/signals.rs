@@ -21,8 +21,6 @@ pub(super) struct Work {
     pub(super) abandoned: bool,
     /// A damaged block was found, so the scrub begins immediately.
     pub(super) suspicious: bool,
-    /// The interval between scrubs, if it is not the usual one.
-    pub(super) scrub_every: Option<Duration>,
 }
 
 impl Work {
@@ -53,19 +51,17 @@ impl Signals {
         !work.ends()
     }
 
-    /// Waits for the next scrub, or a reason to begin early. Returns whether to continue.
-    pub(super) fn wait_to_scrub(&self, usual_interval: Duration) -> bool {
+    /// Waits for the next scrub. Returns whether a damaged block has ended the wait; `None` if the store ends.
+    pub(super) fn wait_to_scrub(&self, pause: Duration) -> Option<bool> {
         let (watch, mut work) = (Stopwatch::start(), self.work.lock());
         while !work.ends() && !work.suspicious {
-            let every = work.scrub_every.unwrap_or(usual_interval);
-            let left = every.saturating_sub(watch.elapsed());
+            let left = pause.saturating_sub(watch.elapsed());
             if left.is_zero() {
                 break;
             }
             self.work.wait_for(&mut work, left);
         }
-        work.suspicious = false;
-        !work.ends()
+        (!work.ends()).then(|| std::mem::take(&mut work.suspicious))
     }
 
     /// Repeats a step for a while if TiKV is unreachable.

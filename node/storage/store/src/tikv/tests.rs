@@ -3,8 +3,10 @@
 
 mod cluster;
 mod conversion;
+mod costs;
 mod index;
 mod joining;
+mod key_files;
 mod large;
 mod lists;
 mod memory_keys;
@@ -32,10 +34,8 @@ use crate::{
     tests::contract::{self, Scenario},
 };
 
-const OPTIONS: Options = Options {
-    index: Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 },
-    scrub_every: Duration::from_secs(3600),
-};
+const OPTIONS: Options =
+    Options { index: Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 } };
 
 fn open(
     memory_keys: &Arc<MemoryKeys>,

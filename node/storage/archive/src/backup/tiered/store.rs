@@ -148,6 +148,7 @@ impl Maintenance for TieredStore {
     forward! {
         fn damaged() -> Vec<Height>;
         fn repair(block: &Block) -> Result<(), StoreError>;
+        fn repair_all(blocks: &[Block]) -> Result<(), StoreError>;
     }
 }
 

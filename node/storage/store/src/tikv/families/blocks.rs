@@ -28,7 +28,7 @@ pub(in super::super) const PIECES_MAX: u32 = FRAME_BYTES_MAX.div_ceil(PIECE_BYTE
 const PACKED: u8 = 0x80;
 
 /// The number of the certificate's key.
-const CERTIFICATE: u16 = u16::MAX;
+pub(in super::super) const CERTIFICATE: u16 = u16::MAX;
 
 pub(in super::super) fn key(height: Height, number: u16) -> Vec<u8> {
     let mut writer = Writer::tagged(&[LETTER]);

@@ -41,6 +41,11 @@ impl Ends {
         Self { block: block.header.id(), first, ends: ends.collect() }
     }
 
+    /// The bytes of the block up to the end of its transactions.
+    pub(in super::super) fn bytes(&self) -> u64 {
+        self.first as u64 + self.ends.last().copied().map_or(0, u64::from)
+    }
+
     /// The offsets of each transaction and of the outcomes in the encoded form.
     pub(in super::super) fn offsets(&self) -> Vec<usize> {
         let ends = self.ends.iter().map(|end| self.first + *end as usize);

@@ -5,7 +5,7 @@ use std::{
     ops::Range,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicI64, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
 };
 
@@ -21,6 +21,8 @@ use crate::{
 pub(super) struct MemoryKeys {
     pub(super) rows: Mutex<BTreeMap<Vec<u8>, Vec<u8>>>,
     pub(super) calls_left: AtomicI64,
+    /// The number of calls so far.
+    pub(super) calls: AtomicU64,
     /// Only one call fails.
     fails_once: AtomicBool,
 }
@@ -28,7 +30,12 @@ pub(super) struct MemoryKeys {
 impl MemoryKeys {
     pub(super) fn new() -> Arc<Self> {
         let calls_left = AtomicI64::new(i64::MAX);
-        Arc::new(Self { rows: Mutex::default(), calls_left, fails_once: AtomicBool::new(false) })
+        Arc::new(Self {
+            rows: Mutex::default(),
+            calls_left,
+            calls: AtomicU64::new(0),
+            fails_once: AtomicBool::new(false),
+        })
     }
 
     pub(super) fn fail_after(&self, steps: i64, fails_once: bool) {
@@ -63,6 +70,7 @@ impl RemoteKeys for MemoryKeys {
     }
 
     fn get_many(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
         let rows = self.rows.lock();
         Ok(keys
             .into_iter()
@@ -76,6 +84,7 @@ impl RemoteKeys for MemoryKeys {
         most: u32,
         backwards: bool,
     ) -> Result<Vec<Pair>, StoreError> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
         if range.start >= range.end {
             return Ok(Vec::new());
         }
@@ -86,6 +95,7 @@ impl RemoteKeys for MemoryKeys {
     }
 
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
         for (key, value) in rows {
             self.step()?;
             self.rows.lock().insert(key, value);
@@ -94,6 +104,7 @@ impl RemoteKeys for MemoryKeys {
     }
 
     fn remove_each(&self, keys: Vec<Vec<u8>>) -> Result<(), StoreError> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
         for key in keys {
             self.step()?;
             self.rows.lock().remove(&key);
@@ -102,6 +113,7 @@ impl RemoteKeys for MemoryKeys {
     }
 
     fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError> {
+        self.calls.fetch_add(1, Ordering::SeqCst);
         self.step()?;
         {
             let mut rows = self.rows.lock();

@@ -27,10 +27,10 @@ fn pieces_of_earlier_versions_are_read_beside_packed_ones_and_are_not_wrong() {
         };
         write_compressed(&piece);
         assert_eq!(store.blocks.read(Height(1)).unwrap(), *block);
-        assert!(store.blocks.wrong_pairs(&block).unwrap().is_empty());
+        assert!(store.blocks.wrong_pairs(&block, None).unwrap().is_empty());
 
         piece[1000] ^= 1;
         write_compressed(&piece);
-        assert_eq!(store.blocks.wrong_pairs(&block).unwrap(), pairs[..1]);
+        assert_eq!(store.blocks.wrong_pairs(&block, None).unwrap(), pairs[..1]);
     }
 }

@@ -1,0 +1,129 @@
+//! The directory `tikv.keys.d`. Each file in it has the keys of one *part* of the chain in which blocks were erased,
+//! and is named after the first height of that part.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use cairn_tikv::{KeyTree, TreeKey};
+use parking_lot::Mutex;
+
+use super::{read_tree, unusable};
+use crate::{
+    StoreError,
+    files::{io_error, remove_if_there, replace_secret, sync_directory},
+};
+
+/// A part has 4,096 heights, so its file has at most 172 kB.
+pub(super) const LEVEL: u8 = if cfg!(test) { 4 } else { 12 };
+/// The number of parts in memory.
+const CACHED_MAX: usize = 8;
+
+/// The part of a height.
+pub(super) fn part_of(height: u64) -> u64 {
+    height >> LEVEL << LEVEL
+}
+
+pub(super) struct Parts {
+    directory: PathBuf,
+    /// The most recently used part is the last. It stays locked while a file is read, so that no replaced key returns.
+    cached: Mutex<VecDeque<(u64, KeyTree)>>,
+}
+
+impl Parts {
+    pub(super) fn at(directory: PathBuf) -> Self {
+        Self { directory, cached: Mutex::default() }
+    }
+
+    pub(super) fn key(&self, height: u64) -> Result<TreeKey, StoreError> {
+        let part = part_of(height);
+        let mut cached = self.cached.lock();
+        let found = cached.iter().position(|(it, _)| *it == part).and_then(|at| cached.remove(at));
+        let tree = found.map_or_else(|| self.read(part), |(_, tree)| Ok(tree))?;
+        let key = tree.key(height);
+        if cached.len() == CACHED_MAX {
+            cached.pop_front();
+        }
+        cached.push_back((part, tree));
+        key.ok_or_else(|| unusable(&self.path(part), "has other keys than tikv.keys names"))
+    }
+
+    pub(super) fn read(&self, part: u64) -> Result<KeyTree, StoreError> {
+        let path = self.path(part);
+        let tree = read_tree(&path)?;
+        match part_of(tree.first()) == part {
+            true => Ok(tree),
+            false => Err(unusable(&path, "has the keys of other blocks")),
+        }
+    }
+
+    /// Replaces a file durably.
+    pub(super) fn write(&self, part: u64, tree: &KeyTree) -> Result<(), StoreError> {
+        if !self.directory.exists() {
+            fs::create_dir(&self.directory).map_err(io_error("making", &self.directory))?;
+            sync_directory(&self.directory.with_file_name(""))?;
+        }
+        let written = replace_secret(&self.path(part), &tree.encode());
+        self.cached.lock().retain(|(it, _)| *it != part);
+        written
+    }
+
+    /// Destroys the keys of these parts below a height.
+    pub(super) fn remove_below(
+        &self,
+        parts: impl IntoIterator<Item = u64>,
+        height: u64,
+    ) -> Result<(), StoreError> {
+        let mut has_removed = false;
+        for part in parts {
+            if part < part_of(height) {
+                remove_if_there(&self.path(part))?;
+                has_removed = true;
+            } else if part < height {
+                let mut tree = match self.read(part) {
+                    // The repair of its blocks replaces the file.
+                    Err(StoreError::Corrupt { .. }) => continue,
+                    read => read?,
+                };
+                if tree.first() < height {
+                    tree.remove_below(height);
+                    self.write(part, &tree)?;
+                }
+            }
+        }
+        self.cached.lock().retain(|(part, _)| *part >= height);
+        if has_removed { sync_directory(&self.directory) } else { Ok(()) }
+    }
+
+    /// Lists the parts, and makes their files durable. Removes the files of unfinished writes, because they have keys.
+    pub(super) fn recover(&self) -> Result<BTreeSet<u64>, StoreError> {
+        let unlisted = io_error("listing", &self.directory);
+        let entries = match fs::read_dir(&self.directory) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeSet::new()),
+            entries => entries.map_err(&unlisted)?,
+        };
+        let mut parts = BTreeSet::new();
+        for entry in entries {
+            let path = entry.map_err(&unlisted)?.path();
+            if path.extension().is_some_and(|it| it == "new") {
+                remove_if_there(&path)?;
+            }
+            parts.extend(part_named(&path));
+        }
+        sync_directory(&self.directory).map(|()| parts)
+    }
+
+    pub(super) fn exist(&self) -> bool {
+        self.directory.exists()
+    }
+
+    pub(super) fn path(&self, part: u64) -> PathBuf {
+        self.directory.join(part.to_string())
+    }
+}
+
+fn part_named(path: &Path) -> Option<u64> {
+    path.file_name()?.to_str()?.parse().ok().filter(|it| part_of(*it) == *it)
+}

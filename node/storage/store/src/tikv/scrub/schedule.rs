@@ -1,0 +1,189 @@
+//! Runs the scrub in the background: decides when a pass begins, paces it, and keeps its position over a restart.
+//!
+//! ```text
+//! detail of the position = beginning of the pass (Unix ms, u64) ‖ count (u32) ‖ damaged heights (u64 each)
+//!                          ‖ [ id of the block ‖ hash of the state after it ]
+//! ```
+//!
+//! Damage leaves the note `tikv.damaged`. An empty note starts a new pass, which pauses only for its bytes. That pass
+//! writes a word into the note, so that a restart continues it.
+
+use std::{cell::RefCell, fs, time::Duration};
+
+use cairn_base::{clock, pace::Pace};
+use cairn_ledger::{
+    encoding::{Reader, Writer},
+    ids::{BlockId, Height},
+    state::StateHash,
+};
+
+use super::{ChainState, Pass, Scrub, Step};
+use crate::{
+    Problem, StoreError,
+    files::{io_error, remove_if_there},
+    scrub_position::{PositionFile, ScrubPosition},
+    threads::lower_priority,
+};
+
+/// The longest pause for a block, so that a short chain is soon checked.
+const BLOCK_PAUSE_MAX: Duration = Duration::from_millis(50);
+/// The pause before a pass continues after an error.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// The height in the position of a pass that has ended.
+const ENDED: Height = Height(u64::MAX);
+/// The content of the note during the pass that it has started.
+const ANSWERED: &str = "scrubbing\n";
+
+impl Scrub {
+    /// The main function of the thread.
+    pub(in crate::tikv) fn run_periodically(&self, period: Duration) {
+        lower_priority();
+        let mut file = PositionFile::at(self.position.clone());
+        let mut is_suspicious = self.has_new_note();
+        let (mut pass, mut pause) = match self.resume(&file.read()) {
+            Resumed::Pass(pass) => (Some(*pass), Duration::ZERO),
+            Resumed::Ended { began_ms } => (None, time_left(began_ms, period)),
+        };
+        if self.tikv.note().exists() {
+            pause = Duration::ZERO;
+        }
+        while let Some(found_damage) = self.signals.wait_to_scrub(pause) {
+            is_suspicious |= found_damage || pass.is_none() && self.has_new_note();
+            if std::mem::take(&mut is_suspicious) {
+                pass = None;
+                file.clear();
+                // Without the note, a restart only continues at the usual pace.
+                let _ = fs::write(self.tikv.note(), ANSWERED);
+            }
+            let current = pass.get_or_insert_with(|| self.begin());
+            let has_ended = self.run_paced(current, period, &mut file, &|it| self.signals.wait(it));
+            pause = match has_ended {
+                Ok(true) => {
+                    current.report.log();
+                    time_left(current.began_ms, period)
+                }
+                Ok(false) => Duration::ZERO,
+                Err(ref error) => {
+                    tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, "rows were not compared");
+                    RETRY_AFTER.min(period)
+                }
+            };
+            pass.take_if(|_| matches!(has_ended, Ok(true)));
+        }
+    }
+
+    /// Continues a pass, and saves its position. Returns whether it has ended. `wait` pauses, and returns whether to go on.
+    ///
+    /// The pauses for all blocks take half of the period, and leave the other half for the reads.
+    pub(in crate::tikv) fn run_paced(
+        &self,
+        pass: &mut Pass,
+        period: Duration,
+        file: &mut PositionFile,
+        wait: &dyn Fn(Duration) -> bool,
+    ) -> Result<bool, StoreError> {
+        let is_urgent = fs::read(self.tikv.note()).is_ok_and(|it| it == ANSWERED.as_bytes());
+        let blocks = pass.last.0.saturating_sub(self.tikv.keyring.pruned_to().0);
+        let pauses = (period / 2).min(BLOCK_PAUSE_MAX.mul_f64(blocks as f64));
+        let by_blocks = Pace::over(if is_urgent { Duration::ZERO } else { pauses }, blocks, wait);
+        let by_bytes = Pace::over(Duration::ZERO, 0, wait);
+        let goes_on = || {
+            let work = self.signals.work.lock();
+            !work.ends() && (is_urgent || !work.suspicious)
+        };
+        if !pass.has_begun {
+            self.index.scrub(&by_bytes);
+        }
+        if !goes_on() {
+            return Ok(false);
+        }
+        let file = RefCell::new(file);
+        let has_ended = self.advance(pass, &|pass, Step { blocks, bytes }| {
+            file.borrow_mut().save_if_due(|| self.position_of(pass));
+            by_blocks.has_read(blocks) && by_bytes.has_read(bytes) && goes_on()
+        });
+        let file = file.into_inner();
+        if !matches!(has_ended, Ok(true)) {
+            file.save(&self.position_of(pass));
+            return has_ended;
+        }
+        file.save(&ScrubPosition { height: ENDED, detail: pass.began_ms.to_be_bytes().into() });
+        if is_urgent {
+            self.settle_note()?;
+        }
+        Ok(true)
+    }
+
+    /// Removes the note after a whole pass. While blocks wait for a peer, it asks for another pass instead.
+    pub(super) fn settle_note(&self) -> Result<(), StoreError> {
+        let note = self.tikv.note();
+        if self.blocks.damaged().is_empty() {
+            self.findings.mark_repaired(Problem::NotedDamage);
+            return remove_if_there(note);
+        }
+        fs::write(note, b"").map_err(io_error("writing", note))
+    }
+
+    fn has_new_note(&self) -> bool {
+        fs::read(self.tikv.note()).is_ok_and(|it| it != ANSWERED.as_bytes())
+    }
+
+    fn position_of(&self, pass: &Pass) -> ScrubPosition {
+        let damaged = self.blocks.damaged();
+        let mut detail = Writer::default();
+        detail.u64(pass.began_ms).u32(damaged.len() as u32);
+        for height in damaged {
+            detail.u64(height.0);
+        }
+        if let Some(chained) = &pass.chained {
+            detail.raw(&chained.parent.0).raw(&chained.state.to_bytes());
+        }
+        ScrubPosition { height: Height(pass.next.0 - 1), detail: detail.finish() }
+    }
+
+    /// The pass of a position. It is a new one if the store has other blocks than it had then.
+    pub(in crate::tikv) fn resume(&self, position: &ScrubPosition) -> Resumed {
+        let mut detail = Reader::new("position of the scrub", &position.detail);
+        let (height, new) = (position.height, self.begin());
+        let began_ms = detail.u64().unwrap_or(0);
+        if height == ENDED {
+            return Resumed::Ended { began_ms };
+        }
+        // The list of damaged blocks is only in memory, and the pass does not come to them again.
+        for _ in 0..detail.u32().unwrap_or(0) {
+            let Ok(damaged) = detail.u64().map(Height) else { break };
+            let read = || self.signals.retry(|| self.blocks.read(damaged));
+            if damaged <= new.last && matches!(read(), Err(StoreError::Corrupt { .. })) {
+                self.blocks.add_damaged(damaged);
+            }
+        }
+        let parent = detail.array().ok().map(BlockId);
+        let state = StateHash::read(&mut detail).ok();
+        let chained = parent.zip(state).map(|(parent, state)| ChainState { parent, state });
+        let is_other = |chained: &ChainState| {
+            let stored = self.signals.retry(|| self.blocks.header(height));
+            !matches!(stored, Ok(Some(header)) if header.id() == chained.parent)
+        };
+        if height < new.next || height > new.last || chained.as_ref().is_some_and(is_other) {
+            return Resumed::Pass(Box::new(new));
+        }
+        Resumed::Pass(Box::new(Pass {
+            next: height.next(),
+            chained,
+            began_ms,
+            has_begun: true,
+            ..new
+        }))
+    }
+}
+
+/// What a saved position says.
+pub(in crate::tikv) enum Resumed {
+    Pass(Box<Pass>),
+    Ended { began_ms: u64 },
+}
+
+/// The time until the next pass is due.
+fn time_left(began_ms: u64, period: Duration) -> Duration {
+    period.saturating_sub(Duration::from_millis(clock::unix_ms().saturating_sub(began_ms)))
+}

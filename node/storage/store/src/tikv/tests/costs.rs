@@ -1,0 +1,228 @@
+//! The calls to TiKV that a long chain of small blocks costs, and the scrub in the background.
+
+use std::cell::Cell;
+
+use super::*;
+use crate::{
+    scrub_position::PositionFile,
+    snapshot_parts,
+    tikv::scrub::{Pass, schedule::Resumed},
+    with_changes,
+};
+
+const BLOCKS: u64 = 600;
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// The blocks of a chain, and a place for a store.
+struct SmallBlocks {
+    federation: Federation,
+    blocks: Vec<Arc<Block>>,
+    keys: Arc<MemoryKeys>,
+    scratch: Scratch,
+}
+
+impl SmallBlocks {
+    fn new(count: u64) -> Self {
+        let federation = Federation::newest(1);
+        let memory = MemoryStore::new(&federation.genesis);
+        let commit = |at: u64| {
+            let asset = || create(&key(1), &at.to_string(), &[(&[key(1).public()], 1)]).bytes;
+            federation.commit(&memory, (at % 10 == 1).then(asset).as_slice())
+        };
+        let blocks = (0..count).map(commit).collect();
+        Self { federation, blocks, keys: MemoryKeys::new(), scratch: Scratch::absent() }
+    }
+
+    /// With all blocks in a stopped store.
+    fn stored(count: u64) -> Self {
+        let chain = Self::new(count);
+        let store = chain.open();
+        store.commit_all(&with_changes(&store, chain.blocks.clone()).unwrap()).unwrap();
+        store.stop();
+        chain
+    }
+
+    fn open(&self) -> TikvStore {
+        open(&self.keys, &self.scratch.0, &self.federation.genesis).unwrap()
+    }
+
+    fn calls(&self, work: impl FnOnce()) -> u64 {
+        let before = self.keys.calls.load(Ordering::SeqCst);
+        work();
+        self.keys.calls.load(Ordering::SeqCst) - before
+    }
+
+    fn position(&self) -> PositionFile {
+        PositionFile::at(self.scratch.0.join(SCRUB_POSITION))
+    }
+
+    fn resume(&self, store: &TikvStore) -> Pass {
+        let Resumed::Pass(pass) = store.scrub.resume(&self.position().read()) else { panic!() };
+        *pass
+    }
+}
+
+fn wait_until(is_done: impl Fn() -> bool) {
+    while !is_done() {
+        std::thread::sleep(Duration::from_millis(5));
+    }
+}
+
+#[test]
+fn a_run_whose_answer_is_lost_may_be_repeated_with_other_blocks() {
+    let chain = SmallBlocks::new(6);
+    for (again, steps) in [2, 6].into_iter().flat_map(|it| (0..14).map(move |steps| (it, steps))) {
+        let (keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+        let store = open(&keys, &scratch.0, &chain.federation.genesis).unwrap();
+        let plan = with_changes(&store, chain.blocks.clone()).unwrap();
+        keys.fail_after(steps, false);
+        assert!(store.commit_all(&plan[..4]).is_err());
+        assert_eq!(store.tip().0.height, Height(0));
+        keys.restore();
+        store.commit_all(&plan[..again]).unwrap();
+        commit_rest(&store, &plan).unwrap();
+        assert!(store.scrub().unwrap().is_clean());
+    }
+}
+
+#[test]
+fn the_blocks_before_a_snapshot_are_stored_in_one_write() {
+    let (source, chain) = (SmallBlocks::stored(100), SmallBlocks::new(0));
+    let (whole, joined) = (source.open(), chain.open());
+    let mut parts = snapshot_parts(&whole, Height(100)).map(Result::unwrap);
+    joined.block_tree().copy_from(&whole).unwrap();
+    joined.install(&source.blocks[99], whole.tip().0.state_root, &mut parts).unwrap();
+    let earlier = Vec::from_iter(source.blocks[..99].iter().map(|it| Block::clone(it)));
+    let mut with_fork = earlier.clone();
+    let fork = MemoryStore::new(&source.federation.genesis);
+    source.federation.commit(&fork, &source.blocks[1].body);
+    with_fork[1] = Block::clone(&source.federation.commit(&fork, &[]));
+    assert!(matches!(joined.repair_all(&with_fork), Err(StoreError::Foreign(_))));
+    assert_eq!(joined.first_absent(), Some(Height(1)));
+    // The header after them, the write, and perhaps the watermark of a flush.
+    let calls = chain.calls(|| joined.repair_all(&earlier).unwrap());
+    assert!(calls <= 3, "{calls}");
+    assert_eq!(joined.scrub().unwrap(), ScrubReport { blocks: 100, ..ScrubReport::default() });
+}
+
+#[test]
+fn small_blocks_are_read_in_batches_for_a_peer_a_scrub_and_a_new_index() {
+    let chain = SmallBlocks::stored(BLOCKS);
+    let store = chain.open();
+    // Three peers, at different heights.
+    let mut order = (0..200).flat_map(|at| [at, at + 200, at + 400]).map(|at| &chain.blocks[at]);
+    let read = |block: &Arc<Block>| store.block(block.header.height).unwrap().unwrap() == *block;
+    let for_peer = chain.calls(|| assert!(order.all(read)));
+    let clean = ScrubReport { blocks: BLOCKS, ..ScrubReport::default() };
+    let for_scrub = chain.calls(|| assert_eq!(store.scrub().unwrap(), clean));
+    drop(store);
+    fs::remove_dir_all(chain.scratch.0.join(INDEX)).unwrap();
+    chain.keys.rows.lock().remove(families::WATERMARK);
+    let for_start = chain.calls(|| assert_eq!(chain.open().index.index().height().0, BLOCKS));
+    println!("{for_peer} {for_scrub} {for_start}");
+    assert!([for_peer, for_scrub, for_start].iter().all(|calls| *calls < BLOCKS / 10));
+}
+
+#[test]
+fn the_pauses_of_a_scrub_take_half_of_its_period_at_most() {
+    let chain = SmallBlocks::stored(BLOCKS);
+    let (store, paused) = (chain.open(), Cell::new(Duration::ZERO));
+    let wait = |time| {
+        paused.set(paused.get() + time);
+        true
+    };
+    // As long for each block as a day is for each of 30 million.
+    let period = DAY * BLOCKS as u32 / 30_000_000;
+    let mut pass = chain.resume(&store);
+    assert!(store.scrub.run_paced(&mut pass, period, &mut chain.position(), &wait).unwrap());
+    assert!((period / 4..=period / 2).contains(&paused.get()), "{paused:?} of {period:?}");
+    assert!(matches!(store.scrub.resume(&chain.position().read()), Resumed::Ended { .. }));
+}
+
+#[test]
+fn a_scrub_continues_after_each_restart_and_remembers_damaged_blocks() {
+    let chain = SmallBlocks::stored(BLOCKS);
+    let run_to_first_pause = || {
+        let store = chain.open();
+        let mut pass = chain.resume(&store);
+        let has_ended = store.scrub.run_paced(&mut pass, DAY, &mut chain.position(), &|_| false);
+        (has_ended.unwrap(), pass.report)
+    };
+    let (mut blocks, mut starts) = (0, 0);
+    loop {
+        let (has_ended, report) = run_to_first_pause();
+        assert!(report.is_clean(), "{report:?}");
+        (blocks, starts) = (blocks + report.blocks, starts + 1);
+        if has_ended {
+            break;
+        }
+        assert!(chain.position().read().detail.len() > StateHash::BYTES, "it checks the state");
+    }
+    assert!(blocks == BLOCKS && starts > 10, "{blocks} blocks in {starts} starts");
+
+    chain.position().clear();
+    chain.keys.rows.lock().remove(&families::blocks::key(Height(3), 0));
+    assert_eq!(run_to_first_pause().1.damaged, [Height(3)]);
+    let before = chain.position().read().height;
+    assert!(run_to_first_pause().1.is_clean() && chain.position().read().height > before);
+    let store = chain.open();
+    chain.resume(&store);
+    assert_eq!(store.damaged(), [Height(3)]);
+}
+
+#[test]
+fn after_a_damaged_row_the_scrub_follows_the_start_and_after_a_divergence_it_precedes_it() {
+    let chain = SmallBlocks::stored(BLOCKS);
+    let key = families::ends::key(Height(500));
+    chain.keys.rows.lock().remove(&key);
+    let place = Place { height: Height(500), index: 0 };
+    assert!(matches!(chain.open().transaction(place), Err(StoreError::Damaged { .. })));
+    let (store, note) = (chain.open(), chain.scratch.0.join(NOTE));
+    assert!(store.damage_counts().blocks == 0 && note.exists());
+    store.scrub_every(DAY).unwrap();
+    wait_until(|| !note.exists());
+    assert_eq!(store.damage_counts().blocks, BLOCKS);
+    assert!(chain.keys.copy().contains_key(&key));
+
+    store.suspect();
+    drop(store);
+    assert_eq!(chain.open().damage_counts().blocks, BLOCKS);
+    assert_eq!(chain.open().damage_counts().blocks, 0);
+}
+
+#[test]
+fn the_blocks_of_a_damaged_file_of_keys_come_from_a_peer_and_pruning_goes_on() {
+    let chain = SmallBlocks::stored(80);
+    let store = chain.open();
+    let rewriting = store.blocks.rewriting.lock();
+    let rewritten = Vec::from_iter(chain.blocks.iter().step_by(3).map(|it| &**it));
+    store.blocks.switch_to(&store.blocks.write_versions(&rewritten).unwrap()).unwrap();
+    drop(rewriting);
+    drop(store);
+    fs::write(chain.scratch.0.join(KEY_PARTS).join("16"), "junk").unwrap();
+    let store = chain.open();
+    assert_eq!(store.prune(Height(20)).unwrap(), Height(20));
+    let damaged = store.scrub().unwrap().damaged;
+    assert_eq!(damaged, Vec::from_iter((21..32).map(Height)));
+    damaged.iter().for_each(|it| store.repair(&chain.blocks[it.0 as usize - 1]).unwrap());
+    assert_eq!(store.scrub().unwrap(), ScrubReport { blocks: 60, ..ScrubReport::default() });
+}
+
+#[test]
+fn sizes_are_exact_and_older_ones_are_not_read() {
+    let chain = SmallBlocks::stored(41);
+    let store = chain.open();
+    assert!(chain.calls(|| assert_eq!(store.prunable_for(1), Height(41))) <= 1);
+    for pruned in [0, 7, 20] {
+        store.prune(Height(pruned)).unwrap();
+        let mut kept = 0;
+        for height in (pruned + 1..=41).rev() {
+            kept += store.blocks.sizes([Height(height)].into_iter()).unwrap()[0];
+            let found = [kept, kept - 1].map(|it| store.prunable_for(it).0);
+            assert_eq!(found, [height - 1, height]);
+        }
+        assert_eq!(store.block_bytes(), kept);
+        let prunable = store.prunable_for(kept / 2);
+        assert_eq!(chain.calls(|| assert_eq!(store.prunable_for(kept / 2), prunable)), 0);
+    }
+}
