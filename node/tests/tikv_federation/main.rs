@@ -13,6 +13,7 @@ use cairn_testing::tikv::Servers;
 
 mod admin;
 mod archives;
+mod catching_up;
 #[path = "../processes/client.rs"]
 mod client;
 #[path = "../processes/crashes.rs"]

@@ -106,7 +106,7 @@ impl Node {
     /// Repairs pass the eraser, so that a peer brings no erased data back.
     pub(crate) fn store_repaired(&self) -> StoreRepaired {
         let eraser = Arc::clone(&self.eraser);
-        Arc::new(move |block| eraser.repair(block))
+        Arc::new(move |blocks| eraser.repair_all(blocks))
     }
 
     fn consent_signer(&self) -> ConsentSigner {

@@ -8,7 +8,7 @@
 //! The [`pool`] computes its changes and their state hash during the votes.
 //!
 //! On the direct path the transactions come from batches instead: [`Executor::build_of`] and
-//! [`Executor::offer_candidates`].
+//! [`Executor::offer_candidates`]. A node that is behind calls [`Executor::commit_run`].
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -18,19 +18,21 @@ use std::{
 use cairn_ledger::{
     block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
     election::Electorate,
-    execution::{self, Candidate, Decisions, Outcome, candidates, replayed},
+    execution::{self, Candidate, Decisions, Outcome, candidates},
     federation::{FederationTip, is_named},
     ids::{BlockId, Height, Position, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
     recovery::is_recovery,
-    state::Changes,
+    state::{Changes, StateHash},
     transaction::Admitted,
     vote::Certificate,
 };
 
 pub use self::recovery::RecoveryFault;
+use self::synced::Unstored;
 
 mod recovery;
+mod synced;
 
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
@@ -169,6 +171,27 @@ struct ValidBlock {
     storable: Job<Storable>,
 }
 
+impl ValidBlock {
+    fn decide(self, header: Header, certificate: Certificate) -> Decided {
+        let federation = self.federation.decided(&header);
+        let Storable { body, ids, mut changes, outcomes } = self.storable.wait();
+        changes.state.end_block(header.id());
+        let tip = Tip::after(&header, changes.state.root());
+        let block = Arc::new(Block { header, body, outcomes, certificate });
+        let transactions = Arc::downgrade(&self.candidates);
+        let stored = Stored { block, tip, ids, transactions, federation };
+        Decided { stored, changes, candidates: self.candidates }
+    }
+}
+
+/// A decided block that is ready to be stored.
+struct Decided {
+    /// What the caller gets after the write.
+    stored: Stored,
+    changes: Changes,
+    candidates: Arc<[Candidate]>,
+}
+
 /// The parts of a block that only storing it needs.
 struct Storable {
     body: Body,
@@ -201,8 +224,10 @@ pub struct Executor {
     journaled: BTreeMap<BlockId, Body>,
     /// Bodies from peers, oldest first.
     fetched: VecDeque<(BlockId, Body)>,
-    /// The transactions of the last stored block, until [`Executor::free_stored`].
-    stored: Arc<[Candidate]>,
+    /// The transactions of each block of the last write, until [`Executor::free_stored`].
+    stored: VecDeque<Arc<[Candidate]>>,
+    /// It is empty outside of [`Executor::commit_run`].
+    unstored: Unstored,
     #[cfg(feature = "planted-bugs")]
     plant: Option<ExecutorPlant>,
 }
@@ -239,7 +264,8 @@ impl Executor {
             of_batches: BTreeMap::new(),
             journaled: BTreeMap::new(),
             fetched: VecDeque::new(),
-            stored: Arc::default(),
+            stored: VecDeque::new(),
+            unstored: Unstored::default(),
             #[cfg(feature = "planted-bugs")]
             plant: None,
         }
@@ -447,7 +473,7 @@ impl Executor {
         let (Subject::Own { now_ms } | Subject::Given(&Header { time_ms: now_ms, .. })) = subject;
         let candidates = candidates.into();
         let decisions = self.run(&candidates, now_ms)?;
-        let height = self.store.tip().0.height.next();
+        let height = self.tip().0.height.next();
         let (federation, link) = match subject {
             Subject::Given(header) if self.federation.is_kept_by(header) => {
                 (self.federation.clone(), None)
@@ -460,15 +486,20 @@ impl Executor {
     }
 
     fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Decisions, StoreError> {
-        let tip = self.store.tip().0;
-        let read = |reads: &_| self.store.view(reads);
+        let tip = self.tip().0;
+        let read = |reads: &_| self.store.view(reads).map(|view| self.unstored.apply(view));
         execution::decide_at(read, &self.electorate, tip.next_time(now_ms), candidates)
+    }
+
+    /// The block on which the next one is executed, and the hash of the state after it.
+    fn tip(&self) -> (Tip, StateHash) {
+        self.unstored.tip.clone().unwrap_or_else(|| self.store.tip())
     }
 
     /// Starts the rest of the work on a valid block. It reads nothing more from the store, and changes nothing.
     fn accept(&self, executed: Executed) -> ValidBlock {
         let Executed { candidates, decisions, federation, link: _ } = executed;
-        let (transactions, (_, state)) = (Arc::clone(&candidates), self.store.tip());
+        let (transactions, (_, state)) = (Arc::clone(&candidates), self.tip());
         let storable = Job::start(candidates.len(), move || Storable {
             body: transactions.iter().map(|one| Arc::clone(one.bytes())).collect(),
             ids: transactions.iter().map(id_of).collect(),
@@ -532,81 +563,47 @@ impl Executor {
         let at = self.executed.iter().position(|(block, _)| *block == id);
         let (_, executed) =
             at.and_then(|at| self.executed.remove(at)).expect("a valid block was executed");
-        self.store_block(header.clone(), certificate, executed)
+        Ok(self.store_all(vec![executed.decide(header.clone(), certificate)])?.remove(0))
     }
 
-    /// Stores a block that others decided. Its encoding and certificate were verified. Its
-    /// transactions are nevertheless parsed, checked and executed here, because a certificate
-    /// proves the decision and not the state of this validator.
-    pub fn commit_synced(&mut self, synced: &Block) -> Result<Stored, CommitError> {
-        self.commit_synced_knowing(synced, |_| None)
-    }
-
-    /// The same. `known` returns a transaction that was checked here before, by its exact bytes.
-    pub fn commit_synced_knowing(
-        &mut self,
-        synced: &Block,
-        known: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
-    ) -> Result<Stored, CommitError> {
-        let header = &synced.header;
-        let store = Arc::clone(&self.store);
-        let diverged = |what: String| {
-            store.suspect();
-            CommitError::Diverged { height: header.height, what }
-        };
-        let tip = self.store.tip().0;
-        // The voters have accepted its time.
-        block::follows(&tip, header, header.time_ms)
-            .map_err(|fault| diverged(fault.to_string()))?;
-        // The certificate proves no mark, so with one a difference may be the sender's doing.
-        let differs = |what: String| match synced.marks().next() {
-            Some(_) => CommitError::FalseErasure { height: header.height, what },
-            None => diverged(what),
-        };
-        let executed = match is_recovery(header) {
-            true => self.execute_recovery(&synced.body).map_err(|fault| match fault {
-                RecoveryFault::Store(error) => error.into(),
-                fault => differs(fault.to_string()),
-            })?,
-            false => self.execute(replayed(synced, known), Subject::Given(header))?,
-        };
-        executed.matches(header).map_err(|fault| differs(fault.to_string()))?;
-        self.store_block(header.clone(), synced.certificate.clone(), self.accept(executed))
-    }
-
-    /// Frees the transactions of the last stored block on another thread. Call it when the mempool and the
-    /// batches have dropped them.
+    /// Frees the transactions of one stored block on another thread, the oldest first. Call it when the mempool and
+    /// the batches have dropped them.
     pub(crate) fn free_stored(&mut self) {
-        pool::free(self.stored.len(), std::mem::take(&mut self.stored));
+        if let Some(candidates) = self.stored.pop_front() {
+            pool::free(candidates.len(), candidates);
+        }
     }
 
-    fn store_block(
-        &mut self,
-        header: Header,
-        certificate: Certificate,
-        valid: ValidBlock,
-    ) -> Result<Stored, CommitError> {
-        let federation = valid.federation.decided(&header);
-        let Storable { body, ids, mut changes, outcomes } = valid.storable.wait();
-        changes.state.end_block(header.id());
-        let block = Arc::new(Block { header, body, outcomes, certificate });
-        self.store.commit(&block, &changes)?;
+    /// Whether a federation differs from that after the last stored block.
+    fn is_changed(&self, federation: &FederationTip) -> bool {
+        !Arc::ptr_eq(federation.record(), self.federation.record())
+    }
+
+    /// Stores one or more blocks.
+    fn store_all(&mut self, run: Vec<Decided>) -> Result<Vec<Stored>, CommitError> {
+        let mut blocks = Vec::with_capacity(run.len());
+        let mut all = Vec::with_capacity(run.len());
+        self.stored.clear();
+        for Decided { stored, changes, candidates } in run {
+            blocks.push((Arc::clone(&stored.block), changes));
+            all.push(stored);
+            self.stored.push_back(candidates);
+        }
+        self.store.commit_all(&blocks)?;
         self.executed.clear();
         self.of_batches.clear();
         self.journaled.clear();
         self.fetched.clear();
-        let decided = block.header.order_to;
-        while self.log.front().is_some_and(|entry| entry.position <= decided) {
+        let Stored { tip, federation, .. } = all.last().expect("a run has a block");
+        while self.log.front().is_some_and(|entry| entry.position <= tip.order) {
             self.log.pop_front();
         }
-        let tip = Tip::after(&block.header, changes.state.root());
-        pool::free(changes.created.len(), changes);
-        self.stored = valid.candidates;
-        if !Arc::ptr_eq(federation.record(), self.federation.record()) {
+        pool::free(blocks.iter().map(|(_, changes)| changes.created.len()).sum(), blocks);
+        if self.is_changed(federation) {
             self.electorate = federation.electorate();
             self.federation = federation.clone();
         }
-        Ok(Stored { block, tip, ids, transactions: Arc::downgrade(&self.stored), federation })
+        Ok(all)
     }
 }
 

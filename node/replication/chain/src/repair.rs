@@ -31,7 +31,7 @@ pub struct Repair {
     pub source: Arc<dyn BlockSource>,
     /// The store that lacks them.
     pub store: Arc<dyn Store>,
-    /// Stores a verified block.
+    /// Stores verified blocks.
     pub write: StoreRepaired,
     /// Returns the current history, whose validators verify the blocks.
     pub history: Box<dyn Fn() -> Arc<History> + Send + Sync>,
@@ -89,7 +89,8 @@ impl Repair {
             }
             let mut damaged = self.store.damaged();
             damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
-            let (count, error) = self.store_blocks(&blocks, |it| damaged.contains(&it));
+            let wanted = blocks.chunks(1).filter(|it| damaged.contains(&it[0].header.height));
+            let (count, error) = self.store_blocks(wanted);
             let log = |outcome| (self.log)(&self.source.name_of(peer), height, outcome);
             if count > 0 {
                 log(RepairOutcome::Replaced(count));
@@ -108,8 +109,11 @@ impl Repair {
         let mut next = first;
         while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
             let blocks = self.fetch(peer, height).await;
-            let (count, error) =
-                self.store_blocks(&blocks, |it| first_absent(&*self.store) == Some(it));
+            let absent =
+                (height.0..).take(self.store.snapshots().map_or(0, |it| it.absent_count()));
+            let wanted = blocks.iter().zip(absent).take_while(|(it, at)| it.header.height.0 == *at);
+            let wanted = &blocks[..wanted.count()];
+            let (count, error) = self.store_blocks(wanted.chunks(MANY_BLOCKS.into()));
             next = first_absent(&*self.store);
             if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
                 (self.log)(&self.source.name_of(peer), height, RepairOutcome::NotBackfilled(error));
@@ -126,22 +130,27 @@ impl Repair {
         self.source.blocks(peer, from, MANY_BLOCKS, &(self.history)().epoch().set).await
     }
 
-    /// Verifies and stores the wanted blocks. Returns how many were stored, and the error that stopped the rest.
-    /// It runs within the task, so a caller that aborts and awaits the task knows that no block is being written.
-    fn store_blocks(
+    /// Verifies blocks, and stores each group in one write. Returns how many were stored, and the error that stopped
+    /// the rest. It runs within the task, so a caller that aborts and awaits the task knows that no block is being written.
+    fn store_blocks<'a>(
         &self,
-        blocks: &[Block],
-        is_wanted: impl Fn(Height) -> bool,
+        mut groups: impl Iterator<Item = &'a [Block]>,
     ) -> (usize, Option<StoreError>) {
         let (history, mut count) = ((self.history)(), 0);
-        let store = |block: &Block| {
-            let foreign =
-                |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
-            history.verify(block).map_err(foreign)?;
-            (self.write)(block).map(|()| count += 1)
+        let store = |group: &[Block]| {
+            let mut verified = 0;
+            let verdict = group.iter().try_for_each(|block| {
+                let foreign =
+                    |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
+                history.verify(block).map_err(foreign).map(|_| verified += 1)
+            });
+            if verified > 0 {
+                (self.write)(&group[..verified])?;
+            }
+            count += verified;
+            verdict
         };
-        let mut wanted = blocks.iter().filter(|it| is_wanted(it.header.height));
-        let error = block_in_place(|| wanted.try_for_each(store)).err();
+        let error = block_in_place(|| groups.try_for_each(store)).err();
         (count, error)
     }
 }
@@ -208,8 +217,8 @@ mod tests {
         let repair = Repair {
             source: Arc::new(Holder(vec![forged, sound])),
             store,
-            write: Arc::new(move |block| {
-                heights.lock().push(block.header.height);
+            write: Arc::new(move |blocks| {
+                heights.lock().extend(blocks.iter().map(|it| it.header.height));
                 Ok(())
             }),
             history: Box::new(move || Arc::clone(&history)),

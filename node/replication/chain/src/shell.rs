@@ -217,9 +217,8 @@ pub struct Parts {
     pub may_fetch: watch::Receiver<bool>,
 }
 
-/// Stores a peer's copy of a damaged or absent block, whose certificate is verified.
-pub type StoreRepaired =
-    Arc<dyn Fn(&cairn_ledger::block::Block) -> Result<(), StoreError> + Send + Sync>;
+/// Stores a peer's copy of a damaged block, or of consecutive absent ones. Their certificates are verified.
+pub type StoreRepaired = Arc<dyn Fn(&[Block]) -> Result<(), StoreError> + Send + Sync>;
 
 /// Signs the consent to a protocol, or says why not. It may wait for the store.
 pub type SignConsent = Arc<dyn Fn(u16) -> Result<Consent, String> + Send + Sync>;

@@ -181,6 +181,7 @@ impl Machine {
             }
             Input::Examined { block, verdict } => self.examined(block, verdict, effects),
             Input::Committed(tip) => self.committed(tip, effects),
+            Input::CommittedWithNext { tip, next } => self.committed_with_next(tip, &next),
             Input::Certified { from, header, certificate } => {
                 self.certified(from, header, certificate, effects);
             }

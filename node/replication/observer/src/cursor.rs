@@ -37,6 +37,13 @@ pub struct Cursor {
     turns: Turns,
 }
 
+/// The result of one write.
+struct Committed {
+    blocks: usize,
+    /// Whether the last of them begins an epoch.
+    begins_epoch: bool,
+}
+
 impl Cursor {
     /// `store` is that of the upstream's ledger, and waits while its backend is unreachable.
     pub fn new(upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Self {
@@ -51,11 +58,12 @@ impl Cursor {
     pub async fn follow_epoch(&mut self) -> Result<(), Fatal> {
         loop {
             let (address, blocks) = self.fetch().await;
-            for block in blocks {
-                self.upstream.ledger.query.history().check_trusted(&block.header)?;
-                match block_in_place(|| self.commit(&block)) {
-                    Ok(true) => return Ok(()),
-                    Ok(false) => {}
+            let mut rest = &blocks[..];
+            while let [first, following @ ..] = rest {
+                self.upstream.ledger.query.history().check_trusted(&first.header)?;
+                match block_in_place(|| self.commit(first, following)) {
+                    Ok(Committed { begins_epoch: true, .. }) => return Ok(()),
+                    Ok(Committed { blocks, .. }) => rest = &rest[blocks..],
                     Err(lie @ CommitError::FalseErasure { .. }) => {
                         if let Some(source) = self.upstream.sources.lock().all.get_mut(&address) {
                             source.lied(lie.to_string(), self.upstream.now());
@@ -64,7 +72,7 @@ impl Cursor {
                     }
                     Err(error) => return Err(error.into()),
                 }
-                // The task can be aborted between two blocks.
+                // The task can be aborted between two writes.
                 yield_now().await;
             }
         }
@@ -142,14 +150,26 @@ impl Cursor {
         Ok(verified)
     }
 
-    /// Returns whether the block begins an epoch.
-    fn commit(&mut self, block: &Block) -> Result<bool, CommitError> {
+    /// Stores a block, and in the same write some of the following ones.
+    fn commit(&mut self, first: &Block, following: &[Block]) -> Result<Committed, CommitError> {
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
         let has_pending = mempool.waiting() > 0;
         let known = |bytes: &[u8]| has_pending.then(|| mempool.admitted(bytes)).flatten();
-        let Stored { block, tip, ids, federation, .. } =
-            self.executor.commit_synced_knowing(block, known)?;
+        let trusted = following.iter().take_while(|it| history.check_trusted(&it.header).is_ok());
+        let run = self.executor.commit_run(first, trusted, known)?;
+        let mut committed = Committed { blocks: run.len(), begins_epoch: false };
+        for stored in run {
+            committed.begins_epoch = self.announce(stored)?;
+        }
+        Ok(committed)
+    }
+
+    /// Returns whether the block begins an epoch.
+    fn announce(&mut self, stored: Stored) -> Result<bool, CommitError> {
+        let Stored { block, tip, ids, federation, .. } = stored;
+        let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
+        let history = query.history();
         let mut begins_epoch = false;
         if federation.changed() == tip.height {
             history.keep(&block, &federation);

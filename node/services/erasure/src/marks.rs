@@ -21,7 +21,9 @@ use cairn_ledger::{
 };
 use cairn_store::StoreError;
 
-use crate::{Eraser, LOG_TARGET, catalog::FIRST, scan::Scan, unproven::unproven_block};
+use crate::{
+    Eraser, LOG_TARGET, catalog::FIRST, notes::Files, scan::Scan, unproven::unproven_block,
+};
 
 /// A mark that names a later block is false once the node has been current for this long.
 const CURRENT_FOR: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 5 });
@@ -103,7 +105,22 @@ impl Eraser {
     /// # Errors
     /// [`StoreError::Foreign`] for a false mark; otherwise those of the store.
     pub fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        let (files, height, mut block) = (self.files.lock(), block.header.height, block.clone());
+        self.repair_all(std::slice::from_ref(block))
+    }
+
+    /// Does the same for consecutive absent blocks, in one write.
+    ///
+    /// # Errors
+    /// Those of [`Eraser::repair`].
+    pub fn repair_all(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        let files = self.files.lock();
+        let copies = blocks.iter().map(|block| self.accept_copy(block, &files));
+        self.replace(&copies.collect::<Result<Vec<_>, _>>()?)
+    }
+
+    /// Checks the marks of a peer's copy, and removes the data that is erased.
+    fn accept_copy(&self, block: &Block, files: &Files) -> Result<Block, StoreError> {
+        let (height, mut block) = (block.header.height, block.clone());
         self.catalog.erase_in(&mut block, &mut Vec::new()).inspect_err(|_| self.notice_damage())?;
         // The scan has yet to come to a later block.
         if height <= self.scan.lock().notes.scanned {
@@ -127,14 +144,14 @@ impl Eraser {
             drop(scan);
             if is_distrusted || !unproven.is_empty() {
                 // After the repair, only the notes say what the search index lacks.
-                self.write_notes(&files)?;
+                self.write_notes(files)?;
             } else if block.marks().next().is_some() && self.store.damaged().contains(&height) {
                 // After a kill, a start then removes the damaged record, which may have the data. Ignore errors: they
                 // must not hold up a repair, and the next job removes the record too.
-                let _ = self.write_notes(&files);
+                let _ = self.write_notes(files);
             }
         }
-        self.replace(&block)
+        Ok(block)
     }
 
     /// A stored block without the data that known erasures cover. The store removes that only some time after
@@ -160,21 +177,26 @@ impl Eraser {
             && !is_planted("erased-bytes-hold-up-erasures")
     }
 
-    fn replace(&self, block: &Block) -> Result<(), StoreError> {
-        let (height, mut scan) = (block.header.height, self.scan.lock());
-        if height <= scan.notes.scanned {
-            // Nothing is confirmed from here until the scan has read the block.
-            scan.unread.insert(height);
+    fn replace(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        let heights = blocks.iter().map(|block| block.header.height);
+        let mut scan = self.scan.lock();
+        for height in heights.clone() {
+            if height <= scan.notes.scanned {
+                // Nothing is confirmed from here until the scan has read the block.
+                scan.unread.insert(height);
+            }
         }
         drop(scan);
         self.wake_scan.notify_one();
-        self.store.repair(block)?;
+        self.store.repair_all(blocks)?;
         let scan = &mut *self.scan.lock();
-        scan.doubted.remove(&height);
-        // The damaged record may have data, and the search index lacks what a false mark has hidden.
-        if scan.distrusted.remove(&height) || self.catalog.may_have_erasures() {
-            self.queue(&[FIRST], Some(height));
-            self.queue_copies(scan.hidden_in(|it| it == height));
+        for height in heights {
+            scan.doubted.remove(&height);
+            // The damaged record may have data, and the search index lacks what a false mark has hidden.
+            if scan.distrusted.remove(&height) || self.catalog.may_have_erasures() {
+                self.queue(&[FIRST], Some(height));
+                self.queue_copies(scan.hidden_in(|it| it == height));
+            }
         }
         Ok(())
     }
@@ -234,7 +256,7 @@ impl Eraser {
     fn keep_abandoned(&self) {
         let (_files, doubted) = (self.files.lock(), self.scan.lock().doubted.clone());
         for (height, (since, block)) in doubted {
-            if since.elapsed() > ASKED_FOR && self.replace(&block).is_ok() {
+            if since.elapsed() > ASKED_FOR && self.replace(std::slice::from_ref(&*block)).is_ok() {
                 self.scan.lock().notes.abandoned.insert(height);
             }
         }

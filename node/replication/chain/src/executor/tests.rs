@@ -4,7 +4,7 @@ use cairn_ledger::{cores::SHARE, ids::PublicKey, state::StateHash};
 
 use super::*;
 use cairn_order::Batch;
-use cairn_store::testing::{Federation, Signed, create, key, transfer};
+use cairn_store::testing::{Federation, Signed, TermsScenario, create, key, transfer};
 use cairn_store::{DamagedBlocks, StoreReader, embedded::Embedded, memory::MemoryStore};
 
 fn entry(position: u64, transactions: &[&Signed]) -> Ordered {
@@ -147,6 +147,60 @@ fn erased_data_is_taken_only_from_a_certified_block_that_does_not_need_it() {
     assert!(matches!(behind.commit_synced(&censored), Err(CommitError::FalseErasure { .. })));
     let synced = behind.commit_synced(&block).unwrap();
     assert_eq!((&*synced.block, synced.tip, synced.ids), (&block, stored.tip, stored.ids));
+}
+
+/// Blocks of one step each, which depend on the outputs, ids and entries of the registry of earlier ones.
+fn dependent_blocks(federation: &Federation) -> Vec<Block> {
+    let members = (0..3).map(|at| federation.member(at)).collect();
+    let scenario = TermsScenario::new(federation.genesis.chain(), members);
+    let steps = [scenario.setup(), scenario.refusals(), scenario.setup(), scenario.continuation()];
+    let store = MemoryStore::new(&federation.genesis);
+    let commit = |step: cairn_store::testing::Step| {
+        let body = Vec::from_iter(step.into_iter().map(|(signed, _)| signed.bytes));
+        Arc::unwrap_or_clone(federation.commit(&store, &body))
+    };
+    steps.concat().into_iter().map(commit).collect()
+}
+
+#[test]
+fn a_run_is_executed_on_its_own_changes_and_ends_before_a_fault() {
+    let federation = Federation::newest(4);
+    let blocks = dependent_blocks(&federation);
+    let behind = || {
+        let executor = executor(&federation);
+        cairn_store::add_past(&*executor.store).unwrap();
+        executor
+    };
+    let run = behind().commit_run(&blocks[0], &blocks[1..], |_| None).unwrap();
+    assert_eq!(Vec::from_iter(run.into_iter().map(|it| Block::clone(&it.block))), blocks);
+
+    let (mut executor, mut wrong) = (behind(), blocks.clone());
+    wrong[5].body.clone_from(&blocks[4].body);
+    assert_eq!(executor.commit_run(&wrong[0], &wrong[1..], |_| None).unwrap().len(), 5);
+    assert_eq!(executor.store.tip().0.height, Height(5));
+    let refused = executor.commit_run(&wrong[5], &wrong[6..], |_| None);
+    assert!(matches!(refused, Err(CommitError::Diverged { .. })));
+    let rest = executor.commit_run(&blocks[5], &blocks[6..], |_| None).unwrap();
+    assert_eq!(rest.len(), blocks.len() - 5);
+}
+
+#[test]
+fn a_run_ends_with_a_change_of_the_federation() {
+    use cairn_ledger::upgrade::{Consent, Upgrade};
+    let federation = Federation::new(1);
+    let member = federation.member(0);
+    let consents = vec![Consent::new(federation.genesis.chain(), 2, true, &member)];
+    let bytes = Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into();
+    let upgrade = Signed { id: TransactionId::default(), bytes };
+    let mut builder = executor(&federation);
+    let commit = |(position, transaction): (u64, Signed)| {
+        builder.take(prepare(&[entry(position, &[&transaction])], |_| None));
+        let header = builder.build_block(proposer(&federation), position).unwrap().unwrap();
+        Block::clone(&builder.commit(&header, federation.certify(&header)).unwrap().block)
+    };
+    let blocks = Vec::from_iter((1..).zip([asset("one"), upgrade, asset("two")]).map(commit));
+    let run = executor(&federation).commit_run(&blocks[0], &blocks[1..], |_| None).unwrap();
+    assert_eq!(Vec::from_iter(run.iter().map(|it| it.federation.protocol())), [1, 2]);
 }
 
 #[test]

@@ -46,6 +46,11 @@ impl BlockSync {
         first.filter(|(_, block)| block.header.height == height)
     }
 
+    /// The rest of the response.
+    pub(super) fn following(&self) -> impl Iterator<Item = &Block> {
+        self.received.iter().map(|(_, block)| block)
+    }
+
     /// Drops the rest of the response.
     pub(super) fn discard(&mut self) {
         self.received.clear();

@@ -248,7 +248,7 @@ impl<H: Host> Chain<H> {
                 if let Some(seen) = self.proposals.seen(&header.id()) {
                     self.metrics.decision.observe(seen.watch.seconds());
                 }
-                self.stored(&stored, true)
+                self.stored(&[stored], true)
             }
             Err(CommitError::BodyMissing(_)) => {
                 if let Some(from) = self.decided.retry(self.timers.now(), &self.connected) {
@@ -368,10 +368,29 @@ impl<H: Host> Chain<H> {
         self.advance_direct()
     }
 
-    /// Handles a stored block: cleans up, and notifies all receivers. `decided_here` is whether
-    /// this validator saw it decided by votes.
-    fn stored(&mut self, stored: &Stored, decided_here: bool) -> Result<(), Fatal> {
-        let tip = stored.tip.clone();
+    /// Handles the blocks of one write, and lets the machine continue after the last one. `decided_here` is whether
+    /// this validator saw the first one decided by votes.
+    fn stored(&mut self, run: &[Stored], decided_here: bool) -> Result<(), Fatal> {
+        for (at, stored) in run.iter().enumerate() {
+            self.announce(stored, decided_here && at == 0)?;
+            if let Some(next) = run.get(at + 1) {
+                // It is not queued, because a new machine takes the scores of the proposers from this one.
+                let (tip, next) = (stored.tip.clone(), next.block.header.clone());
+                let effects = self.machine.step(Input::CommittedWithNext { tip, next });
+                assert!(effects.is_empty(), "the machine waits for the last block");
+            }
+        }
+        if let Some(last) = run.last().filter(|_| !self.is_over) {
+            self.queue_input(Input::Committed(last.tip.clone()));
+            self.update_signer(last.tip.clone());
+            self.queue_work();
+        }
+        Ok(())
+    }
+
+    /// Cleans up after a stored block, and notifies all receivers.
+    fn announce(&mut self, stored: &Stored, decided_here: bool) -> Result<(), Fatal> {
+        let tip = &stored.tip;
         self.decided.block = None;
         let height = tip.height;
         let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
@@ -408,9 +427,6 @@ impl<H: Host> Chain<H> {
             self.history.set_tip(federation.clone());
             self.host.admit_guests(federation);
         }
-        self.queue_input(Input::Committed(tip.clone()));
-        self.update_signer(tip);
-        self.queue_work();
         Ok(())
     }
 
@@ -480,8 +496,8 @@ impl<H: Host> Chain<H> {
             if block.certificate.verify_by(&self.set).is_err() {
                 return Ok(());
             }
-            let stored = self.store_synced(from, block)?;
-            return stored.map_or(Ok(()), |stored| self.stored(&stored, true));
+            let run = self.store_synced(from, block)?;
+            return run.map_or(Ok(()), |run| self.stored(&run, true));
         }
         self.block_sync.receive(from, blocks, &self.set);
         if !self.offer_synced(height) {
@@ -530,21 +546,26 @@ impl<H: Host> Chain<H> {
                 "a decided block was never received, which is a bug".to_owned(),
             ));
         };
-        let Some(stored) = self.store_synced(from, &block)? else {
+        let Some(run) = self.store_synced(from, &block)? else {
             // The decision stands, and the peers are asked for its body in turn.
             self.block_sync.discard();
             self.decided.block = Some((block.header, block.certificate));
             return self.commit();
         };
-        self.metrics.sync_blocks.inc();
-        self.stored(&stored, false)
+        self.metrics.sync_blocks.inc_by(run.len() as u64);
+        self.stored(&run, false)
     }
 
-    /// Stores a certified block. `None` if the peer has erased data that the rules need.
-    fn store_synced(&mut self, from: Peer, block: &Block) -> Result<Option<Stored>, Fatal> {
+    /// Stores a certified block, with the decided blocks that a peer has sent after it. `None` if the peer has erased
+    /// data that the rules need. A following block that fails a check stays in the response, for the machine.
+    fn store_synced(&mut self, from: Peer, block: &Block) -> Result<Option<Vec<Stored>>, Fatal> {
+        let following = self.block_sync.following().take_while(|it| {
+            self.machine.is_decided(&it.header, &it.certificate)
+                && self.history.check_trusted(&it.header).is_ok()
+        });
         let stored = match &self.direct {
-            Some(direct) => self.executor.commit_synced_knowing(block, direct.admitted()),
-            None => self.executor.commit_synced(block),
+            Some(direct) => self.executor.commit_run(block, following, direct.admitted()),
+            None => self.executor.commit_run(block, following, |_| None),
         };
         if let Err(error @ CommitError::FalseErasure { .. }) = &stored {
             let from = self.name(from);

@@ -123,12 +123,25 @@ impl Machine {
         effects.push(Effect::CommitSynced { from, header, certificate });
     }
 
-    /// Whether the certificate is valid for the block, and the block follows the tip.
-    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), Unproven> {
+    /// Whether the validators of this machine have decided a block, at whatever height.
+    pub fn is_decided(&self, header: &Header, certificate: &Certificate) -> bool {
+        self.check_certificate(header, certificate).is_ok()
+    }
+
+    fn check_certificate(
+        &self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), Unproven> {
         if certificate.round > ROUND_MAX {
             return Err(Unproven::Round(certificate.round));
         }
-        self.verify(header, certificate)?;
+        Ok(self.verify(header, certificate)?)
+    }
+
+    /// Whether the certificate is valid for the block, and the block follows the tip.
+    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), Unproven> {
+        self.check_certificate(header, certificate)?;
         // A quorum has accepted the block's time, so it only has to be later than that of the parent.
         Ok(follows(&self.tip, header, header.time_ms)?)
     }

@@ -409,12 +409,29 @@ impl Machine {
 
     /// The block is stored, so the next height can begin.
     pub(super) fn committed(&mut self, tip: Tip, effects: &mut Vec<Effect>) {
+        self.move_tip(tip);
+        self.phase = Phase::Idle;
+        self.has_work = false;
+        self.order_proposers();
+        self.take_early(effects);
+        self.caught_up_one(effects);
+        self.wake(effects);
+    }
+
+    /// Passes a height without taking part in the next one, which is stored already.
+    pub(super) fn committed_with_next(&mut self, tip: Tip, next: &Header) {
+        assert_eq!(next.parent, tip.block, "the blocks of a write form a chain");
+        self.move_tip(tip);
+        self.order_proposers();
+        self.early.clear();
+        self.turns = self.turns.as_ref().map(|_| Turns::of(next));
+    }
+
+    fn move_tip(&mut self, tip: Tip) {
         assert_eq!(self.phase, Phase::Storing, "only what was decided is stored");
         assert_eq!(tip.height, self.tip.height.next(), "one block after the other");
         assert_eq!(tip.chain, self.tip.chain, "the machine stays on its chain");
         self.tip = tip;
-        self.phase = Phase::Idle;
-        self.has_work = false;
         self.proposed_blocks.clear();
         self.reported.clear();
         let next =
@@ -422,10 +439,6 @@ impl Machine {
         self.previous = std::mem::replace(&mut self.current, next);
         let height = self.tip.height;
         self.accused.retain(|(_, at, _, _)| *at >= height);
-        self.order_proposers();
-        self.take_early(effects);
-        self.caught_up_one(effects);
-        self.wake(effects);
     }
 
     /// Whether the voting rules need the message: if it is new, or contradicts an earlier one for

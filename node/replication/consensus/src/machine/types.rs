@@ -63,6 +63,14 @@ pub enum Input {
     /// The response to [`Effect::Commit`] and [`Effect::CommitSynced`]: block, certificate and
     /// state are durable.
     Committed(Tip),
+    /// The same, but the block `next` was stored in the same write, so the machine keeps waiting: for
+    /// [`Input::Committed`], or for this input again. It has no effects.
+    CommittedWithNext {
+        /// The tip before `next`.
+        tip: Tip,
+        /// A header that [`super::Machine::is_decided`] has accepted.
+        next: Header,
+    },
     /// The response to [`Effect::FetchBlocks`]: a block whose body matches its header. The machine
     /// verifies the certificate.
     Certified {

@@ -1,0 +1,50 @@
+//! A validator that was down, or has a new volume, catches up with a chain of small blocks, while a client writes.
+
+use std::fs;
+
+use super::{
+    client::Load,
+    federation::{Federation, Node, until},
+};
+
+/// The blocks that the validator lacks.
+const BEHIND: u64 = 200;
+
+#[test]
+fn a_validator_that_is_behind_stores_ten_blocks_and_more_in_a_write() {
+    let mut federation = Federation::found_of(3, "catching-up", 4, 4, &super::backend());
+    federation.start_all();
+    let [first, .., late] = &mut federation.nodes[..] else { unreachable!() };
+    late.votes_again();
+    late.kill();
+    let load = Load::start(&[first.api], 1);
+    for height in (0..=BEHIND + 10).step_by(10) {
+        until("the chain grows", || (first.height()? >= height).then_some(()));
+    }
+    catches_up(late, first);
+    late.votes_again();
+
+    late.kill();
+    fs::remove_dir_all(late.data()).unwrap();
+    catches_up(late, first);
+    federation.agrees_on(&load.stop());
+}
+
+fn catches_up(late: &mut Node, first: &Node) {
+    let before = first.height().unwrap();
+    late.start_and_serve();
+    until("it is level", || (first.height()? <= late.height()?).then_some(()));
+    // Each block that was made meanwhile may have taken a write of its own.
+    let (writes, made) = (calls(late, "put_each"), first.height().unwrap() - before);
+    println!("{writes} writes for {before} blocks and {made} new ones");
+    assert!(
+        writes <= BEHIND / 10 + made,
+        "{writes} writes for {before} blocks and {made} new ones"
+    );
+}
+
+fn calls(node: &Node, kind: &str) -> u64 {
+    let (_, page) = node.asks(node.admin, "/metrics").unwrap();
+    let series = format!("cairn_tikv_call_seconds_count{{kind=\"{kind}\",outcome=\"yes\"}} ");
+    page.lines().find_map(|line| line.strip_prefix(&series)).unwrap().parse().unwrap()
+}
