@@ -7,6 +7,7 @@ import gzip
 import json
 import os
 import re
+import secrets
 import shutil
 import subprocess
 import sys
@@ -85,7 +86,15 @@ def cairn(line: str) -> Any:
 
 def fill_blocks() -> None:
     for _ in range(KEPT_BLOCKS + 1):
-        cairn("asset create --data={} --key=filler.key")
+        # The backup's file gets several parts.
+        data = f'{{"a":"{secrets.token_hex(10_000)}"}}'
+        cairn(f"asset create --data={data} --key=filler.key")
+
+
+def downloaded_bytes(name: str) -> int:
+    metrics = fetch(PORTS[name] + 2, "/metrics")[1]
+    found = re.search(rb"\ncairn_history_read_bytes_total (\d+)", metrics)
+    return int(found[1]) if found else 0
 
 
 def back_up() -> None:
@@ -220,7 +229,21 @@ def main() -> None:
     assert fetch(PORT, f"/api/v2/transactions/{new}")[0] == 200
     code, body = fetch(PORT, f"/api/v2/transactions/{asset}")
     assert code == 503 and b"backup" in body, (code, body)
+    since = "/api/v2/transactions/count?since=2020-01-01"
+    until("the search for a time needs no bucket", lambda: fetch(PORT, since)[0] == 200)
     start_s3()
+    until(
+        "the bucket is back",
+        lambda: fetch(PORT, f"/api/v2/transactions/{asset}")[0] == 200,
+    )
+    (file,) = Path("s3/backups/history/blocks").glob("*.gz")
+    assert 0 < downloaded_bytes(VALIDATOR) < file.stat().st_size / 2
+    compare(VALIDATOR, before)
+
+    # No other node sends the validator ids.
+    stop(VALIDATOR)
+    Path(f"dev/{VALIDATOR}/data/block-tree").unlink()
+    start_ready(VALIDATOR)
     compare(VALIDATOR, before)
 
     # The bucket keeps the erased data until the next backup. No node serves it, also after a restart.

@@ -29,7 +29,7 @@ const DERIVED: &[&str] = &[
     "federation",
 ];
 /// Those that only a validator with its history in the backup has.
-const DERIVED_WITH_BACKUP: &[&str] = &["erasure", "all-erasures"];
+const DERIVED_WITH_BACKUP: &[&str] = &["erasure", "all-erasures", "block-times"];
 
 const ERASED: &str = "Quillfeather";
 /// More than the blocks that a pruning node always keeps.

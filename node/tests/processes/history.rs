@@ -242,3 +242,93 @@ fn a_node_keeps_the_blocks_that_its_backup_lacks_although_a_validator_has_them()
     });
     assert!(pruning["pruned_to"].as_u64() <= Some(backed_up), "{pruning}");
 }
+
+/// A single validator of protocol 3 with an observer that has not started. It has pruned three files of its backup, each
+/// of which has the transaction at one of the returned paths.
+fn pruned_in_three_files(test: &str) -> (Federation, Node, [String; 3]) {
+    let mut federation = Federation::found_changing(test, 1, 1);
+    federation.start_all();
+    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let shell = Shell::at(&home, federation.nodes[0].api);
+    let observer = set_up(&federation, "late", 0);
+    admit(&federation, &observer);
+    shell.key("alice.key");
+    fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
+    let paths = [1, 2, 3].map(|n| {
+        let asset = run(&shell, &format!(r#"asset create --data {{"n":{n}}} --key alice.key"#));
+        run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+        format!("/api/v2/transactions/{}", text(&asset, "asset_id"))
+    });
+    run(&shell, "backup verify backup --genesis trusted.json");
+    let validator = &mut federation.nodes[0];
+    let old = validator.end().unwrap();
+    (0..17).for_each(|_| _ = validator.commits());
+    validator.stop();
+    start_pruning(validator, old);
+    (federation, observer, paths)
+}
+
+fn until_at_risk(node: &Node, text: &str) {
+    until(&format!("{} reports: {text}", node.name), || {
+        node.status()?["pruning"]["at_risk_because"].as_str()?.contains(text).then_some(())
+    });
+    assert!(node.asks(node.admin, "/metrics").unwrap().1.contains("\ncairn_history_at_risk 1"));
+}
+
+#[test]
+fn a_single_validator_takes_lost_ids_from_its_backup_and_needs_none_for_a_time() {
+    let (mut federation, _, paths) = pruned_in_three_files("history-ids");
+    let home = federation.scratch.0.clone();
+    let shell = Shell::offline(&home);
+    let validator = &mut federation.nodes[0];
+    let doctor = format!("doctor --config {}", validator.config().display());
+    let tree = validator.data().join("block-tree");
+    let flip = || {
+        let mut bytes = fs::read(&tree).unwrap();
+        bytes[40] ^= 1;
+        fs::write(&tree, bytes).unwrap();
+    };
+    for damage in [&flip as &dyn Fn(), &|| fs::remove_file(&tree).unwrap()] {
+        validator.stop();
+        damage();
+        fs::rename(home.join("backup"), home.join("away")).unwrap();
+        let found = run(&shell, &doctor)["needs_attention"].to_string();
+        assert!(
+            found.contains("`block-tree`") && found.contains("cannot read blocks 1 to"),
+            "{found}"
+        );
+        validator.start_and_serve();
+        until_at_risk(validator, "`block-tree`");
+        fs::rename(home.join("away"), home.join("backup")).unwrap();
+        paths.iter().for_each(|path| drop(answer(validator, path)));
+        until("it reports no risk", || {
+            let pruning = validator.status()?["pruning"].take();
+            (pruning.is_object() && pruning["at_risk_because"].is_null()).then_some(())
+        });
+    }
+
+    // The search for this time ends among the dropped blocks.
+    let count = "/api/v2/transactions/count?since=2020-01-01";
+    let expected = answer(validator, count);
+    validator.stop();
+    fs::remove_dir_all(home.join("backup")).unwrap();
+    validator.start_and_serve();
+    assert_eq!(answer(validator, count), expected);
+}
+
+#[test]
+fn a_new_observer_serves_the_files_beside_a_gap_and_names_it() {
+    let (federation, mut observer, [before, lost, after]) = pruned_in_three_files("history-gap");
+    let backup = federation.scratch.0.join("backup");
+    let manifest: Value =
+        serde_json::from_slice(&fs::read(backup.join("manifest.json")).unwrap()).unwrap();
+    let file = &manifest["files"][1];
+    fs::remove_file(backup.join(text(file, "name"))).unwrap();
+    let line = "retention = { size = '1 KB', backup = '../backup', history = 'backup' }\n";
+    observer.edit_config(|config| line.to_owned() + &config);
+    observer.start();
+    answer(&observer, &before);
+    answer(&observer, &after);
+    assert_eq!(observer.asks(observer.api, &lost).unwrap().0, 503);
+    until_at_risk(&observer, &format!("cannot read blocks {} to {}", file["first"], file["last"]));
+}

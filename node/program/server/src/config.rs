@@ -415,11 +415,7 @@ impl Config {
 
     /// The directory or URL of the backup that has the blocks which this node prunes.
     pub(crate) fn pruning_backup(&self) -> Option<PathBuf> {
-        match self.retention.as_ref()?.backup.as_ref()? {
-            cairn_pruning::BackupSource::Directory(directory) => Some(directory.clone()),
-            cairn_pruning::BackupSource::Bucket(url) => Some(url.into()),
-            cairn_pruning::BackupSource::ResultFile(_) => None,
-        }
+        self.retention.as_ref()?.backup.as_ref()?.place().map(Path::to_owned)
     }
 
     /// Reads and checks the file. Paths in it are relative to its directory.

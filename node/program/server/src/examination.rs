@@ -132,6 +132,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     }
     let store = &opened.store;
     store.scrub()?;
+    store.block_tree().scrub(&**store, &found.store)?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
     let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
     if is_alone && !damaged.is_empty() {
@@ -193,10 +194,12 @@ fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
         let links = registry.links(view);
         links.iter().filter_map(|it| Attention::of_link(&it.name, it.state)).collect::<Vec<_>>()
     });
-    let ids = cairn_pruning::lacks_ids_because(&*opened.store, &opened.history);
-    let ids = ids.map(|why| Attention::new(Cause::HistoryAtRisk, why));
+    let ids = cairn_pruning::lacks_ids_because(&*opened.store);
+    let blocks = crate::tiered::unreadable_because(config, &*opened.store);
     // The registry cannot be read while a block of it is damaged, which is a finding already.
     ids.into_iter()
+        .chain(blocks)
+        .map(|why| Attention::new(Cause::HistoryAtRisk, why))
         .chain(is_full.then(Attention::disk_full))
         .chain(frozen.unwrap_or_default())
         .collect()

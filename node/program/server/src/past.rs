@@ -1,13 +1,14 @@
 //! Gives the state its past when protocol 4 begins, before the node executes a block of that protocol.
 //!
 //! That needs the ids of all blocks and the index, so the node may have to wait for other validators. It fetches ids
-//! and damaged blocks meanwhile. A single validator has nobody to wait for, and ends instead.
+//! and damaged blocks meanwhile. A single validator without a backup has nothing to wait for, and ends instead.
 
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{fetch::BlockSource, repair::Repair};
 use cairn_history::History;
+use cairn_pruning::Pruner;
 use cairn_store::{Store, StoreError};
 use tokio::{task::block_in_place, time::sleep};
 
@@ -16,7 +17,7 @@ use crate::{LOG_TARGET, block_tree, epoch::Node, store_failure};
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 const FETCHES_IDS: &str = "it fetches the ids of old blocks, which protocol 4 needs";
-const LOST_IDS: &str = "protocol 4 needs the ids of old blocks, which this validator has lost, and there is no other one: restore a backup";
+const LOST_IDS: &str = "protocol 4 needs the ids of old blocks, which this validator has lost, and there is no other one: name a backup in `retention.backup`, or restore one";
 
 /// Adds the past to the store of one node.
 pub(crate) struct Past<'a> {
@@ -24,13 +25,16 @@ pub(crate) struct Past<'a> {
     history: &'a History,
     /// Whether this node is the only validator.
     is_alone: bool,
+    /// Set if it takes lost ids from a backup. It has the last failure of that.
+    pruner: Option<&'a Pruner>,
 }
 
 impl<'a> Past<'a> {
     pub(crate) fn of(node: &'a Node, history: &'a History) -> Self {
         let own = node.member_key.public();
         let is_alone = history.epoch().set.validators().iter().all(|it| it.member_key == own);
-        Self { store: &*node.store, history, is_alone }
+        let pruner = node.config.pruning_backup().map(|_| &*node.pruner);
+        Self { store: &*node.store, history, is_alone, pruner }
     }
 
     /// Adds the past if the next block needs it. Returns what the node has to wait for, if anything.
@@ -42,15 +46,20 @@ impl<'a> Past<'a> {
         let add = || -> Result<bool, StoreError> {
             let tree = store.block_tree();
             tree.catch_up(store)?;
-            if tree.size()? < tip.height.0 {
-                return Ok(false);
+            match tree.frontier(tip.height) {
+                Err(StoreError::Unreachable(_)) => Ok(false),
+                found => found.and_then(|_| cairn_store::add_past(store)).map(|()| true),
             }
-            cairn_store::add_past(store).map(|()| true)
         };
         match block_in_place(add) {
             Ok(true) => Ok(None),
-            Ok(false) if self.is_alone => Err(Failure::new(ExitCode::Corrupt, LOST_IDS)),
-            Ok(false) => Ok(Some(FETCHES_IDS.to_owned())),
+            Ok(false) if self.is_alone && self.pruner.is_none() => {
+                Err(Failure::new(ExitCode::Corrupt, LOST_IDS))
+            }
+            Ok(false) => Ok(Some(match self.pruner.and_then(Pruner::ids_failure) {
+                Some(why) => format!("{FETCHES_IDS}; {why}"),
+                None => FETCHES_IDS.to_owned(),
+            })),
             Err(error @ StoreError::Damaged { .. }) if self.is_alone => Err(store_failure(error)),
             Err(error)
                 if error.is_transient()
@@ -137,8 +146,12 @@ mod tests {
         store.prune(Height(2)).unwrap();
         memory.faults.write().damaged = vec![Height(3)];
         let history = History::founded(&upgraded.genesis);
-        let past = |is_alone| Past { store: &*store, history: &history, is_alone };
+        let past = |is_alone| Past { store: &*store, history: &history, is_alone, pruner: None };
         assert_eq!(past(true).try_add().unwrap_err().message, LOST_IDS);
+        let chain = federation.genesis.chain();
+        let pruner = Pruner::new(Arc::clone(&store), chain, None, Arc::default()).unwrap();
+        let with_backup = Past { pruner: Some(&pruner), ..past(true) };
+        assert_eq!(with_backup.try_add().unwrap().as_deref(), Some(FETCHES_IDS));
 
         let (repaired, voters) =
             (Arc::new(Notify::new()), Arc::new(History::founded(&federation.genesis)));

@@ -95,6 +95,7 @@ pub(crate) async fn run(
                 all_answered,
                 is_observer: node.config.observer.is_some(),
                 takes_snapshots,
+                unreadable_because: node.tiered.as_ref().and_then(|it| it.unreadable_because()),
                 holds: &|to| holds(&node, &sinks, to),
             })
         });
@@ -130,7 +131,9 @@ fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
     let indexed = node.linker.prunable_to();
     holds.extend(indexed.map(|to| (to, format!("open moves are recorded only up to block {to}"))));
     let listed = node.tiered.as_ref().map(|it| it.prunable_to(wanted));
-    holds.extend(listed.map(|to| (to, format!("erasures are listed only up to block {to}"))));
+    holds.extend(
+        listed.map(|to| (to, format!("erasures and times are listed only up to block {to}"))),
+    );
     if node.config.sinks.runs_here() && sinks.is_empty() {
         holds.push((Height(0), "its sinks have not started".to_owned()));
     }

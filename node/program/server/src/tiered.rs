@@ -2,7 +2,9 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use cairn_archive::backup::{BackupAccess, BackupEvent, TieredParts, TieredStore};
+use cairn_archive::backup::{
+    BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_in,
+};
 use cairn_base::exit::Failure;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
@@ -11,7 +13,7 @@ use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::block_in_place, time::sleep};
 
-use crate::{LOG_TARGET, config::Config, store_failure};
+use crate::{LOG_TARGET, config::Config, epoch::Node, store_failure};
 
 /// How long a request waits for a file of the backup, and how long a command does.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +21,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(3600);
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Three or four files of the largest size.
+/// Three or four of the largest files that must be read whole.
 const CACHE_BYTES: usize = 128 << 20;
 
 /// The pause between searches of new blocks for erasures. These blocks are still in the store's cache.
@@ -76,28 +78,45 @@ pub(crate) fn open_for_command(
             *failure.lock() = Some(why.to_owned());
         }
     };
-    let backup = access(place, COMMAND_TIMEOUT, Arc::default());
+    let backup = || BackupAccess {
+        on_event: Box::new(on_event.clone()),
+        ..access(place, COMMAND_TIMEOUT, Arc::default())
+    };
+    let mut repair = TreeRepair::new(Arc::clone(&store), genesis.chain(), backup());
     let tiered = TieredStore::new(TieredParts {
         store,
         genesis: Arc::clone(genesis),
         data: config.data.clone(),
         history: Box::new(move || Some(Arc::clone(&history))),
-        backup: BackupAccess { on_event: Box::new(on_event), ..backup },
+        backup: backup(),
     });
     // A command has no log, so it reports the cause itself.
     let fail = |error: StoreError| {
         last_failure.lock().take().map_or_else(|| store_failure(error), Failure::general)
     };
+    while repair.step().map_err(fail)? {}
     while tiered.fill().map_err(fail)? {}
     tiered.block(Height(1)).map_err(fail)?;
     Ok(Arc::new(tiered))
+}
+
+/// Which of its dropped blocks a node that does not run could not read, and why.
+pub(crate) fn unreadable_because(config: &Config, store: &dyn Store) -> Option<String> {
+    let dropped_to = Some(store.pruned_to()).filter(|it| *it > Height(0))?;
+    unreadable_in(config.history_backup()?, store.tip().0.chain, dropped_to)
+}
+
+/// The repair of a running node's tree of blocks, if the node may read a backup.
+pub(crate) fn tree_repair(node: &Node) -> Option<TreeRepair> {
+    let backup = access(&node.config.pruning_backup()?, REQUEST_TIMEOUT, Arc::clone(&node.metrics));
+    Some(TreeRepair::new(Arc::clone(&node.store), node.genesis.chain(), backup))
 }
 
 /// Works until `stop` changes.
 pub(crate) async fn keep_filling(store: Arc<TieredStore>, mut stop: watch::Receiver<bool>) {
     let mut was_failing = false;
     loop {
-        let filled = block_in_place(|| store.fill());
+        let filled = block_in_place(|| Ok::<_, StoreError>(store.fill()? || store.fill_times()?));
         let pause = match &filled {
             Ok(true) => Duration::ZERO,
             Ok(false) => FILL_PAUSE,

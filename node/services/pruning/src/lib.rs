@@ -54,6 +54,8 @@ pub struct Facts<'a> {
     pub is_observer: bool,
     /// Whether the node continues from a snapshot when the validators have pruned its next block.
     pub takes_snapshots: bool,
+    /// Which dropped blocks a read from the backup has failed to get, and why.
+    pub unreadable_because: Option<String>,
     /// The holds of the readers of blocks inside the node. It is called only if there is something to drop,
     /// with the last block that would be dropped without them.
     pub holds: &'a dyn Fn(Height) -> Vec<Hold>,
@@ -70,13 +72,12 @@ pub struct Round {
     pub is_next_scarce: bool,
 }
 
-/// Why a node gives no digests, if it has lost the ids of pruned blocks. No stored block can bring them back.
-pub fn lacks_ids_because(store: &dyn Store, history: &History) -> Option<String> {
+/// What a node cannot do while it lacks the ids of pruned blocks, and the remedy. No kept block has those ids.
+pub fn lacks_ids_because(store: &dyn Store) -> Option<String> {
     let Height(pruned_to) = store.pruned_to();
-    let lacks_ids =
-        history.rules().commits_to_past() && store.block_tree().size().ok()? < pruned_to;
+    let lacks_ids = pruned_to > 0 && store.block_tree().size().ok()? < pruned_to;
     lacks_ids.then(|| format!(
-        "this node gives no digests, because its file `block-tree` lacks ids of the pruned blocks up to {pruned_to}: start it and a validator that has them, or else move its data directory away and restore a backup"
+        "this node prunes nothing, and may fail to give digests and old blocks, because its file `block-tree` lacks ids of the pruned blocks up to {pruned_to}: it takes them from running validators that have them, or from the backup that `retention.backup` names"
     ))
 }
 
@@ -90,6 +91,7 @@ pub struct Pruner {
     /// It is locked during a round.
     progress: Mutex<Progress>,
     cut_off_because: Mutex<Option<String>>,
+    ids_failure: Mutex<Option<String>>,
 }
 
 impl Pruner {
@@ -108,8 +110,17 @@ impl Pruner {
             .and_then(|it| it.backup.clone())
             .map(BackupWatch::start)
             .transpose()?;
-        let (progress, cut_off_because) = Default::default();
-        Ok(Self { store, chain, metrics, retention, backup, progress, cut_off_because })
+        let (progress, cut_off_because, ids_failure) = Default::default();
+        Ok(Self {
+            store,
+            chain,
+            metrics,
+            retention,
+            backup,
+            progress,
+            cut_off_because,
+            ids_failure,
+        })
     }
 
     /// Whether the node prunes, or lacks old blocks.
@@ -123,6 +134,16 @@ impl Pruner {
     pub fn incomplete_because(&self) -> Option<String> {
         let progress = self.store.incomplete_because()?;
         Some(self.cut_off_because.lock().clone().unwrap_or(progress))
+    }
+
+    /// Why the backup has not given the ids that the node lacks, if its last attempt has failed.
+    pub fn ids_failure(&self) -> Option<String> {
+        self.ids_failure.lock().clone()
+    }
+
+    /// Sets that reason. Clients see it.
+    pub fn set_ids_failure(&self, why: Option<String>) {
+        *self.ids_failure.lock() = why;
     }
 
     /// Waits for the end of a round that is under way.
@@ -159,8 +180,14 @@ impl Pruner {
                 None => format!("this node lacks the blocks up to {pruned_to}, too few validators have them, and it knows no backup: {REMEDY}"),
             })
         });
-        let at_risk_because =
-            at_risk_because.or_else(|| lacks_ids_because(&*self.store, facts.history));
+        let unreadable_because = self.unreadable_because(facts, &copies);
+        let reasons = [
+            unreadable_because,
+            at_risk_because,
+            lacks_ids_because(&*self.store),
+            self.ids_failure(),
+        ];
+        let at_risk_because = reasons.into_iter().flatten().reduce(|all, next| all + "; " + &next);
         self.set_cut_off(cut_off_because);
         self.metrics.pruned_height.set(value_of(pruned_to.0));
         self.metrics.pruning_held_blocks.set(value_of(held.unwrap_or(0)));
@@ -178,6 +205,19 @@ impl Pruner {
             is_left_behind: copies.have_dropped(next),
             is_next_scarce: copies.is_scarce(next),
         }
+    }
+
+    /// A node that reads its history from the backup gets none of it from the validators that still have it.
+    fn unreadable_because(&self, facts: &Facts<'_>, copies: &OtherCopies<'_>) -> Option<String> {
+        self.retention.as_ref()?.history_backup.as_ref()?;
+        let (backed_up, why) = copies.in_backup();
+        let (first, pruned_to) = (backed_up.next(), self.store.pruned_to());
+        let is_unsure = first <= pruned_to && pruned_to <= copies.existing();
+        facts.unreadable_because.clone().or_else(|| {
+            is_unsure.then(|| {
+                format!("this node may be unable to read blocks {first} to {pruned_to}: {why}")
+            })
+        })
     }
 
     fn set_cut_off(&self, because: Option<String>) {
@@ -239,6 +279,13 @@ impl Pruner {
             let lacking = joined_after.and_then(|_| self.first_absent());
             holds.extend(backup.check(pruned_to.max(unavailable_to), allowed, lacking));
         }
+        // A node that joins must be able to do without the blocks that no validator has.
+        if joined_after.is_none() && lacks_ids_because(&*self.store).is_some() {
+            holds.insert(
+                0,
+                (pruned_to, "the file `block-tree` lacks ids of pruned blocks".to_owned()),
+            );
+        }
         // Of equal holds, the first gives the reason.
         let (limit, why) = holds.into_iter().min_by_key(|it| it.0).expect("there is one");
         let to = wanted.min(limit).max(pruned_to);
@@ -249,6 +296,8 @@ impl Pruner {
                 facts.history.copy_changes(&*self.store, to)?;
             }
             let tree = self.store.block_tree();
+            // A damaged id is repaired while its block is here.
+            tree.check(pruned_to.0..to.0)?;
             tree.catch_up(&*self.store).and_then(|()| tree.sync())?;
             let Height(height) = self.store.prune(to)?;
             tracing::debug!(target: LOG_TARGET, height, "old blocks were dropped");

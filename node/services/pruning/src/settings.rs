@@ -45,6 +45,17 @@ pub enum BackupSource {
     ResultFile(PathBuf),
 }
 
+impl BackupSource {
+    /// The directory or URL of the blocks; `None` for the result of a verification.
+    pub fn place(&self) -> Option<&Path> {
+        match self {
+            Self::Directory(directory) => Some(directory),
+            Self::Bucket(url) => Some(Path::new(url)),
+            Self::ResultFile(_) => None,
+        }
+    }
+}
+
 /// The table as it is written.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table, as in retention.age = \"30d\"")]
@@ -94,11 +105,11 @@ impl RetentionSection {
             (Some(directory), None) => Some(BackupSource::Directory(base.join(directory))),
             (None, file) => file.map(|it| BackupSource::ResultFile(base.join(it))),
         };
-        let history_backup = match (self.history.as_deref(), &backup) {
+        let place = backup.as_ref().and_then(BackupSource::place);
+        let history_backup = match (self.history.as_deref(), place) {
             (None | Some("none"), _) => None,
-            (Some("backup"), Some(BackupSource::Directory(directory))) => Some(directory.clone()),
-            (Some("backup"), Some(BackupSource::Bucket(url))) => Some(PathBuf::from(url)),
-            (Some("backup"), _) => {
+            (Some("backup"), Some(place)) => Some(place.to_owned()),
+            (Some("backup"), None) => {
                 return Err("retention.history: \"backup\" needs retention.backup, the directory or URL from which the node reads old blocks".to_owned());
             }
             (Some(other), _) => {

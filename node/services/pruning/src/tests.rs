@@ -132,6 +132,7 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
         all_answered: true,
         is_observer: false,
         takes_snapshots: true,
+        unreadable_because: None,
         holds: &sink,
     };
     let total_power = federation.genesis.set().total_power();
@@ -179,6 +180,7 @@ fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
             all_answered: true,
             is_observer: true,
             takes_snapshots,
+            unreadable_because: None,
             holds: &|_| Vec::new(),
         });
         assert!(round.is_left_behind, "{why}");
@@ -198,6 +200,7 @@ fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
         all_answered: true,
         is_observer: false,
         takes_snapshots: true,
+        unreadable_because: None,
         holds: &|_| Vec::new(),
     };
     for has_ids in [true, false] {
@@ -210,5 +213,38 @@ fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
         let pruner = Pruner::new(store, chain, None, Arc::new(Metrics::new())).unwrap();
         let why = pruner.round(&facts).status.unwrap().at_risk_because.unwrap_or_default();
         assert_eq!(why.contains("`block-tree`"), !has_ids, "{why}");
+    }
+}
+
+#[test]
+fn a_node_without_the_ids_of_pruned_blocks_prunes_nothing_in_protocol_3() {
+    let validators = Federation::new(4).genesis.validators().to_vec();
+    let genesis =
+        cairn_ledger::genesis::Genesis::of_protocol(3, "ids".to_owned(), [7; 16], validators);
+    let federation = Federation { genesis: Arc::new(genesis.unwrap()), ..Federation::new(4) };
+    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    for (has_ids, expected) in [(true, 10), (false, 2)] {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::new(&federation.genesis));
+        (0..KEPT_BLOCKS + 10).for_each(|_| drop(federation.commit(&*store, &[])));
+        if has_ids {
+            store.block_tree().catch_up(&*store).unwrap();
+        }
+        store.prune(Height(2)).unwrap();
+        let (tip, _) = store.tip();
+        let range =
+            StoredRange { prunes: false, after: Height(0), last: tip.height, block: tip.block };
+        let retention = Retention { age: Some(Duration::ZERO), ..Retention::default() };
+        let pruner = Pruner::new(store, chain, Some(retention), Arc::new(Metrics::new())).unwrap();
+        let round = pruner.round(&Facts {
+            history: &history,
+            ranges: vec![(1, range), (2, range), (3, range)],
+            all_answered: true,
+            is_observer: false,
+            takes_snapshots: true,
+            unreadable_because: None,
+            holds: &|_| Vec::new(),
+        });
+        let status = round.status.unwrap();
+        assert_eq!((status.pruned_to, status.at_risk_because.is_none()), (expected, has_ids));
     }
 }

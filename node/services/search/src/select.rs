@@ -90,6 +90,7 @@ pub(super) fn count(
         doubtful.len(),
         "too many transactions would have to be read to count them: add a condition with =, or dates",
     )?;
+    reading.prefetch(doubtful.iter().map(|it| it.place));
     for document in doubtful {
         count += reading.rows_of(document.place, None)?.len() as u64;
     }
@@ -147,16 +148,22 @@ impl<'s> Reading<'s> {
             for OutputReference { transaction, index } in outputs {
                 by_transaction.entry(transaction).or_default().push(index);
             }
+            let mut placed = Vec::new();
             for (transaction, outputs) in by_transaction {
                 if let Some(Located::Committed(place)) = self.store.locate(&transaction)? {
-                    rows.extend(self.rows_of(place, Some(&outputs))?);
+                    placed.push((place, outputs));
                 }
+            }
+            self.prefetch(placed.iter().map(|(place, _)| *place));
+            for (place, outputs) in placed {
+                rows.extend(self.rows_of(place, Some(&outputs))?);
             }
         } else if let Some(asset) = &self.selection.asset {
             self.explained.index = "assets";
             let places = self.store.transactions_of(asset, EXAMINED_MAX + 1)?;
             self.few(places.len(), "the asset has too many transactions to sort its outputs by a field: leave out `sort`")?;
             self.explained.steps.push(format!("the asset has {} transactions", places.len()));
+            self.prefetch(places.iter().copied());
             for place in places {
                 rows.extend(self.rows_of(place, None)?);
             }
@@ -181,6 +188,7 @@ impl<'s> Reading<'s> {
             "too many rows have values of several types, or rare ones, in the field to sort by: use a narrower filter, or another order",
         )?;
         let mut odd_rows = Vec::new();
+        self.prefetch(odd.documents.iter().map(|it| it.place));
         for document in &odd.documents {
             odd_rows.extend(self.rows_of(document.place, None)?);
         }
@@ -203,6 +211,7 @@ impl<'s> Reading<'s> {
             let new = found.documents.iter().filter(|document| Some(document.place) != done);
             for chunk in new.collect::<Vec<_>>().chunks(step) {
                 let mut read = Vec::new();
+                self.prefetch(chunk.iter().map(|it| it.place));
                 for document in chunk {
                     read.extend(self.rows_of(document.place, None)?);
                 }
@@ -226,13 +235,35 @@ impl<'s> Reading<'s> {
         Ok(rows)
     }
 
+    /// Announces the transactions that [`Self::rows_of`] reads next, and those that created their assets. They are read
+    /// in the order of the page, which for a backup is the worst one.
+    pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
+        if self.store.dropped_to() == Height(0) {
+            return;
+        }
+        let places = Vec::from_iter(places.filter(|it| self.is_selected(it.height)));
+        self.store.prefetch(&places);
+        if self.asks_for_assets() {
+            // The read itself reports an error.
+            let bodies = places.iter().map_while(|it| self.store.transaction(*it).ok()?);
+            let assets =
+                bodies.filter_map(|it| Transaction::read(&it).filter(|it| !it.makes())?.asset());
+            let made = assets.filter_map(|it| first_transaction(self.store, &it).ok()?);
+            self.store.prefetch(&Vec::from_iter(made));
+        }
+    }
+
+    fn is_selected(&self, height: Height) -> bool {
+        height <= self.as_of && self.selection.heights.contains(&height)
+    }
+
     /// The rows of one transaction that match and come after the page token. `spent_by` is not set yet.
     pub(super) fn rows_of(
         &mut self,
         place: Place,
         only: Option<&[u32]>,
     ) -> Result<Vec<Placed>, StoreError> {
-        if place.height > self.as_of || !self.selection.heights.contains(&place.height) {
+        if !self.is_selected(place.height) {
             return Ok(Vec::new());
         }
         self.explained.examined += 1;

@@ -144,6 +144,7 @@ impl Reading<'_> {
         let part: Part = part.into_iter().filter(|(place, _)| !before_page_token(*place)).collect();
         for some in part.chunks(most.saturating_add(1)) {
             let mut read = Vec::new();
+            self.prefetch(some.iter().map(|(place, _)| *place));
             for (place, outputs) in some {
                 read.extend(self.rows_of(*place, outputs.as_deref())?);
             }

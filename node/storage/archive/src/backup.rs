@@ -16,6 +16,7 @@ mod encoded_blocks;
 mod erase;
 mod erasure_cache;
 mod findings;
+mod layout;
 mod list;
 mod manifest;
 mod manifest_file;
@@ -47,7 +48,7 @@ pub use self::{
     rebuild::{Rebuild, Rebuilt},
     source::{Backup, Blocks, Until},
     survey::{Exclusion, LeftOut},
-    tiered::{BackupAccess, BackupEvent, TieredParts, TieredStore},
+    tiered::{BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_in},
     upstream::{AdminPort, Upstream},
     verify::Verified,
 };

@@ -29,8 +29,7 @@ impl Query {
     /// # Errors
     /// When the store cannot be read or has no such block.
     pub fn time_of(&self, height: Height) -> Result<u64, StoreError> {
-        let header = self.store.header(height)?;
-        Ok(header.ok_or_else(|| missing_at(Place { height, index: 0 }))?.time_ms)
+        self.store.time_of(height)?.ok_or_else(|| missing_at(Place { height, index: 0 }))
     }
 
     /// The blocks up to `as_of` with a time from `since_ms` to `until_ms`, both included. Times rise with heights.
@@ -40,10 +39,21 @@ impl Query {
         until_ms: Option<u64>,
         as_of: Height,
     ) -> Result<RangeInclusive<Height>, StoreError> {
-        let before = |ms| last_where(as_of.0, |height| Ok(self.time_of(Height(height))? < ms));
+        let before = |ms| self.last_before(ms, as_of);
         let first = since_ms.map_or(Ok(0), before)? + 1;
         let last = until_ms.map_or(Ok(as_of.0), |ms| before(ms.saturating_add(1)))?;
         Ok(Height(first)..=Height(last))
+    }
+
+    /// The last block up to `as_of` with an earlier time; 0 if there is none. A time among the kept blocks needs no
+    /// dropped one.
+    fn last_before(&self, time_ms: u64, Height(as_of): Height) -> Result<u64, StoreError> {
+        let is_before = |height| Ok(self.time_of(Height(height))? < time_ms);
+        let Height(dropped_to) = self.store.dropped_to();
+        let is_kept =
+            (1..as_of).contains(&dropped_to) && matches!(is_before(dropped_to + 1), Ok(true));
+        let skipped = if is_kept { dropped_to } else { 0 };
+        Ok(skipped + last_where(as_of - skipped, |it| is_before(skipped + it))?)
     }
 
     /// The place of a transaction that was committed at or before `as_of`.

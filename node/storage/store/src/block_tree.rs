@@ -6,24 +6,28 @@
 //! node = id or root (32) ‖ CRC-32 over the node's position and these bytes (u32)
 //! ```
 //!
-//! A node that fails its checksum cuts the tree off before it. The rest then comes from the blocks or from peers again.
+//! An inner node that fails its checksum is computed again. A damaged leaf ends the tree's [size](BlockTree::size)
+//! until its id has come from the block, from peers or from the backup. The other nodes can be read meanwhile.
 
 use std::{
     fs::File,
-    io,
+    io::{self, Seek},
     ops::Range,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
-use cairn_base::planted::is_planted;
+use cairn_base::{files::open_uncached, planted::is_planted};
 use cairn_ledger::{
     digest::{self, Frontier, Subtree, subtrees},
     ids::{BlockId, Hash, Height},
 };
 use parking_lot::Mutex;
 
-use crate::{StoreError, StoreReader, files::io_error};
+use crate::{
+    Findings, Problem, StoreError, StoreReader,
+    files::{io_error, replace},
+};
 
 pub(crate) const FILE: &str = "block-tree";
 const NODE_BYTES: usize = 32 + 4;
@@ -42,6 +46,9 @@ pub struct BlockTree {
 #[derive(Debug)]
 struct Nodes {
     bytes: Medium,
+    /// The number of blocks that have a place in the file.
+    stored: u64,
+    /// The number of those before the first leaf that was found damaged.
     size: u64,
 }
 
@@ -60,32 +67,80 @@ fn checksum(position: u64, value: &[u8]) -> [u8; 4] {
     crc32fast::hash(&[&position.to_be_bytes(), value].concat()).to_be_bytes()
 }
 
+/// The perfect subtree with exactly these entries.
+fn subtree(entries: Range<u64>) -> Subtree {
+    subtrees(entries).next().expect("it has entries")
+}
+
+/// The value of an intact node.
+fn decode(position: u64, node: &[u8; NODE_BYTES]) -> Option<[u8; 32]> {
+    let (value, sum) = node.split_first_chunk::<32>()?;
+    (sum == checksum(position, value)).then_some(*value)
+}
+
 impl Nodes {
     fn open(path: &Path) -> io::Result<Self> {
         let file =
             File::options().create(true).truncate(false).read(true).write(true).open(path)?;
         let count = file.metadata()?.len() / NODE_BYTES as u64;
         let size = (count / 2..).take_while(|size| node_count(*size) <= count).last().unwrap_or(0);
-        Ok(Self { bytes: Medium::File(file), size })
+        let mut nodes = Self { bytes: Medium::File(file), stored: size, size };
+        // No root is written over missing ids, so this finds the first of those.
+        nodes.roots(0..size)?;
+        Ok(nodes)
     }
 
-    /// `None` if the tree does not have the node.
+    fn read_at(&self, position: u64, nodes: &mut [u8]) -> io::Result<()> {
+        let at = position * NODE_BYTES as u64;
+        match &self.bytes {
+            Medium::File(file) => file.read_exact_at(nodes, at),
+            Medium::Memory(bytes) => io::Read::read_exact(&mut &bytes[at as usize..], nodes),
+        }
+    }
+
+    /// `None` if the node is damaged.
+    fn value_at(&self, position: u64) -> Option<[u8; 32]> {
+        let mut node = [0; NODE_BYTES];
+        self.read_at(position, &mut node).ok().and_then(|()| decode(position, &node))
+    }
+
+    fn write_at(&mut self, first: u64, values: &[[u8; 32]]) -> io::Result<()> {
+        let encode = |(position, value): (u64, &[u8; 32])| {
+            (*value).into_iter().chain(checksum(position, value))
+        };
+        let nodes: Vec<u8> = (first..).zip(values).flat_map(encode).collect();
+        let at = first as usize * NODE_BYTES;
+        match &mut self.bytes {
+            Medium::File(file) => file.write_all_at(&nodes, at as u64)?,
+            Medium::Memory(bytes) => {
+                bytes.resize(bytes.len().max(at + nodes.len()), 0);
+                bytes[at..][..nodes.len()].copy_from_slice(&nodes);
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if the tree lacks the node, and an id below it.
     fn read(&mut self, Subtree { level, index, .. }: Subtree) -> io::Result<Option<[u8; 32]>> {
-        let before = ((index + 1) << level) - 1;
-        if before >= self.size {
+        let entries = index << level..(index + 1) << level;
+        if entries.end > self.stored {
             return Ok(None);
         }
-        let (position, mut node) = (node_count(before) + u64::from(level), [0; NODE_BYTES]);
-        let at = position * NODE_BYTES as u64;
-        let read = match &self.bytes {
-            Medium::File(file) => file.read_exact_at(&mut node, at),
-            Medium::Memory(bytes) => io::Read::read_exact(&mut &bytes[at as usize..], &mut node),
-        };
-        let (value, sum) = node.split_first_chunk::<32>().expect("a node begins with its value");
-        if read.is_ok() && sum == checksum(position, value) {
-            return Ok(Some(*value));
+        let position = node_count(entries.end - 1) + u64::from(level);
+        if let Some(value) = self.value_at(position) {
+            return Ok(Some(value));
         }
-        self.truncate(before).map(|()| None)
+        if level == 0 {
+            self.size = self.size.min(entries.start);
+            return Ok(None);
+        }
+        let middle = entries.start.midpoint(entries.end);
+        let Some(left) = self.root(subtree(entries.start..middle))? else { return Ok(None) };
+        let Some(right) = self.root(subtree(middle..entries.end))? else { return Ok(None) };
+        let Hash(root) = digest::root_of(&[left, right]);
+        // Ignore errors: the next read computes it again.
+        let _ = self.write_at(position, &[root]);
+        Ok(Some(root))
     }
 
     fn root(&mut self, subtree: Subtree) -> io::Result<Option<Hash>> {
@@ -97,18 +152,56 @@ impl Nodes {
         subtrees(entries).map(|it| self.root(it)).collect()
     }
 
-    fn truncate(&mut self, size: u64) -> io::Result<()> {
-        self.size = size.min(self.size);
-        let length = node_count(self.size) * NODE_BYTES as u64;
+    /// Adds up to a page of intact leaves to the size. Returns whether there was one.
+    fn pass_intact(&mut self) -> bool {
+        let entries = (self.size..self.stored).take(PAGE_BLOCKS as usize);
+        let intact = entries.take_while(|it| self.value_at(node_count(*it)).is_some()).count();
+        self.size += intact as u64;
+        intact > 0
+    }
+
+    fn check(&mut self, entries: Range<u64>) -> io::Result<bool> {
+        let entries = entries.start.min(self.stored)..entries.end.min(self.stored);
+        let positions = node_count(entries.start)..node_count(entries.end);
+        let mut nodes = vec![[0; NODE_BYTES]; positions.clone().count()];
+        let is_intact = self.read_at(positions.start, nodes.as_flattened_mut()).is_ok()
+            && positions.zip(&nodes).all(|(position, node)| decode(position, node).is_some());
+        if !is_intact {
+            for end in entries.map(|entry| entry + 1) {
+                for level in 0..=end.trailing_zeros() {
+                    self.read(subtree(end - (1 << level)..end))?;
+                }
+            }
+        }
+        Ok(is_intact)
+    }
+
+    fn resize(&mut self, stored: u64) -> io::Result<()> {
+        let length = node_count(stored) * NODE_BYTES as u64;
         match &mut self.bytes {
             Medium::File(file) => file.set_len(length)?,
-            Medium::Memory(bytes) => bytes.truncate(length as usize),
+            Medium::Memory(bytes) => bytes.resize(length as usize, 0),
         }
+        self.stored = stored;
+        self.size = self.size.min(stored);
         Ok(())
     }
 
+    fn insert(&mut self, first: u64, ids: &[BlockId]) -> io::Result<()> {
+        let entries = first..first + ids.len() as u64;
+        if entries.end > self.stored {
+            self.resize(entries.end)?;
+        }
+        for (entry, id) in entries.clone().zip(ids) {
+            self.write_at(node_count(entry), &[id.0])?;
+        }
+        // This writes the inner nodes, so that no later read has to compute many.
+        self.roots(entries).map(drop)
+    }
+
     fn append(&mut self, mut frontier: Frontier, ids: &[BlockId]) -> io::Result<()> {
-        let (first, mut nodes) = (node_count(self.size), Vec::new());
+        let before = frontier.size();
+        let mut nodes = Vec::new();
         for id in ids {
             let is_wrong = is_planted("block-tree-has-wrong-leaves")
                 && ids.len() > 8
@@ -116,15 +209,11 @@ impl Nodes {
             nodes.push(if is_wrong { [0; 32] } else { id.0 });
             nodes.extend(frontier.push(*id).iter().map(|it| it.0));
         }
-        let encode = |(position, value): (u64, [u8; 32])| {
-            value.into_iter().chain(checksum(position, &value))
-        };
-        let added: Vec<u8> = (first..).zip(nodes).flat_map(encode).collect();
-        match &mut self.bytes {
-            Medium::File(file) => file.write_all_at(&added, first * NODE_BYTES as u64)?,
-            Medium::Memory(bytes) => bytes.extend(added),
+        self.write_at(node_count(before), &nodes)?;
+        self.stored = self.stored.max(frontier.size());
+        if self.size == before {
+            self.size = frontier.size();
         }
-        self.size = frontier.size();
         Ok(())
     }
 }
@@ -135,7 +224,7 @@ impl BlockTree {
     }
 
     pub(crate) fn in_memory() -> Self {
-        let nodes = Nodes { bytes: Medium::Memory(Vec::new()), size: 0 };
+        let nodes = Nodes { bytes: Medium::Memory(Vec::new()), stored: 0, size: 0 };
         Self { path: FILE.into(), nodes: Mutex::new(Some(nodes)) }
     }
 
@@ -155,12 +244,12 @@ impl BlockTree {
         let (found, size) = self.with(|nodes| Ok((work(nodes)?, nodes.size)))?;
         found.ok_or_else(|| {
             StoreError::Unreachable(format!(
-                "its file `{FILE}` has only the first {size} blocks so far; the ids of pruned blocks come from other validators, and without those from a restore of the backup"
+                "its file `{FILE}` has only the first {size} blocks so far; the ids of pruned blocks come from other validators, or from the backup that `retention.backup` names"
             ))
         })
     }
 
-    /// The number of blocks.
+    /// The number of blocks before the first whose id is known to be missing.
     pub fn size(&self) -> Result<u64, StoreError> {
         self.with(|nodes| Ok(nodes.size))
     }
@@ -168,7 +257,7 @@ impl BlockTree {
     /// The roots of the [`subtrees`] over these entries.
     ///
     /// # Errors
-    /// [`StoreError::Unreachable`] while the tree is shorter, as with all reads.
+    /// [`StoreError::Unreachable`] while the tree lacks an id that they need, as with all reads.
     pub fn roots(&self, entries: Range<u64>) -> Result<Vec<Hash>, StoreError> {
         self.find(|nodes| nodes.roots(entries))
     }
@@ -183,6 +272,12 @@ impl BlockTree {
         nodes.into_iter().map(|it| Ok(digest::root_of(&self.roots(it)?))).collect()
     }
 
+    /// The id of a block; `None` if the tree lacks it.
+    pub fn id(&self, Height(height): Height) -> Result<Option<BlockId>, StoreError> {
+        let Some(entry) = height.checked_sub(1) else { return Ok(None) };
+        self.with(|nodes| Ok(nodes.read(subtree(entry..height))?.map(BlockId)))
+    }
+
     fn ids(&self, entries: Range<u64>) -> Result<Vec<BlockId>, StoreError> {
         let leaves = entries.flat_map(|entry| subtrees(entry..entry + 1));
         self.find(|nodes| leaves.map(|it| Ok(nodes.read(it)?.map(BlockId))).collect())
@@ -190,10 +285,64 @@ impl BlockTree {
 
     /// Adds the ids after a frontier, unless the tree has changed since.
     pub(crate) fn append(&self, frontier: Frontier, ids: &[BlockId]) -> Result<(), StoreError> {
-        self.with(|it| if it.size == frontier.size() { it.append(frontier, ids) } else { Ok(()) })
+        let follows = |nodes: &Nodes, size| nodes.size == size || nodes.stored == size;
+        self.with(|it| if follows(it, frontier.size()) { it.append(frontier, ids) } else { Ok(()) })
     }
 
-    /// The whole tree, without a damaged end.
+    /// Writes the ids of the blocks from `first` on, which the caller has proven. Earlier ones may be missing.
+    /// [`Self::follow`] adds them to the size.
+    pub fn insert(&self, Height(first): Height, ids: &[BlockId]) -> Result<(), StoreError> {
+        let mut pages =
+            (first - 1..).step_by(PAGE_BLOCKS as usize).zip(ids.chunks(PAGE_BLOCKS as usize));
+        pages.try_for_each(|(entry, ids)| self.with(|nodes| nodes.insert(entry, ids)))
+    }
+
+    /// Reads the nodes that these entries have added, and repairs the inner ones. Returns whether all were intact.
+    pub fn check(&self, entries: Range<u64>) -> Result<bool, StoreError> {
+        let mut is_intact = true;
+        for start in entries.clone().step_by(PAGE_BLOCKS as usize) {
+            is_intact &= self.with(|it| it.check(start..entries.end.min(start + PAGE_BLOCKS)))?;
+        }
+        Ok(is_intact)
+    }
+
+    /// The number of pages of [`Self::scrub_page`]; at least one.
+    pub fn pages(&self) -> Result<u64, StoreError> {
+        self.with(|nodes| Ok(nodes.stored.div_ceil(PAGE_BLOCKS).max(1)))
+    }
+
+    /// Checks one page as it is on the disk, and writes the file again if it was removed. Returns whether it was intact.
+    pub fn scrub_page(&self, page: u64) -> Result<bool, StoreError> {
+        let is_removed =
+            open_uncached(&self.path).is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+        let was_restored = is_removed && self.restore_file()?;
+        Ok(self.check(page * PAGE_BLOCKS..(page + 1) * PAGE_BLOCKS)? && !was_restored)
+    }
+
+    /// Checks the whole file, if there is one, and repairs it from the store's blocks as far as they go.
+    pub fn scrub(&self, store: &dyn StoreReader, findings: &Findings) -> Result<(), StoreError> {
+        if !self.path.exists() || self.check(0..self.pages()? * PAGE_BLOCKS)? {
+            return Ok(());
+        }
+        findings.add(Problem::DamagedBlockTree, &self.path, "a checksum is wrong");
+        self.catch_up(store)?;
+        self.sync()?;
+        if self.size()? >= store.tip().0.height.0 {
+            findings.mark_repaired(Problem::DamagedBlockTree);
+        }
+        Ok(())
+    }
+
+    /// Copies the open file to its path. Returns false if none is open.
+    fn restore_file(&self) -> Result<bool, StoreError> {
+        let mut nodes = self.nodes.lock();
+        let Some(Nodes { bytes: Medium::File(file), .. }) = &mut *nodes else { return Ok(false) };
+        replace(&self.path, |copy| file.rewind().and_then(|()| io::copy(file, copy)).map(drop))?;
+        *nodes = None;
+        Ok(true)
+    }
+
+    /// The tree up to its size.
     fn last_frontier(&self) -> Result<Frontier, StoreError> {
         loop {
             match self.frontier(Height(self.size()?)) {
@@ -206,7 +355,30 @@ impl BlockTree {
     /// Adds the next page of the store's blocks. Returns whether it has added all that it can: the tree then ends with
     /// the store's last block, or before one that the store lacks.
     pub fn follow(&self, store: &(impl StoreReader + ?Sized)) -> Result<bool, StoreError> {
-        let ((tip, _), frontier) = (store.tip(), self.last_frontier()?);
+        if self.with(|nodes| Ok(nodes.pass_intact()))? {
+            return Ok(false);
+        }
+        if !self.follow_from(store, self.last_frontier()?)? {
+            return Ok(false);
+        }
+        // An id that no stored block has does not keep new ones out, as long as the roots above it are intact.
+        let (size, stored) = self.with(|nodes| Ok((nodes.size, nodes.stored)))?;
+        if size < stored
+            && let Ok(frontier) = self.frontier(Height(stored))
+            && !self.follow_from(store, frontier)?
+        {
+            return Ok(false);
+        }
+        self.with(|nodes| Ok(!nodes.pass_intact()))
+    }
+
+    /// The same for the blocks after a frontier.
+    fn follow_from(
+        &self,
+        store: &(impl StoreReader + ?Sized),
+        frontier: Frontier,
+    ) -> Result<bool, StoreError> {
+        let (tip, _) = store.tip();
         let shared = frontier.size().min(tip.height.0);
         let header = |height| match store.header(Height(height)) {
             Err(StoreError::Pruned { .. } | StoreError::Damaged { .. }) => Ok(None),
@@ -223,7 +395,7 @@ impl BlockTree {
         };
         if last.is_some_and(|it| self.ids(shared - 1..shared).is_ok_and(|own| own != [it])) {
             // A restore has put another branch here.
-            return self.with(|nodes| nodes.truncate(0)).map(|()| false);
+            return self.with(|nodes| nodes.resize(0)).map(|()| false);
         }
         let mut ids = Vec::new();
         for height in (shared + 1..=tip.height.0).take(PAGE_BLOCKS as usize) {
@@ -335,6 +507,71 @@ mod tests {
                 assert_eq!(tree.frontier(Height(13)).unwrap().root(), root(&ids), "byte {at}");
             }
         }
+    }
+
+    #[test]
+    fn damage_costs_only_the_ids_that_it_hits() {
+        let (directory, ids) = (cairn_testing::Scratch::in_memory(), ids(13));
+        std::fs::create_dir_all(&directory.0).unwrap();
+        let path = directory.0.join(FILE);
+        BlockTree::in_file(path.clone()).append(Frontier::default(), &ids).unwrap();
+        let whole = std::fs::read(&path).unwrap();
+        for position in 0..node_count(13) {
+            let mut flipped = whole.clone();
+            flipped[position as usize * NODE_BYTES + 4] ^= 1;
+            std::fs::write(&path, flipped).unwrap();
+            let tree = BlockTree::in_file(path.clone());
+            tree.scrub_page(0).unwrap();
+            let lost = (0..13).find(|entry| node_count(*entry) == position);
+            assert_eq!(tree.size().unwrap(), lost.unwrap_or(13));
+            for (entry, id) in (0..).zip(&ids) {
+                let expected = Some(*id).filter(|_| lost != Some(entry));
+                assert_eq!(tree.id(Height(entry + 1)).unwrap(), expected, "node {position}");
+            }
+            if let Some(entry) = lost {
+                tree.insert(Height(entry + 1), &ids[entry as usize..][..1]).unwrap();
+            }
+            assert!(tree.scrub_page(0).unwrap());
+            assert!(std::fs::read(&path).unwrap() == whole, "node {position}");
+        }
+        let tree = BlockTree::in_file(path.clone());
+        tree.size().unwrap();
+        std::fs::remove_file(&path).unwrap();
+        assert!(!tree.scrub_page(0).unwrap());
+        assert!(std::fs::read(&path).unwrap() == whole);
+    }
+
+    #[test]
+    fn the_tree_grows_although_the_id_of_a_pruned_block_is_lost() {
+        use crate::{Maintenance, memory::MemoryStore, testing::Federation};
+
+        let federation = Federation::newest(1);
+        let store = MemoryStore::new(&federation.genesis);
+        let commit = |_| federation.commit(&store, &[]).header.id();
+        let mut ids = Vec::from_iter((0..4).map(commit));
+        let tree = store.block_tree();
+        tree.catch_up(&store).unwrap();
+        store.prune(Height(3)).unwrap();
+        if let Some(Nodes { bytes: Medium::Memory(bytes), .. }) = &mut *tree.nodes.lock() {
+            bytes[40] ^= 1;
+        }
+        assert!(!tree.check(0..4).unwrap());
+        ids.extend((4..9).map(commit));
+        tree.catch_up(&store).unwrap();
+        assert_eq!(tree.size().unwrap(), 1);
+        assert_eq!(tree.frontier(Height(9)).unwrap().root(), root(&ids));
+    }
+
+    #[test]
+    fn later_ids_do_not_hide_missing_ones_from_a_restart() {
+        let (directory, ids) = (cairn_testing::Scratch::in_memory(), ids(13));
+        std::fs::create_dir_all(&directory.0).unwrap();
+        let open = || BlockTree::in_file(directory.0.join(FILE));
+        for first in (1..=13).rev() {
+            assert_eq!(open().size().unwrap(), 0);
+            open().insert(Height(first), &ids[first as usize - 1..][..1]).unwrap();
+        }
+        assert_eq!(open().last_frontier().unwrap().root(), root(&ids));
     }
 
     #[test]

@@ -74,6 +74,19 @@ pub(super) fn encode<'a>(
     writer.finish()
 }
 
+pub(super) fn reader_of(chunk: &[u8]) -> Reader<'_> {
+    Reader::new("chunk of a snapshot", chunk)
+}
+
+/// Reads the first part of a chunk.
+pub(super) fn read_committed(
+    reader: &mut Reader<'_>,
+) -> Result<Vec<(TransactionId, Status)>, DecodeError> {
+    (0..reader.u32()?)
+        .map(|_| Ok((TransactionId(reader.array()?), Status::read(reader)?)))
+        .collect()
+}
+
 /// Decodes the chunks of a snapshot, and checks their order.
 #[derive(Default)]
 pub(super) struct ChunkReader {
@@ -91,12 +104,9 @@ impl ChunkReader {
         &mut self,
         chunk: &'a [u8],
     ) -> Result<(RuleRows, &'a [u8]), DecodeError> {
-        let (mut reader, (mut committed, mut spent)) =
-            (Reader::new("chunk of a snapshot", chunk), RuleRows::default());
-        for _ in 0..reader.u32()? {
-            let id = TransactionId(reader.array()?);
-            committed.push((id, Status::read(&mut reader)?));
-        }
+        let mut reader = reader_of(chunk);
+        let committed = read_committed(&mut reader)?;
+        let mut spent = Vec::new();
         for _ in 0..reader.u32()? {
             let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
             spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));

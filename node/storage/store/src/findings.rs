@@ -29,6 +29,8 @@ pub enum Problem {
     },
     /// A file that is restored from memory differs from what was written.
     DamagedSmallFile,
+    /// A node of the tree over the ids of all blocks is damaged.
+    DamagedBlockTree,
     /// The scrub could not read or replace a file.
     UncheckedFile,
     /// The query index could not be opened.

@@ -79,7 +79,15 @@ pub fn snapshot_parts(
     store: &dyn Snapshots,
     height: Height,
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
-    let mut ranges: Vec<_> = (0..=u8::MAX).rev().map(IdRange::of_partition).collect();
+    parts_of(store, height, (0..=u8::MAX).rev().map(IdRange::of_partition).collect())
+}
+
+/// The same for some ranges, the last one first.
+pub(crate) fn parts_of(
+    store: &dyn Snapshots,
+    height: Height,
+    mut ranges: Vec<IdRange>,
+) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
     let next = move || {
         let range = ranges.pop()?;
         Some(match (store.chunk(height, range), range.halves()) {

@@ -91,6 +91,14 @@ pub trait StoreReader: Send + Sync + 'static {
         Ok(self.block(height)?.map(|block| block.header.clone()))
     }
 
+    /// The time of a block in Unix milliseconds. A store that reads dropped blocks from a backup needs none for this.
+    fn time_of(&self, height: Height) -> Result<Option<u64>, StoreError> {
+        Ok(self.header(height)?.map(|header| header.time_ms))
+    }
+
+    /// Announces reads of these transactions. A store that reads from a backup fetches them in the cheapest order.
+    fn prefetch(&self, _places: &[Place]) {}
+
     /// One transaction of a block, as it was ordered. This is cheaper than reading the block.
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
         let block = self.block(place.height)?;

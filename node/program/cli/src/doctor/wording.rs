@@ -60,7 +60,7 @@ impl<'a> Wording<'a> {
                 self.says("the block log is damaged: what is missing is fetched from peers").cause("error").with("blocks", missing),
             Store::TornBlock { sector, sectors } =>
                 self.says("drops a block that was cut short").path("path").with("sector", sector).with("sectors", sectors),
-            Store::DamagedSmallFile | Store::DamagedIndexFile =>
+            Store::DamagedSmallFile | Store::DamagedBlockTree | Store::DamagedIndexFile =>
                 self.says("a file is damaged or missing: it is made again").path("path").cause("why"),
             Store::UncheckedFile =>
                 self.says("a file could not be checked or repaired").cause("error"),

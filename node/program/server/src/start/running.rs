@@ -162,6 +162,7 @@ impl Running {
             tokio::spawn(serve(listener, router, serving, stop.clone()))
         }));
         servers.extend(node.tiered.clone().map(|it| tokio::spawn(keep_filling(it, stop.clone()))));
+        servers.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(&node), stop.clone())));
         let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
         servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));

@@ -394,6 +394,9 @@ impl Feed {
         let height = opened.watermark.height.next();
         let block = self.store.block_to_follow(height)?;
         let Block { header, body, outcomes, certificate: _ } = &*block;
+        if body.len() > 1 {
+            self.assets.prefetch(height, &*self.store);
+        }
         let mut documents = Vec::with_capacity(body.len());
         for (index, (bytes, outcome)) in (0..).zip(body.iter().zip(outcomes)) {
             if *outcome != Outcome::Committed {

@@ -10,6 +10,7 @@ use std::{
     collections::BTreeMap,
     fmt, fs,
     io::{self, ErrorKind},
+    ops::Range,
     path::{Path, PathBuf},
 };
 
@@ -111,6 +112,22 @@ impl Place {
                 revisions::get(bucket).map_err(|error| reason(&error))
             }
             Location::Bucket(bucket) => bucket.get(file).map_err(|error| reason(&error)),
+        };
+        found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
+    }
+
+    /// The bytes that a file has of a range that is not empty. `None` if the file is not there.
+    pub(super) fn get_range(
+        &self,
+        file: &str,
+        range: Range<u64>,
+    ) -> Result<Option<Vec<u8>>, Error> {
+        let found = match &self.location {
+            Location::Directory(directory) => {
+                directory::unless_missing(directory::read_range(&directory.join(file), range))
+                    .map_err(|error| error.to_string())
+            }
+            Location::Bucket(bucket) => bucket.get_range(file, range).map_err(|it| reason(&it)),
         };
         found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
     }

@@ -1,14 +1,15 @@
 //! Reads the blocks of a backup as one exported stream.
 
 use std::{
-    io::{self, BufReader, Cursor, Read, Write},
+    io::{self, BufReader, Cursor, Read},
     sync::Arc,
 };
 
 use cairn_ledger::block;
-use flate2::{Compression, bufread::GzDecoder, write::GzEncoder};
+use flate2::bufread::GzDecoder;
 use sha2::{Digest, Sha256};
 
+pub(super) use super::layout::compress;
 use super::{
     damage::damaged,
     manifest::{BlocksFile, Manifest},
@@ -149,12 +150,6 @@ pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error>
         return Err(fail(Defect::Changed));
     }
     Ok(records)
-}
-
-/// The content of a file with these bytes.
-pub(super) fn compress(bytes: &[u8]) -> Vec<u8> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    packed.write_all(bytes).and_then(|()| packed.finish()).expect("writes to memory succeed")
 }
 
 /// The number of blocks, and their hash without certificates.

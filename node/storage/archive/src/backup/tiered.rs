@@ -11,26 +11,36 @@
 
 mod erasures;
 mod files;
+mod gap;
+mod recent;
 mod store;
 #[cfg(test)]
 mod tests;
+mod times;
+mod tree_repair;
+mod unreadable;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_history::History;
 use cairn_ledger::{
-    block::{Block, Place},
-    digest,
+    block::{Block, Header, Place},
     genesis::Genesis,
     ids::Height,
 };
 use cairn_store::{Located, Store, StoreError};
+use parking_lot::Mutex;
 
 use self::{
     erasures::{KnownErasures, may_hide_erasure},
-    files::{CachedFile, Entry, Fault, Files},
+    files::{CachedBlocks, Entry, Fault, Files},
+    gap::Gap,
+    recent::RecentTransactions,
+    times::BlockTimes,
+    unreadable::Failures,
 };
+pub use self::{tree_repair::TreeRepair, unreadable::unreadable_in};
 
 /// How long [`TieredStore::fill`] works at a time.
 const ROUND: Duration = Duration::from_millis(100);
@@ -44,7 +54,7 @@ pub struct TieredParts {
     pub store: Arc<dyn Store>,
     /// The genesis of its chain.
     pub genesis: Arc<Genesis>,
-    /// Its data directory, which gets the list of all erasures.
+    /// Its data directory, which gets the list of all erasures and the times of the blocks.
     pub data: PathBuf,
     /// Gives the validators of each height.
     pub history: Box<CurrentHistory>,
@@ -62,7 +72,8 @@ pub struct BackupAccess {
     pub timeout: Duration,
     /// How long reads fail at once after the download or the check of their file has failed.
     pub retry_after: Duration,
-    /// The size of the unpacked files that stay in memory. The newest file always stays.
+    /// The size of the unpacked blocks that stay in memory. The last download always stays, and so do the last
+    /// transactions that were read, up to a quarter of this size.
     pub cache_bytes: usize,
     /// Gets the events for metrics and the log.
     pub on_event: Box<OnEvent>,
@@ -75,7 +86,7 @@ type OnEvent = dyn Fn(BackupEvent<'_>) + Send + Sync;
 pub enum BackupEvent<'a> {
     /// A dropped block was asked for. The result is `ok`, `unavailable` or `damaged`.
     Read(&'static str),
-    /// A file of so many bytes was downloaded.
+    /// So many bytes of a file were downloaded.
     Downloaded(u64),
     /// A download or a check has failed for this reason, which may name paths.
     Failed(&'a str),
@@ -88,14 +99,32 @@ pub struct TieredStore {
     history: Box<CurrentHistory>,
     files: Arc<Files>,
     erasures: KnownErasures,
+    times: BlockTimes,
+    recent: Mutex<RecentTransactions>,
+    failures: Failures,
+    /// The last damaged file that the search for erasures has met.
+    gap: Mutex<Option<Gap>>,
 }
 
 impl TieredStore {
     /// Reads the list of erasures, and nothing of the backup.
     pub fn new(TieredParts { store, genesis, data, history, backup }: TieredParts) -> Self {
         let erasures = KnownErasures::read(&data, &*store);
+        let times = BlockTimes::in_directory(&data);
+        let recent = Mutex::new(RecentTransactions::new(backup.cache_bytes / 4));
         let files = Arc::new(Files::new(backup, genesis.chain()));
-        Self { store, genesis, history, files, erasures }
+        let failures = Failures::default();
+        Self {
+            store,
+            genesis,
+            history,
+            files,
+            erasures,
+            times,
+            recent,
+            failures,
+            gap: Mutex::default(),
+        }
     }
 
     /// Searches the next blocks for erasures, and adds the dropped ones to the store's index if it lacks them.
@@ -105,32 +134,69 @@ impl TieredStore {
     /// When a block cannot be read, or the index or the list cannot be written. The call may be repeated.
     pub fn fill(&self) -> Result<bool, StoreError> {
         self.files.evict_unused();
+        if let Some(height) = self.failures.take_due() {
+            // Only that read checks the marks, and it needs all erasures.
+            let knows_erasures = self.erasures.read_to() >= self.store.pruned_to();
+            let read = if knows_erasures { self.erased(height) } else { self.verified(height) };
+            self.failures.note(height, read.err().as_ref());
+        }
         self.erasures.save_if_due()?;
         let watch = Stopwatch::start();
         while watch.elapsed() < ROUND {
-            let (unindexed, unread) = (self.store.unindexed(), self.erasures.read_to().next());
+            // The index waits at a damaged block, and the search for erasures goes on.
+            let unindexed = self.store.unindexed().filter(|it| !self.failures.is_damage_at(*it));
+            let unread = self.erasures.read_to().next();
             let height = unindexed.map_or(unread, |it| it.min(unread));
             if height > self.store.tip().0.height {
                 return Ok(false);
             }
+            if unindexed != Some(height) && self.pass_gap(height)? {
+                continue;
+            }
             let block = match self.store.block_to_follow(height) {
-                Err(StoreError::Pruned { .. }) => self.counted(height, self.verified(height))?,
+                Err(StoreError::Pruned { .. }) => {
+                    let read = self.counted(height, self.verified(height));
+                    if read.is_err() && height == unread && self.begin_gap(height) {
+                        continue;
+                    }
+                    read?
+                }
                 read => read?,
             };
             if unindexed == Some(height) {
                 self.store.index_pruned(&block)?;
             }
             self.erasures.add(&block)?;
+            // This saves a second download. After a failure, the time is recorded later.
+            let _ = self.times.put(&block.header);
         }
         Ok(true)
     }
 
-    /// The last block that the store may drop, so that a restart needs no block of the backup to know all erasures.
-    /// It saves the list if that allows more of the blocks up to `wanted`.
+    /// Which dropped blocks failed reads have shown to be unreadable, and why. It names no path.
+    pub fn unreadable_because(&self) -> Option<String> {
+        self.failures.describe(&self.files)
+    }
+
+    /// The last block that the store may drop, so that a restart needs no block of the backup to know all erasures
+    /// and times. It saves both if that allows more of the blocks up to `wanted`.
     pub fn prunable_to(&self, wanted: Height) -> Height {
         // A store that joins never gets the blocks before its snapshot otherwise.
         let skipped = self.store.snapshot_height().map_or(0, |it| it.0.saturating_sub(1));
-        self.erasures.save_for(wanted).max(Height(skipped))
+        self.erasures.save_for(wanted).min(self.save_times(wanted)).max(Height(skipped))
+    }
+
+    /// The header of a dropped block. Its id proves it, and no erasure changes it.
+    fn dropped_header(&self, height: Height) -> Result<Header, StoreError> {
+        let read = self.files.with_block(height).and_then(|file| {
+            let header = self.files.header(&file, height)?;
+            self.check_id(&file, height, &header).map(|()| header)
+        });
+        match read {
+            // It does not show that the rest of a damaged block can be read.
+            Ok(header) if self.failures.is_damage_at(height) => Ok(header),
+            read => self.counted(height, read),
+        }
     }
 
     /// The first dropped block that [`Self::fill`] has yet to read.
@@ -172,19 +238,14 @@ impl TieredStore {
         copy.body.get(place.index as usize).cloned()
     }
 
-    fn counted(
-        &self,
-        height: Height,
-        read: Result<Arc<Block>, Fault>,
-    ) -> Result<Arc<Block>, StoreError> {
+    fn counted<T>(&self, height: Height, read: Result<T, Fault>) -> Result<T, StoreError> {
+        self.failures.note(height, read.as_ref().err());
         self.files.report(BackupEvent::Read(match &read {
             Ok(_) => "ok",
             Err(Fault::Damaged | Fault::Missing) => "damaged",
             Err(_) => "unavailable",
         }));
-        read.map_err(|fault| {
-            StoreError::Unreachable(format!("block {height} must come from the backup, {fault}"))
-        })
+        read.map_err(|fault| unreachable(height, &fault))
     }
 
     fn erased(&self, height: Height) -> Result<Arc<Block>, Fault> {
@@ -219,7 +280,7 @@ impl TieredStore {
     /// Decodes and checks a block, unless an earlier read has.
     fn verify(
         &self,
-        file: &Arc<CachedFile>,
+        file: &Arc<CachedBlocks>,
         entry: &mut Entry,
         height: Height,
     ) -> Result<Arc<Block>, Fault> {
@@ -227,28 +288,36 @@ impl TieredStore {
             Entry::Verified { block, .. } => return Ok(Arc::clone(block)),
             Entry::Encoded { chain, certificate } => Block::join(chain, certificate),
         };
-        let leaf = self.store.block_tree().roots(height.0 - 1..height.0);
-        let leaf = leaf.map_err(|error| match error {
-            StoreError::Unreachable(why) => Fault::Unchecked(why),
-            // It may name a path.
-            error => {
-                self.files.report(BackupEvent::Failed(&error.to_string()));
-                Fault::Unchecked("its log has the cause".to_owned())
-            }
-        })?;
         let history = (self.history)().ok_or_else(|| Fault::Unchecked("it stops".to_owned()))?;
         let reject = |why: String| self.files.reject(file, &format!("block {height}: {why}"));
         let block = whole.and_then(|it| Block::decode(&it, self.genesis.validators().len()));
         let block = Arc::new(block.map_err(|error| reject(error.to_string()))?);
-        if leaf != [digest::leaf(block.header.id())] {
-            return Err(reject("this chain has another block at that height".to_owned()));
-        }
+        self.check_id(file, height, &block.header)?;
         history.verify(&block).map_err(|error| reject(error.to_string()))?;
         if may_hide_erasure(&block) {
             return Err(reject("it lacks data that no erasure can cover".to_owned()));
         }
         *entry = Entry::Verified { block: Arc::clone(&block), erasures: None };
         Ok(block)
+    }
+
+    fn check_id(
+        &self,
+        file: &Arc<CachedBlocks>,
+        height: Height,
+        header: &Header,
+    ) -> Result<(), Fault> {
+        let own = self.store.block_tree().id(height).map_err(|error| {
+            // It may name a path.
+            self.files.report(BackupEvent::Failed(&error.to_string()));
+            Fault::Unchecked("its log has the cause".to_owned())
+        })?;
+        let lost = || Fault::Unchecked("its file `block-tree` has yet to get the id".to_owned());
+        if own.ok_or_else(lost)? == header.id() {
+            return Ok(());
+        }
+        let why = format!("block {height}: this chain has another block at that height");
+        Err(self.files.reject(file, &why))
     }
 
     /// Adds the erasures of the blocks that were committed since the last [`Self::fill`].
@@ -265,4 +334,8 @@ impl TieredStore {
             }
         }
     }
+}
+
+fn unreachable(height: Height, fault: &Fault) -> StoreError {
+    StoreError::Unreachable(format!("block {height} must come from the backup, {fault}"))
 }

@@ -4,7 +4,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use cairn_api_types::AssetOrigin;
-use cairn_ledger::ids::{PublicKey, TransactionId};
+use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 use cairn_query::origin::first_transaction;
 use cairn_store::{StoreError, StoreReader};
 
@@ -53,6 +53,19 @@ impl KeptAssets {
         };
         self.keep(asset, kept.clone());
         Ok(Some(kept))
+    }
+
+    /// Announces the reads for the transfers of a block, so that a backup's file is downloaded once for all of them.
+    pub(super) fn prefetch(&self, height: Height, store: &dyn StoreReader) {
+        if store.dropped_to() == Height(0) {
+            return;
+        }
+        // The reads themselves report errors.
+        let Ok(rows) = store.rows(height) else { return };
+        let transfers = rows.committed.iter().filter(|it| it.asset != it.id);
+        let unknown = transfers.filter(|it| !self.assets.contains_key(&it.asset));
+        let made = unknown.filter_map(|it| first_transaction(store, &it.asset).ok()?);
+        store.prefetch(&Vec::from_iter(made));
     }
 
     pub(super) fn clear(&mut self) {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    ops::Range,
     sync::{
         OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -73,6 +74,14 @@ impl Bucket {
             let content = found.bytes().await?.into();
             Ok(FileVersion::new(content, Some(UpdateVersion { e_tag, version })))
         }))
+    }
+
+    pub(super) fn get_range(&self, file: &str, range: Range<u64>) -> StoreResult<Option<Vec<u8>>> {
+        match self.runtime.block_on(self.store.get_range(&self.path(file), range)) {
+            // The file ends before the range.
+            Err(error) if code(&error).as_deref() == Some("InvalidRange") => Ok(Some(Vec::new())),
+            found => unless_missing(found.map(Vec::from)),
+        }
     }
 
     pub(super) fn put(&self, file: &str, content: &[u8]) -> StoreResult<()> {

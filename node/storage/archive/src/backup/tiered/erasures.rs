@@ -128,6 +128,17 @@ impl KnownErasures {
         Ok(erasures)
     }
 
+    /// Counts the next block as read. It must have no erasure.
+    pub(super) fn pass(&self, height: Height, block: BlockId, is_recovery: bool) {
+        let mut list = self.list.write();
+        if height == list.height.next() {
+            list.recoveries.extend(is_recovery.then_some(height));
+            list.height = height;
+            list.block = block;
+            list.read_bytes += BLOCK_BYTES;
+        }
+    }
+
     /// Adds the erasures of the next block. Any other block is ignored, so several threads may add.
     pub(super) fn add(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;

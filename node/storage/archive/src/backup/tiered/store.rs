@@ -69,21 +69,31 @@ impl StoreReader for TieredStore {
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         match self.store.header(height) {
             Err(StoreError::Pruned { .. }) => {
-                let block = self.own_copy(height).map_or_else(|| self.dropped_block(height), Ok)?;
-                Ok(Some(block.header.clone()))
+                let copied = self.own_copy(height).map(|it| it.header.clone());
+                copied.map_or_else(|| self.dropped_header(height), Ok).map(Some)
             }
+            read => read,
+        }
+    }
+
+    fn time_of(&self, height: Height) -> Result<Option<u64>, StoreError> {
+        match self.store.time_of(height) {
+            Err(StoreError::Pruned { .. }) => self.dropped_time(height),
             read => read,
         }
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
         match self.store.transaction(place) {
-            Err(StoreError::Pruned { .. }) => match self.dropped_block_or_copy(place.height) {
-                Ok(block) => Ok(block.body.get(place.index as usize).cloned()),
-                Err(error) => self.open_election(place).map(Some).ok_or(error),
-            },
+            Err(StoreError::Pruned { .. }) => self
+                .dropped_transaction(place)
+                .or_else(|error| self.open_election(place).map(Some).ok_or(error)),
             read => read,
         }
+    }
+
+    fn prefetch(&self, places: &[Place]) {
+        self.read_dropped(places);
     }
 
     fn dropped_to(&self) -> Height {

@@ -1,5 +1,8 @@
 //! A store in memory, with its backup in a directory.
 
+mod costs;
+mod losses;
+
 use std::{fs, thread};
 
 use cairn_ledger::{
@@ -10,7 +13,6 @@ use cairn_ledger::{
     ids::TransactionId,
 };
 use cairn_store::{
-    Maintenance, StoreReader,
     erasure_table::StoredErasure,
     memory::MemoryStore,
     testing::{Federation, create, key},
@@ -28,12 +30,13 @@ use crate::{
 
 struct World {
     federation: Federation,
-    store: Arc<MemoryStore>,
+    store: Arc<dyn Store>,
     history: Arc<History>,
     /// All blocks, as they were decided.
     blocks: Vec<Arc<Block>>,
     scratch: Scratch,
     downloads: Arc<Mutex<usize>>,
+    downloaded_bytes: Arc<Mutex<u64>>,
 }
 
 fn records(blocks: &[Arc<Block>]) -> Vec<u8> {
@@ -66,7 +69,8 @@ impl World {
         fs::create_dir_all(&scratch.0).unwrap();
         let store = Arc::new(MemoryStore::new(&federation.genesis));
         let history = Arc::new(History::read(&*store, &federation.genesis, &scratch.0).unwrap());
-        Self { federation, store, history, blocks: Vec::new(), scratch, downloads: Arc::default() }
+        let (blocks, downloads, downloaded_bytes) = Default::default();
+        Self { federation, store, history, blocks, scratch, downloads, downloaded_bytes }
     }
 
     fn commit(&mut self, bytes: &[u8]) {
@@ -121,22 +125,30 @@ impl World {
 
     fn open(&self, cache_bytes: usize) -> TieredStore {
         let history = Arc::clone(&self.history);
-        let downloads = Arc::clone(&self.downloads);
         TieredStore::new(TieredParts {
-            store: Arc::<MemoryStore>::clone(&self.store),
+            store: Arc::clone(&self.store),
             genesis: Arc::clone(&self.federation.genesis),
             data: self.scratch.0.clone(),
             history: Box::new(move || Some(Arc::clone(&history))),
-            backup: BackupAccess {
-                place: self.backup(),
-                timeout: Duration::from_secs(600),
-                retry_after: Duration::ZERO,
-                cache_bytes,
-                on_event: Box::new(move |event| {
-                    *downloads.lock() += usize::from(matches!(event, BackupEvent::Downloaded(_)));
-                }),
-            },
+            backup: self.access(cache_bytes),
         })
+    }
+
+    fn access(&self, cache_bytes: usize) -> BackupAccess {
+        let downloads = Arc::clone(&self.downloads);
+        let downloaded_bytes = Arc::clone(&self.downloaded_bytes);
+        BackupAccess {
+            place: self.backup(),
+            timeout: Duration::from_secs(600),
+            retry_after: Duration::ZERO,
+            cache_bytes,
+            on_event: Box::new(move |event| {
+                if let BackupEvent::Downloaded(bytes) = event {
+                    *downloads.lock() += 1;
+                    *downloaded_bytes.lock() += bytes;
+                }
+            }),
+        }
     }
 
     fn filled(&self, cache_bytes: usize) -> TieredStore {

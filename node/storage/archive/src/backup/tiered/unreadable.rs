@@ -1,0 +1,114 @@
+//! Names the dropped blocks that a node cannot read.
+
+use std::{collections::VecDeque, path::Path, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::ids::{ChainId, Height};
+use parking_lot::Mutex;
+
+use super::files::{Fault, Files};
+use crate::{
+    Error,
+    backup::{
+        Manifest, Place, damage::mark_visible, findings::Findings, manifest_file::ManifestFile,
+    },
+};
+
+/// How often a block that could not be read is tried again without a request for it.
+const RETRY_EVERY: Duration = Duration::from_secs(10);
+
+/// The number of failed reads that are remembered.
+const FAILURES_MAX: usize = 16;
+
+/// Why a backup cannot give all blocks up to a height, as far as its manifest and the sizes of its files show that.
+/// It writes nothing. The text may name paths.
+pub fn unreadable_in(place: &Path, chain: ChainId, Height(to): Height) -> Option<String> {
+    let manifest = Place::open(place, |_, _| {}).and_then(|place| marked_manifest(&place));
+    let manifest = match manifest {
+        Ok(manifest) if manifest.chain_id == chain.to_string() => manifest,
+        Ok(_) => return Some(because(1, to, &Fault::OtherChain)),
+        Err(error) => return Some(format!("this node cannot read blocks 1 to {to}: {error}")),
+    };
+    let mut files = manifest.files.iter().take_while(|it| it.first <= to);
+    match files.find(|it| manifest.damaged.contains(&it.name)) {
+        Some(file) => Some(because(file.first, file.last.min(to), &Fault::Damaged)),
+        None => (manifest.height < to).then(|| because(manifest.height + 1, to, &Fault::Missing)),
+    }
+}
+
+/// The manifest with the damage that is visible. A merge or an erasure may remove files during the comparison.
+fn marked_manifest(place: &Place) -> Result<Manifest, Error> {
+    loop {
+        let read = ManifestFile::read(place)?.existing()?;
+        let mut manifest = read.clone();
+        let is_whole = mark_visible(place, &mut manifest)?.is_empty();
+        if is_whole || !(Findings { place, read: &read }).is_outdated() {
+            return Ok(manifest);
+        }
+    }
+}
+
+/// Some reads that have failed because of the backup, until their blocks are read: the last ones that have met damage,
+/// and the last other one.
+#[derive(Default)]
+pub(super) struct Failures(Mutex<VecDeque<FailedRead>>);
+
+struct FailedRead {
+    height: Height,
+    fault: Fault,
+    tried: Stopwatch,
+}
+
+impl FailedRead {
+    fn is_damage(&self) -> bool {
+        matches!(self.fault, Fault::Damaged)
+    }
+}
+
+impl Failures {
+    /// Notes the result of a read.
+    pub(super) fn note(&self, height: Height, fault: Option<&Fault>) {
+        let mut all = self.0.lock();
+        let failed = match fault {
+            None => return all.retain(|it| it.height != height),
+            Some(Fault::TimedOut | Fault::ErasuresUnknown(_) | Fault::Unchecked(_)) => return,
+            Some(fault) => FailedRead { height, fault: fault.clone(), tried: Stopwatch::start() },
+        };
+        all.retain(|it| it.is_damage() && !(failed.is_damage() && it.height == height));
+        all.truncate(FAILURES_MAX - 1);
+        all.push_front(failed);
+    }
+
+    /// Whether a read has found this block damaged.
+    pub(super) fn is_damage_at(&self, height: Height) -> bool {
+        self.0.lock().iter().any(|it| it.height == height && it.is_damage())
+    }
+
+    /// The block that has waited longest, if it is time to try one again.
+    pub(super) fn take_due(&self) -> Option<Height> {
+        let mut all = self.0.lock();
+        if all.front()?.tried.elapsed() < RETRY_EVERY {
+            return None;
+        }
+        let due = FailedRead { tried: Stopwatch::start(), ..all.pop_back()? };
+        let height = due.height;
+        all.push_front(due);
+        Some(height)
+    }
+
+    /// Names the first damaged block's file, or else the other failure. Clients see the text.
+    pub(super) fn describe(&self, files: &Files) -> Option<String> {
+        let all = self.0.lock();
+        let first = all.iter().min_by_key(|it| (!it.is_damage(), it.height))?;
+        let (height, fault) = (first.height, first.fault.clone());
+        drop(all);
+        let blocks = files.blocks_beside(height).unwrap_or(height.0..=height.0);
+        Some(because(*blocks.start(), *blocks.end(), &fault))
+    }
+}
+
+fn because(first: u64, last: u64, fault: &Fault) -> String {
+    format!(
+        "this node cannot read blocks {first} to {last}: one must come from the backup, {fault}"
+    )
+}
