@@ -13,6 +13,7 @@ use cairn_ledger::{
     ids::TransactionId,
 };
 use cairn_store::{
+    StoreReader,
     erasure_table::StoredErasure,
     memory::MemoryStore,
     testing::{Federation, create, key},
