@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Backs up a federation under load to a real S3 server, kills the backup in the middle, continues it, and restores
 # it elsewhere: both ledgers are the same, byte for byte. Exits with 75 if the server cannot be installed.
-# clouds.py has the cases that this server cannot show.
+# clouds.py has the cases that this server cannot show, and in_use.py those with a slow bucket.
 # Usage: [ROWS=3000] run.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -104,6 +104,7 @@ said=$(cairn backup create --to s3://backups/erased)
 [[ $(cairn backup create --to s3://locked/erased) == *"the bucket keeps version"* ]]
 
 [[ $(cairn backup copy "$place" --url "http://127.0.0.1:$port") == *"$((rows + 6)) transactions"* ]]
+MEMBER_KEY=$data/copy/members/validator-0.key S3_FOLDER=$data/s3 python3 -B in_use.py
 kill -TERM "$federation"
 wait "$federation" || true
 config=$data/federation/validator-0/cairn.toml

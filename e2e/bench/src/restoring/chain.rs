@@ -75,7 +75,15 @@ impl GeneratedChain {
             let (chain, certificate) = self.next_block().encode_apart(self.keys.len());
             body.bytes(&chain).bytes(&certificate);
         }
-        (body.finish(), self.tip.height.0 + u64::from(self.has_more()))
+        (body.finish(), self.tip.height.0 + self.blocks_left() as u64)
+    }
+
+    /// A backup ends at the height that it is given first.
+    fn blocks_left(&self) -> usize {
+        let transfers_in_block =
+            (self.holdings.len() + self.creates_left).clamp(1, BLOCK_TRANSACTIONS);
+        self.creates_left.div_ceil(BLOCK_TRANSACTIONS)
+            + self.transfers_left.div_ceil(transfers_in_block)
     }
 
     fn has_more(&self) -> bool {

@@ -143,7 +143,9 @@ fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
         return Ok(printed);
     }
     out(&printed.text(context.output))?;
-    let remedy = format!("cairn backup create --destination {place} repairs it from a validator");
+    let remedy = format!(
+        "cairn backup create --destination {place} repairs it from a validator, or with --repair-from from another backup"
+    );
     Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
 }
 
@@ -156,7 +158,11 @@ fn verify(source: &Source, scratch: &Scratch, file: &ResultFile) -> Result<Print
     let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
     let mut manifest = verified.record();
     if file.result.is_some() {
-        backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?;
+        // A missing file may have been replaced since.
+        if !backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?.is_empty() {
+            manifest = verified.record();
+            backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?;
+        }
         file.write(&manifest, backup.place())?;
     }
     Ok(printed)

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_archive::backup::{self, Manifest, Place};
+use cairn_archive::backup::{FileChecks, Inspection, Manifest, Place};
 use cairn_base::{backoff::Backoff, clock::Stopwatch, text};
 use cairn_ledger::ids::{BlockId, ChainId, Height};
 use cairn_store::Store;
@@ -42,13 +42,14 @@ pub(crate) struct BackupClaim {
 }
 
 impl BackupClaim {
-    fn read(source: &BackupSource) -> Result<Self, Box<dyn Error>> {
-        if let BackupSource::ResultFile(file) = source {
-            return Ok(serde_json::from_str(&text::read(file)?)?);
+    fn of(manifest: &Manifest) -> Self {
+        let Manifest { chain_id, verified, certified, block, .. } = manifest;
+        Self {
+            chain_id: chain_id.clone(),
+            verified: *verified,
+            certified: *certified,
+            block: *block,
         }
-        let Manifest { chain_id, verified, certified, block, .. } =
-            backup::list(&open(source)?)?.manifest;
-        Ok(Self { chain_id, verified, certified, block })
     }
 
     /// The height up to which the backup has verified the blocks of this store, or why it counts for nothing.
@@ -64,6 +65,39 @@ impl BackupClaim {
         } else {
             Ok(Height(self.verified.min(self.certified)))
         }
+    }
+}
+
+/// Reads a backup, and checks its files with the manifest of the last reading.
+struct Reader<'a> {
+    source: &'a BackupSource,
+    inspection: Inspection,
+    manifest: Option<Arc<Manifest>>,
+    checks: Option<FileChecks>,
+}
+
+impl Reader<'_> {
+    fn read(&mut self) -> Result<BackupClaim, Box<dyn Error>> {
+        self.manifest = None;
+        self.checks = None;
+        if let BackupSource::ResultFile(file) = self.source {
+            return Ok(serde_json::from_str(&text::read(file)?)?);
+        }
+        let manifest = self.inspection.list(&open(self.source)?)?;
+        Ok(BackupClaim::of(self.manifest.insert(manifest)))
+    }
+
+    /// Returns the last block of the file that has a block.
+    fn check_file(&mut self, height: u64) -> Result<u64, Box<dyn Error>> {
+        let checks = match &mut self.checks {
+            Some(checks) => checks,
+            none => {
+                let place = open(self.source)?;
+                let manifest = self.manifest.as_ref().ok_or("the backup cannot be read")?;
+                none.insert(FileChecks::new(place, manifest))
+            }
+        };
+        Ok(checks.check(height)?.ok_or("the backup has become shorter")?)
     }
 }
 
@@ -176,8 +210,10 @@ fn watch(source: &BackupSource, shared: &Weak<Shared>) {
     let pause = if matches!(source, BackupSource::Bucket(_)) { BUCKET_EVERY } else { FILES_EVERY };
     let (mut unread_because, mut unchecked_because) = (None, None);
     let (mut backoff, mut retry) = (Backoff::new(pause, RETRY_MAX), None::<(Stopwatch, Duration)>);
+    let mut reader =
+        Reader { source, inspection: Inspection::default(), manifest: None, checks: None };
     while let Some(shared) = shared.upgrade() {
-        let (begun, claim) = (Stopwatch::start(), BackupClaim::read(source));
+        let (begun, claim) = (Stopwatch::start(), reader.read());
         if let Some(why) = new_error(&claim, &mut unread_because) {
             tracing::warn!(target: LOG_TARGET, why, "the backup of retention cannot be read");
         }
@@ -192,9 +228,7 @@ fn watch(source: &BackupSource, shared: &Weak<Shared>) {
                 continue;
             };
             let begun = Stopwatch::start();
-            let last = open(source).and_then(|place| {
-                Ok(backup::check_file(&place, height)?.ok_or("the backup has become shorter")?)
-            });
+            let last = reader.check_file(height);
             if let Some(why) = new_error(&last, &mut unchecked_because) {
                 tracing::warn!(target: LOG_TARGET, why, "keeps blocks whose file in the backup has failed a check");
             }

@@ -14,20 +14,28 @@ mod damage;
 mod delete;
 mod encoded_blocks;
 mod erase;
-mod erasure_cache;
 mod findings;
+mod id_index;
 mod layout;
+mod leftovers;
 mod list;
+mod live;
 mod manifest;
 mod manifest_file;
+mod merge;
 mod notice;
 mod place;
 mod reader;
 mod rebuild;
 mod rehearse;
+mod repair;
 mod replace;
 mod source;
+mod spare;
+mod stream;
 mod survey;
+#[cfg(test)]
+mod tests;
 mod tiered;
 mod upstream;
 mod verify;
@@ -35,7 +43,7 @@ mod verify;
 pub(crate) use self::manifest::FORMAT;
 pub use self::{
     abandoned::{Abandoned, AbandonedErasure},
-    check::check_file,
+    check::{FileChecks, Inspection},
     copy::{Copied, Uncopyable},
     create::create,
     damage::mark_visible,
@@ -44,7 +52,7 @@ pub use self::{
     list::{Listing, list},
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     notice::Notice,
-    place::Place,
+    place::{Place, Traffic},
     rebuild::{Rebuild, Rebuilt},
     source::{Backup, Blocks, Until},
     survey::{Exclusion, LeftOut},

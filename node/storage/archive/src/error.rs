@@ -75,6 +75,14 @@ pub enum Error {
     /// The error proves that a file of a backup is damaged, unlike one of the network.
     #[error("{place}/{}{} {}", damage.file, after_name(damage.blocks), damage.defect)]
     Damaged { place: String, damage: Box<Damage> },
+    /// A backup has added the blocks up to `height`, beside at least one file that it cannot repair.
+    #[error(
+        "{place}/{}{}; the other files have the blocks up to {height}, and erasures are not applied until the repair",
+        gaps[0], further(gaps.len() - 1)
+    )]
+    Gaps { place: String, gaps: Vec<Gap>, height: u64 },
+    #[error("{place}/erasures lacks a file, or has a damaged one")]
+    IndexLost { place: String },
     /// Reading a backup has failed at a file, which was then examined.
     #[error("{cause}")]
     Diagnosed { place: String, cause: Box<Error>, diagnosis: Diagnosis },
@@ -94,6 +102,14 @@ impl Error {
 
     pub(crate) fn ledger(name: &str, fault: LedgerFault) -> Self {
         Self::Ledger { name: name.to_owned(), block: None, fault: Box::new(fault) }
+    }
+
+    /// Whether a place has refused a write. That is no lost race.
+    pub(crate) fn is_unwritable(&self) -> bool {
+        match self {
+            Self::File { fault, .. } => matches!(**fault, FileFault::Unwritable(_)),
+            _ => matches!(self, Self::Unwritable { .. }),
+        }
     }
 
     /// The damage that this error proves; any other error is passed on.
@@ -224,8 +240,6 @@ pub enum FileFault {
     /// The file was damaged again directly after its repair.
     #[error(transparent)]
     DamagedAgain(Defect),
-    #[error("{defect}, and cannot be written again: {cause}")]
-    Unrepairable { defect: Defect, cause: Error },
     #[error("has another block {height} than {}, so they are of two branches", others.join(", "))]
     OtherBranch { height: u64, others: Vec<String> },
 
@@ -283,6 +297,18 @@ pub struct Damage {
     /// The first and the last block of the file; `None` for the genesis.
     pub blocks: Option<(u64, u64)>,
     pub defect: Defect,
+}
+
+/// A damaged file whose blocks no source has.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{}{} {}, and cannot be written again: {cause}",
+    damage.file, after_name(damage.blocks), damage.defect
+)]
+pub struct Gap {
+    pub damage: Damage,
+    /// Why the validators do not give the blocks.
+    pub cause: Error,
 }
 
 /// What is wrong with a damaged file.
@@ -378,6 +404,10 @@ pub enum ValidatorFault {
     OtherBlocks,
     #[error("the validator's {0}")]
     Block(InvalidBlock),
+}
+
+fn further(gaps: usize) -> String {
+    if gaps == 0 { String::new() } else { format!(" (further such files: {gaps})") }
 }
 
 fn after_name(blocks: Option<(u64, u64)>) -> String {

@@ -117,8 +117,10 @@ fn walk(
             invalid(height, Box::new(LedgerFault::Invalid { height, source }))
         })?;
         trusted.check(&block.header, &voters, &name)?;
-        unproven.extend(trusted.ahead.false_marks(&block).map(|it| (height, it.place.index)));
-        trusted.ahead.set.apply(&mut block);
+        let ahead = trusted.ahead.lock();
+        unproven.extend(ahead.false_marks(&block).map(|it| (height, it.place.index)));
+        ahead.set.apply(&mut block);
+        drop(ahead);
         replica.commit(block, &changes)?;
         if blocks.source.bytes >= trimmed_at + TRIM_BYTES {
             trimmed_at = blocks.source.bytes;

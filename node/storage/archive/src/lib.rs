@@ -23,8 +23,8 @@
 //! # The format of a backup
 //!
 //! A backup has `genesis.json`, compressed files with the records of a stream, and `manifest.json`,
-//! which lists them and is written last. A file is written again only if it is damaged or has data
-//! that was erased. `docs/reference/backup-format.md` describes each file.
+//! which lists them and is written last. A file is written again only if it is damaged, has data
+//! that was erased, or is small and merged with others. `docs/reference/backup-format.md` describes each file.
 
 pub mod backup;
 pub mod error;

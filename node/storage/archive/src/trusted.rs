@@ -14,6 +14,7 @@ use cairn_ledger::{
     recovery::is_recovery,
     trust::Trust,
 };
+use parking_lot::Mutex;
 
 use crate::{Error, error::LedgerFault};
 
@@ -26,8 +27,8 @@ pub struct Trusted {
     is_strict: bool,
     /// Whether data may be missing whose erasure would lie after the last block, or on an abandoned branch.
     pub accepts_unproven: bool,
-    /// What was read ahead, also after the last block.
-    pub(crate) ahead: Erasures,
+    /// What was read ahead, also after the last block. The reader of a backup adds to it.
+    pub(crate) ahead: Arc<Mutex<Erasures>>,
 }
 
 /// The erasures of certified blocks, and the recoveries that may have abandoned others.
@@ -66,7 +67,7 @@ impl Trusted {
     pub fn strictly(trust: Trust) -> Self {
         let is_strict = !is_planted("restore-ignores-the-trust-file");
         let trust = if is_strict { trust } else { Trust::of(Arc::clone(trust.genesis())) };
-        Self { trust, is_strict, accepts_unproven: false, ahead: Erasures::default() }
+        Self { trust, is_strict, accepts_unproven: false, ahead: Arc::default() }
     }
 
     /// The genesis of the chain.
@@ -83,8 +84,8 @@ impl Trusted {
 
     /// The transactions that lack their data, although no erasure covers them, not even one that was read ahead.
     pub fn unproven(&self, audit: &Audit) -> Vec<Place> {
-        let unproven =
-            audit.unproven().filter(|(_, it)| self.ahead.set.covering(it).next().is_none());
+        let ahead = self.ahead.lock();
+        let unproven = audit.unproven().filter(|(_, it)| ahead.set.covering(it).next().is_none());
         unproven.map(|(place, _)| place).collect()
     }
 

@@ -75,6 +75,9 @@ pub(crate) fn sentence(error: &Error) -> String {
         Error::Diagnosed { place, cause, diagnosis } => {
             format!("{}; {}", sentence(cause), of_diagnosis(diagnosis, place))
         }
+        Error::Gaps { .. } => format!(
+            "{error}; run this command again with --repair-from and another backup, or with --admin and a node that has these blocks"
+        ),
         Error::Outdated { .. } => format!("{error}; run this one again"),
         Error::DoubtfulEnd { height, suspect, .. } => {
             format!(
@@ -156,9 +159,6 @@ fn of_file(fault: &FileFault, place: &str) -> String {
             format!("{fault} (in S3, AWS_CONDITIONAL_PUT=disabled does without them)")
         }
         FileFault::DamagedAgain(_) => format!("{fault}; something else changes this place"),
-        FileFault::Unrepairable { .. } => format!(
-            "{fault}; name another validator, put the file back from a copy, or back up to a new place"
-        ),
         FileFault::OtherBranch { .. } => format!(
             "{fault}; move the files of the abandoned branch away, and run cairn backup rebuild {place}"
         ),

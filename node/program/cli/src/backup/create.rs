@@ -29,6 +29,9 @@ pub(crate) struct Arguments {
         default_value = "127.0.0.1:9986"
     )]
     admin: Vec<Admin>,
+    /// Another backup of the chain, for the blocks that no validator has; may be repeated
+    #[arg(long, value_name = "PLACE")]
+    repair_from: Vec<PathBuf>,
     /// Read at most this many megabytes a second [default: no limit]
     #[arg(long, value_name = "MB", value_parser = number::within(1, 1_000_000))]
     rate: Option<u64>,
@@ -41,13 +44,21 @@ pub(crate) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let place = open_place(&arguments.to)?;
+    let others = arguments.repair_from.iter().map(|it| open_place(it));
+    let others = others.collect::<Result<Vec<_>, _>>()?;
     let mut ports = Vec::new();
     for admin in &arguments.admin {
         let port = AdminPort::new(admin, arguments.ca.as_deref(), context)?;
         let get = Box::new(move |path: &str| Ok(port.get(path)?));
         ports.push(backup::AdminPort { url: admin.url(), get });
     }
-    let upstream = Upstream::choose(ports, arguments.rate).map_err(failure)?;
+    let mut upstream = Upstream::choose(ports, arguments.rate).map_err(failure)?;
+    for other in &others {
+        let remedy = "name a backup of the validator's chain with --repair-from";
+        upstream
+            .add_backup(other)
+            .map_err(|it| failure_naming_chain(it, "the validator", remedy))?;
+    }
     let terminal = Terminal::writing("backing up", Interrupt::listen()?);
     let remedy = "use another place, or name a validator of the backup's chain with --admin";
     let manifest = backup::create(&place, &upstream, &terminal)

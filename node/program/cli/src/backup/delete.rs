@@ -18,7 +18,7 @@ pub(crate) struct Arguments {
     /// The backup
     #[arg(value_name = "PLACE")]
     from: PathBuf,
-    /// Keep the files with the blocks up to this height [default: remove everything]
+    /// Keep the blocks up to this height [default: remove everything]
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     above: Option<u64>,
     /// Remove nothing unless the backup is of this chain, and do not fail if it is gone already

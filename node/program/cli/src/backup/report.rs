@@ -40,6 +40,22 @@ pub(super) fn print_notice(place: &Place, notice: Notice<'_>) {
                 sentence(error)
             );
         }
+        Notice::MergedFileLocked(error) => {
+            note!("a merged file stays until a later backup may remove it: {}", sentence(error));
+        }
+        Notice::MergingPaused(count) => note!(
+            "warning: small files are not merged while {place} may keep {count} merged ones: let old versions expire, and allow to delete files and to read versions"
+        ),
+        Notice::NotMerged(error) => {
+            note!("warning: a later backup merges and indexes the files: {}", sentence(error));
+        }
+        Notice::OtherBranchKept(name) => {
+            note!("{place}/{name} is of another branch, and each backup reads it: move it away");
+        }
+        Notice::SpareUnusable(error) => note!("warning: not used for the repair: {error}"),
+        Notice::LastFileKept(error) => {
+            note!("warning: the last file keeps its later blocks: {}", sentence(error));
+        }
         Notice::ErasedDataUnlisted(name) => note!(
             "warning: {place}/{name} may have erased data, and has blocks that the backup lacks: remove it unless you need them"
         ),

@@ -55,12 +55,19 @@ impl Blocks<'_> {
         let chain = CertifiedChain::founded((**self.trusted.genesis()).clone());
         let blocks = manifest.height - self.height;
         let mut abandoned = Abandoned { blocks, unread: blocks, ..Abandoned::default() };
-        let later = self.height + 1..=manifest.height;
-        for file in manifest.files.iter().filter(|it| blocks > 0 && it.last > self.height) {
+        let mut next = self.height + 1;
+        while next <= manifest.height {
             check_interrupt(monitor)?;
-            let records = content(place, file).unwrap_or_default();
-            let pairs = (file.first..).zip(pairs(&records)).filter(|it| later.contains(&it.0));
-            pairs.flat_map(|(_, pair)| chain.decode(pair)).for_each(|block| abandoned.add(&block));
+            let later = next..=manifest.height;
+            // The blocks of a file that cannot be read stay counted as unread.
+            let _ = self.backup.live.read(place, |now| {
+                let file = now.file_with(*later.start()).expect("a live manifest only grows");
+                next = file.last + 1;
+                let records = content(place, file)?;
+                let pairs = (file.first..).zip(pairs(&records)).filter(|it| later.contains(&it.0));
+                pairs.flat_map(|(_, pair)| chain.decode(pair)).for_each(|it| abandoned.add(&it));
+                Ok(())
+            });
         }
         Ok(abandoned)
     }

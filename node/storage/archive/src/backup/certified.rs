@@ -1,9 +1,10 @@
 //! Checks the hashes and certificates of blocks as they are added to a backup. Each block is read back, and
-//! proven by the validators that voted on it; its transactions are not executed again.
+//! proven by the validators that voted on it; its transactions are not executed again. Past a gap the validators are
+//! unknown, and only the hashes are checked.
 
 use cairn_ledger::{
     block::{self, Block, BlockReference},
-    chain::{ChainFault, check_next, parse_committed},
+    chain::{ChainFault, check_next, check_parent, parse_committed},
     federation::FederationTip,
     genesis::Genesis,
     ids::{BlockId, Height},
@@ -14,7 +15,7 @@ use super::{
     damage::damaged,
     manifest::{BlocksFile, Manifest, manifest_damaged},
     place::Place,
-    reader::{content, pairs},
+    reader::{content, keep_blocks, pairs, skip_blocks},
 };
 use crate::{
     Error,
@@ -30,6 +31,30 @@ pub(super) struct CertifiedChain {
     changes: Vec<u64>,
     /// Whether a checked block has an erasure or a mark.
     has_erasures: bool,
+    /// The last block that a mark has named.
+    highest_mark: u64,
+    basis: Basis,
+}
+
+/// What the next block is compared with.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Basis {
+    ParentAndValidators,
+    Parent,
+    Height,
+}
+
+/// The records of checked blocks, and the chain after them.
+pub(super) struct CheckedBlocks {
+    pub(super) records: Vec<u8>,
+    pub(super) after: CertifiedChain,
+}
+
+impl CheckedBlocks {
+    pub(super) fn extend(&mut self, next: Self) {
+        self.records.extend(next.records);
+        self.after = next.after;
+    }
 }
 
 impl CertifiedChain {
@@ -41,13 +66,38 @@ impl CertifiedChain {
             block: BlockId(genesis.chain().0),
             changes: Vec::new(),
             has_erasures: false,
+            highest_mark: 0,
+            basis: Basis::ParentAndValidators,
             genesis,
         }
     }
 
-    /// The id of the last block.
-    pub(super) fn block(&self) -> BlockId {
-        self.block
+    /// The chain at a height after a gap. It does not know the block there.
+    pub(super) fn past_gap(&self, height: u64) -> Self {
+        Self { height: Height(height), basis: Basis::Height, ..self.clone() }
+    }
+
+    pub(super) fn height(&self) -> u64 {
+        self.height.0
+    }
+
+    /// The id of the last block, if it is known.
+    pub(super) fn block(&self) -> Option<BlockId> {
+        (self.basis != Basis::Height).then_some(self.block)
+    }
+
+    /// Whether no gap lies before it.
+    pub(super) fn is_certified(&self) -> bool {
+        self.basis == Basis::ParentAndValidators
+    }
+
+    pub(super) fn has_erasures(&self) -> bool {
+        self.has_erasures
+    }
+
+    /// The last block that a mark has named since the previous call.
+    pub(super) fn take_highest_mark(&mut self) -> u64 {
+        std::mem::take(&mut self.highest_mark)
     }
 
     /// Continues after the last block that was checked.
@@ -56,24 +106,49 @@ impl CertifiedChain {
         manifest: &Manifest,
         genesis: Genesis,
     ) -> Result<Self, Error> {
-        let mut chain = Self::founded(genesis);
-        for height in &manifest.changes {
-            let file = manifest
-                .file_with(*height)
-                .ok_or_else(|| manifest_damaged(place, ManifestDefect::ChangeInNoFile))?;
-            let records = content(place, file)?;
-            let at = usize::try_from(height - file.first).unwrap_or(usize::MAX);
-            let pair = pairs(&records).nth(at).ok_or(BlockFault::Missing);
-            let block = pair.and_then(|pair| chain.decode(pair));
-            block.and_then(|block| chain.follow(&block)).map_err(|fault| {
-                damaged(place, file, Defect::Block(InvalidBlock { height: *height, fault }))
-            })?;
-        }
+        let mut chain = Self::voters_after(place, manifest, genesis, u64::MAX)?;
         if manifest.certified > 0 {
             chain.height = Height(manifest.certified);
             chain.block = manifest.block;
         }
         Ok(chain)
+    }
+
+    /// Checks only the blocks up to a height that changed the validators.
+    pub(super) fn voters_after(
+        place: &Place,
+        manifest: &Manifest,
+        genesis: Genesis,
+        height: u64,
+    ) -> Result<Self, Error> {
+        let mut chain = Self::founded(genesis);
+        let mut records = Vec::new();
+        let mut unpacked = None;
+        for change in manifest.changes.iter().filter(|it| **it <= height) {
+            let file = manifest
+                .file_with(*change)
+                .ok_or_else(|| manifest_damaged(place, ManifestDefect::ChangeInNoFile))?;
+            if unpacked.replace(&file.name) != Some(&file.name) {
+                records = content(place, file)?;
+            }
+            let rest = skip_blocks(&records, change - file.first);
+            chain.skip_to(rest);
+            let pair = pairs(rest).next().ok_or(BlockFault::Missing);
+            pair.and_then(|pair| chain.take(pair)).map_err(|fault| {
+                damaged(place, file, Defect::Block(InvalidBlock { height: *change, fault }))
+            })?;
+        }
+        Ok(chain)
+    }
+
+    /// Checks the next blocks up to a height, and drops the others.
+    pub(super) fn check_up_to(
+        &self,
+        mut records: Vec<u8>,
+        last: u64,
+    ) -> Result<CheckedBlocks, InvalidBlock> {
+        keep_blocks(&mut records, last - self.height.0);
+        Ok(CheckedBlocks { after: self.after(&records)?, records })
     }
 
     /// Reads and checks the next file. Returns the chain after it.
@@ -112,9 +187,11 @@ impl CertifiedChain {
 
     /// Says in the manifest how far the blocks are checked.
     pub(super) fn record(&self, manifest: &mut Manifest) {
-        manifest.certified = self.height.0;
-        manifest.block = self.block;
-        manifest.changes.clone_from(&self.changes);
+        if self.is_certified() {
+            manifest.certified = self.height.0;
+            manifest.block = self.block;
+            manifest.changes.clone_from(&self.changes);
+        }
         if self.has_erasures {
             manifest.mark_erasures();
         }
@@ -123,12 +200,20 @@ impl CertifiedChain {
     fn take(&mut self, pair: (&[u8], &[u8])) -> Result<Block, BlockFault> {
         let block = self.decode(pair)?;
         let header = &block.header;
-        let parent = BlockReference { height: self.height, block_id: self.block };
-        check_next(parent, &block, self.federation.set()).map_err(|fault| match fault {
-            ChainFault::Certificate(error) => error.into(),
-            _ => BlockFault::NotNext,
-        })?;
-        self.follow(&block)?;
+        let block_id = self.block().unwrap_or(header.parent);
+        let parent = BlockReference { height: self.height, block_id };
+        if self.is_certified() {
+            check_next(parent, &block, self.federation.set()).map_err(|fault| match fault {
+                ChainFault::Certificate(error) => error.into(),
+                _ => BlockFault::NotNext,
+            })?;
+            self.follow(&block)?;
+        } else {
+            check_parent(parent, header).map_err(|_| BlockFault::NotNext)?;
+            self.basis = Basis::Parent;
+        }
+        let marks = block.marks().map(|(_, mark)| mark.height.0);
+        self.highest_mark = marks.fold(self.highest_mark, u64::max);
         self.height = header.height;
         self.block = header.id();
         self.has_erasures =

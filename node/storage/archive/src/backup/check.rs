@@ -1,26 +1,100 @@
-//! Reads one file of a backup, to find damage that has happened since its verification.
+//! Watches a backup on which a node relies, and reads single files to find damage since their verification.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::clock::Stopwatch;
 
 use super::{
-    damage::damaged,
+    damage::{damaged, mark_visible},
     findings::Findings,
-    manifest_file::ManifestFile,
-    place::Place,
+    list::list,
+    live::LiveManifest,
+    manifest::{BLOCKS, GENESIS, MANIFEST, Manifest},
+    place::{Place, Stamp},
     reader::{summary, unpack},
 };
 use crate::{Error, error::Defect};
 
-/// Compares the file that has a block with the manifest. Returns its last block, or `None` if no file has the block.
-///
-/// A file that cannot be unpacked is recorded as damaged, if the place can be written. For another hash the manifest
-/// may be at fault, which only a verification can decide.
-pub fn check_file(place: &Place, height: u64) -> Result<Option<u64>, Error> {
-    let manifest = ManifestFile::read(place)?.existing()?;
-    let Some(file) = manifest.file_with(height) else { return Ok(None) };
-    let findings = Findings { place, read: &manifest };
-    let records =
-        unpack(place, file).inspect_err(|error| findings.record_if_damaged(error, file))?;
-    if summary(&records).1 != file.sha256 {
-        return Err(damaged(place, file, Defect::Changed));
+/// No stamp shows that a file of blocks has another size, so the sizes are compared at least this often.
+const LIST_EVERY: Duration = Duration::from_secs(60);
+
+/// A backup that is looked at again and again. It parses the manifest only when that has changed.
+#[derive(Default)]
+pub struct Inspection {
+    last: Option<Seen>,
+}
+
+/// A backup without visible damage.
+struct Seen {
+    /// The content of the manifest's file.
+    text: Vec<u8>,
+    manifest: Arc<Manifest>,
+    stamps: Option<Vec<Stamp>>,
+    listed: Stopwatch,
+}
+
+impl Inspection {
+    /// The manifest, as [`list`] returns it.
+    pub fn list(&mut self, place: &Place) -> Result<Arc<Manifest>, Error> {
+        // The stamps come first, so that a change meanwhile shows the next time.
+        let stamps: Option<Vec<_>> =
+            [MANIFEST, GENESIS, BLOCKS].into_iter().map(|it| place.stamp(it)).collect();
+        let is_current = |it: &&Seen| {
+            stamps.is_some() && it.stamps == stamps && it.listed.elapsed() < LIST_EVERY
+        };
+        if let Some(last) = self.last.as_ref().filter(is_current) {
+            return Ok(Arc::clone(&last.manifest));
+        }
+        let last = self.last.take();
+        let listed = Stopwatch::start();
+        let Some(text) = place.get(MANIFEST)?.map(|it| it.content) else {
+            return Ok(Arc::new(list(place)?.manifest));
+        };
+        let manifest = match last.filter(|it| it.text == text) {
+            Some(last) => last.manifest,
+            None => Arc::new(Manifest::parse(&text, place)?),
+        };
+        let seen = mark_visible(place, &mut Manifest::clone(&manifest))?;
+        if seen.iter().any(|it| !manifest.damaged.contains(&it.file)) {
+            return Ok(Arc::new(list(place)?.manifest));
+        }
+        self.last = Some(Seen { text, manifest: Arc::clone(&manifest), stamps, listed });
+        Ok(manifest)
     }
-    Ok(Some(file.last))
+}
+
+/// Checks the files of a backup, and reads its manifest again only when one has gone.
+pub struct FileChecks {
+    place: Place,
+    manifest: LiveManifest,
+}
+
+impl FileChecks {
+    /// `manifest` is a recent one of the place.
+    pub fn new(place: Place, manifest: &Manifest) -> Self {
+        Self { place, manifest: LiveManifest::new(manifest.clone()) }
+    }
+
+    /// Compares the file that has a block with the manifest. Returns its last block, or `None` if no file has the block.
+    ///
+    /// A file that cannot be unpacked is recorded as damaged, if the place can be written. For another hash the manifest
+    /// may be at fault, which only a verification can decide.
+    pub fn check(&self, height: u64) -> Result<Option<u64>, Error> {
+        let place = &self.place;
+        self.manifest.read(place, |manifest| {
+            let Some(file) = manifest.file_with(height) else { return Ok(None) };
+            let findings = Findings { place, read: manifest };
+            let records =
+                unpack(place, file).inspect_err(|error| findings.record_if_damaged(error, file))?;
+            if summary(&records).1 != file.sha256 {
+                return Err(damaged(place, file, Defect::Changed));
+            }
+            Ok(Some(file.last))
+        })
+    }
+
+    /// Where the backup is.
+    pub fn place(&self) -> &Place {
+        &self.place
+    }
 }

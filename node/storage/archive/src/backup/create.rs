@@ -4,27 +4,52 @@ use cairn_ledger::genesis::Genesis;
 
 use super::{
     Notice,
-    certified::CertifiedChain,
-    damage::{mark_visible, stored_genesis},
-    findings::{Findings, Verdict},
+    certified::{CertifiedChain, CheckedBlocks},
+    damage::mark_visible,
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::{compress, summary},
+    reader::compress,
+    repair::Repaired,
     survey::Survey,
-    upstream::Upstream,
+    upstream::{FILE_BYTES, Upstream},
 };
 use crate::{
     Error, Monitor,
-    error::{Damage, FileFault, ValidatorFault},
+    error::{Damage, FileFault, Gap, ValidatorFault},
 };
 
-/// Adds the blocks that are new, and writes files again that are damaged or have erased data. Each file is read
-/// back and checked. After a stop the same call continues.
+/// How often a run repairs what it finds damaged while it erases and merges: once the index, and once the files.
+const LATE_REPAIRS_MAX: usize = 2;
+
+/// The sizes that shape a backup. Tests use small ones.
+#[derive(Clone, Copy)]
+pub(super) struct Sizes {
+    /// Files are merged up to this compressed size. An erasure writes a whole file again.
+    pub(super) full_bytes: u64,
+    /// The entries in a file of the index.
+    pub(super) index_entries: u64,
+}
+
+const SIZES: Sizes = Sizes { full_bytes: 4 << 20, index_entries: 8192 };
+
+/// Adds the blocks that the validator had when it was chosen. Writes files again that are damaged, have erased data or
+/// are small. Each file is read back and checked. After a stop the same call continues.
+///
+/// With a file that cannot be repaired, it adds the new blocks and then fails with [`Error::Gaps`].
 pub fn create(
     place: &Place,
     upstream: &Upstream<'_>,
     monitor: &dyn Monitor,
+) -> Result<Manifest, Error> {
+    create_with(place, upstream, monitor, SIZES)
+}
+
+pub(super) fn create_with(
+    place: &Place,
+    upstream: &Upstream<'_>,
+    monitor: &dyn Monitor,
+    sizes: Sizes,
 ) -> Result<Manifest, Error> {
     ManifestFile::update(place, |file| {
         let mut manifest = match file.manifest() {
@@ -33,7 +58,7 @@ pub fn create(
         };
         manifest.check_chain(&upstream.genesis, place)?;
         manifest.add_checksum();
-        Writer { place, upstream, monitor, file, manifest }.run()
+        Writer { place, upstream, monitor, sizes, file, manifest }.run()
     })
 }
 
@@ -48,7 +73,8 @@ fn begin(place: &Place, upstream: &Upstream<'_>, monitor: &dyn Monitor) -> Resul
     if files.is_empty() {
         return Ok(Manifest::new(&upstream.genesis));
     }
-    let manifest = Survey::take(place, &upstream.genesis, u64::MAX, monitor)?.manifest;
+    let manifest =
+        Survey::take(place, &upstream.genesis, u64::MAX, monitor)?.finish(place)?.manifest;
     if manifest.height > 0 {
         place.notify(Notice::ContinuesAfter(manifest.height));
     }
@@ -81,6 +107,7 @@ pub(super) struct Writer<'a, 'p> {
     pub(super) place: &'a Place,
     pub(super) upstream: &'a Upstream<'a>,
     pub(super) monitor: &'a dyn Monitor,
+    pub(super) sizes: Sizes,
     pub(super) file: &'a mut ManifestFile<'p>,
     pub(super) manifest: Manifest,
 }
@@ -88,14 +115,10 @@ pub(super) struct Writer<'a, 'p> {
 impl Writer<'_, '_> {
     fn run(mut self) -> Result<Manifest, Error> {
         mark_visible(self.place, &mut self.manifest)?;
-        let chain = self.repair()?;
-        self.upstream.check_continues(self.place, &self.manifest)?;
-        self.append(chain)?;
-        // A chain without blocks has a backup, too.
-        self.file.replace(&self.manifest)?;
+        self.complete()?;
         // Files may have been removed meanwhile.
         if !mark_visible(self.place, &mut self.manifest)?.is_empty() {
-            self.repair()?;
+            self.complete()?;
             if let Some(Damage { file, defect, .. }) =
                 mark_visible(self.place, &mut self.manifest)?.pop()
             {
@@ -103,124 +126,103 @@ impl Writer<'_, '_> {
                 return Err(self.place.fail(&file, FileFault::DamagedAgain(defect)));
             }
         }
-        // An erasure reads old files, and so finds damage that their sizes do not show.
-        if let Err(error) = self.erase() {
-            self.manifest.mark_damaged(&error.into_damage()?.file);
-            self.repair()?;
-            self.erase()?;
+        // Erasures and merges read old files, and so find damage that their sizes do not show.
+        let mut repairs = 0;
+        while let Err(error) = self.maintain() {
+            match error {
+                _ if repairs == LATE_REPAIRS_MAX => return Err(error),
+                Error::IndexLost { .. } => self.manifest.index = None,
+                Error::Damaged { damage, .. } if self.manifest.lists(&damage.file) => {
+                    self.manifest.mark_damaged(&damage.file);
+                }
+                _ => return Err(error),
+            }
+            self.complete()?;
+            repairs += 1;
         }
-        self.remove_superseded()?;
+        self.remove_given_up()?;
         Ok(self.manifest)
     }
 
-    /// Checks the files that are not certified, and writes the damaged ones again.
-    fn repair(&mut self) -> Result<CertifiedChain, Error> {
-        let mut chain = self.resume()?;
-        // The claims stay lowered if the repair fails.
-        self.save()?;
-        if let Err(error) = stored_genesis(self.place, &self.manifest) {
-            let Damage { defect, .. } = error.into_damage()?;
-            self.place.put(GENESIS, &self.upstream.genesis_text)?;
-            self.place.notify(Notice::Rewritten { file: GENESIS, defect: &defect });
-        }
-        self.manifest.mark_repaired(GENESIS);
-        let certified =
-            self.manifest.files.partition_point(|it| it.last <= self.manifest.certified);
-        for at in certified..self.manifest.files.len() {
-            self.check_interrupt()?;
-            chain = self.check_or_rewrite(at, &chain)?;
-        }
-        // Every file is certified now.
-        self.manifest.damaged.clear();
-        self.save()?;
-        Ok(chain)
-    }
-
-    /// The chain after the certified blocks.
-    fn resume(&mut self) -> Result<CertifiedChain, Error> {
-        let (place, genesis) = (self.place, &self.upstream.genesis);
-        CertifiedChain::resume(place, &self.manifest, genesis.clone()).or_else(|error| {
-            self.manifest.mark_damaged(&error.into_damage()?.file);
-            CertifiedChain::resume(place, &self.manifest, genesis.clone())
-        })
-    }
-
-    /// Certifies the file at an index. Returns the chain after it.
-    fn check_or_rewrite(
-        &mut self,
-        at: usize,
-        before: &CertifiedChain,
-    ) -> Result<CertifiedChain, Error> {
-        let (place, file) = (self.place, self.manifest.files[at].clone());
-        let defect = match before.after_file(place, &file) {
-            Ok(after) => {
-                after.record(&mut self.manifest);
-                self.manifest.mark_repaired(&file.name);
-                // Another validator may have written the file, with its certificates.
-                self.manifest.files[at].bytes = place.size(&file.name)?.unwrap_or(file.bytes);
-                return Ok(after);
-            }
-            Err(error) => error.into_damage()?.defect,
+    /// Repairs the files, and adds the new blocks. Fails afterwards if gaps are left.
+    fn complete(&mut self) -> Result<(), Error> {
+        let Repaired { chain, gaps } = self.repair()?;
+        let is_diverged = |it: &Gap| {
+            matches!(
+                it.cause,
+                Error::Validator(ValidatorFault::OtherBlocks | ValidatorFault::Block(_))
+            )
         };
-        let fetched = self.fetch_again(&file, before);
-        let is_same = fetched.as_ref().is_ok_and(|(records, _)| summary(records).1 == file.sha256);
-        let findings = Findings { place, read: &self.manifest };
-        if !is_same
-            && !matches!(findings.judge(&file, &self.upstream.genesis)?, Verdict::FileDamaged)
-        {
-            let error = findings.wrong_about(&file);
-            self.manifest.mark_unverified(&file.name);
-            self.save()?;
-            return Err(error);
+        // Without the last block, only its repair shows whether the validator is on the same branch.
+        if chain.block().is_some() || !gaps.last().is_some_and(is_diverged) {
+            self.continue_chain(chain)?;
         }
-        self.manifest.mark_damaged(&file.name);
-        self.save()?;
-        let (records, after) = match fetched {
-            Ok(fetched) => fetched,
-            Err(cause) => {
-                return Err(place.fail(&file.name, FileFault::Unrepairable { defect, cause }));
-            }
-        };
-        if is_same {
-            let packed = compress(&records);
-            place.put(&file.name, &packed)?;
-            self.manifest.files[at].bytes = packed.len() as u64;
-            before.after_file(place, &file)?;
-        } else {
-            self.replace(at, &records)?;
+        // A chain without blocks has a backup, too.
+        self.file.replace(&self.manifest)?;
+        if gaps.is_empty() {
+            return Ok(());
         }
-        place.notify(Notice::Rewritten { file: &file.name, defect: &defect });
-        after.record(&mut self.manifest);
-        self.manifest.mark_repaired(&file.name);
-        self.save()?;
-        Ok(after)
+        Err(Error::Gaps { place: self.place.to_string(), gaps, height: self.manifest.height })
     }
 
-    /// Adds the blocks after the last file.
-    fn append(&mut self, mut chain: CertifiedChain) -> Result<(), Error> {
-        loop {
-            self.check_interrupt()?;
-            let (records, height) = self.upstream.blocks_from(self.manifest.height + 1)?;
-            if records.is_empty() {
-                break;
-            }
-            chain = self.add_file(&records, &chain)?;
-            self.monitor.progress(self.manifest.height, Some(height));
+    fn maintain(&mut self) -> Result<(), Error> {
+        self.erase()?;
+        self.give_up_leftovers()?;
+        // These steps only save later work, and a full disk gets room once the merged files are removed.
+        match self.merge().and_then(|()| self.index_merged()) {
+            Err(error) if error.is_unwritable() => self.place.notify(Notice::NotMerged(&error)),
+            done => done?,
         }
-        self.monitor.finish();
         Ok(())
     }
 
-    /// Writes a file, reads it back, and adds it to the manifest. Returns the chain after it.
-    fn add_file(
-        &mut self,
-        records: &[u8],
-        before: &CertifiedChain,
-    ) -> Result<CertifiedChain, Error> {
-        let (place, (count, sha256)) = (self.place, summary(records));
-        let (first, last) = (self.manifest.height + 1, self.manifest.height + count);
-        let (name, packed) = (self.manifest.name_for(first, last, &sha256), pack(records, before)?);
-        let mut file = BlocksFile { name, first, last, bytes: packed.len() as u64, sha256 };
+    fn continue_chain(&mut self, chain: CertifiedChain) -> Result<(), Error> {
+        match self.upstream.check_continues(self.place, &chain) {
+            Ok(()) => self.append(chain).map(drop),
+            // Another backup may have the blocks that the validators have pruned since the last run.
+            Err(Error::Caller(_)) if self.upstream.has_backups() => {
+                let chain = self.append(chain)?;
+                self.upstream.check_continues(self.place, &chain)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Adds the blocks after the last file, up to the height that the validator had first. Returns the chain after them.
+    fn append(&mut self, mut chain: CertifiedChain) -> Result<CertifiedChain, Error> {
+        let mut end = self.end_with_erasures(self.upstream.height, &mut chain)?;
+        while chain.height() < end {
+            self.check_interrupt()?;
+            let mut new = CheckedBlocks { records: Vec::new(), after: chain.clone() };
+            while new.after.height() < end && new.records.len() < FILE_BYTES {
+                // A response that reaches the validator's last block has the erasures of all its marks.
+                let last = if end > self.upstream.height { u64::MAX } else { end };
+                new.extend(self.upstream.next_blocks(&new.after, last)?);
+                end = self.end_with_erasures(end, &mut new.after)?;
+            }
+            self.add_file(&new.records, &chain)?;
+            chain = new.after;
+            self.monitor.progress(chain.height(), Some(end.max(chain.height())));
+        }
+        self.monitor.finish();
+        Ok(chain)
+    }
+
+    /// The validator may have erased data since the run began. The backup is valid only with the blocks of those erasures.
+    fn end_with_erasures(&self, end: u64, chain: &mut CertifiedChain) -> Result<u64, Error> {
+        let named = chain.take_highest_mark();
+        if named <= end.max(chain.height()) {
+            return Ok(end);
+        }
+        // A recovery may have abandoned the named block.
+        Ok(named.min(self.upstream.current_height()?).max(end))
+    }
+
+    /// Writes a file, reads it back, and adds it to the manifest.
+    fn add_file(&mut self, records: &[u8], before: &CertifiedChain) -> Result<(), Error> {
+        let place = self.place;
+        let packed = compress(records);
+        let mut file = self.manifest.new_file(before.height() + 1, records, packed.len() as u64);
         // Another validator may have written these blocks, with its certificates: its file stays.
         if place.put_if(&file.name, packed.clone(), None)?.is_none() {
             match before.after_file(place, &file) {
@@ -230,10 +232,12 @@ impl Writer<'_, '_> {
         }
         let (after, earlier) = (before.after_file(place, &file)?, self.manifest.clone());
         after.record(&mut self.manifest);
-        self.manifest.height = last;
+        if !after.is_certified() {
+            self.manifest.unchecked_from.get_or_insert(file.first);
+        }
+        self.manifest.height = file.last;
         self.manifest.files.push(file.clone());
-        self.file.replace(&self.manifest).inspect_err(|_| discard(place, &file, &earlier))?;
-        Ok(after)
+        self.file.replace(&self.manifest).inspect_err(|_| discard(place, &file, &earlier))
     }
 
     /// Writes the manifest, unless this would begin a backup without its blocks.
@@ -247,19 +251,13 @@ impl Writer<'_, '_> {
     }
 }
 
-/// Checks and compresses the next blocks of a chain.
-fn pack(records: &[u8], chain: &CertifiedChain) -> Result<Vec<u8>, Error> {
-    chain.after(records).map_err(ValidatorFault::Block)?;
-    Ok(compress(records))
-}
-
 /// Removes a file that was to follow the manifest `earlier`, if no command can add it any more.
 fn discard(place: &Place, file: &BlocksFile, earlier: &Manifest) {
     let Ok(now) = ManifestFile::read(place) else { return };
     // Without a manifest, the backup was deleted, or its first one may still arrive.
     let is_unused = now.manifest().map_or(earlier.height > 0, |now| {
         let is_passed = !now.continues(earlier) || now.height > earlier.height;
-        is_passed && now.files.iter().all(|it| it.name != file.name)
+        is_passed && !now.lists(&file.name) && !now.has_given_up(&file.name)
     });
     if is_unused {
         // Ignore errors: a leftover file only wastes space.

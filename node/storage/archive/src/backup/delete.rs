@@ -6,10 +6,12 @@ use std::collections::BTreeSet;
 use super::{
     Listing, Notice,
     damage::mark_visible,
-    erasure_cache,
+    id_index,
     manifest::{BLOCKS, BlocksFile, DELETED, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
+    reader::{content, keep_blocks},
+    replace::write_file,
 };
 use crate::{
     Error,
@@ -35,7 +37,7 @@ struct Deletion {
     unlisted: Vec<String>,
 }
 
-/// Removes the files with only blocks `above` a height, or everything. With `chain`, it removes nothing of
+/// Removes the blocks `above` a height, or everything. With `chain`, it removes nothing of
 /// another chain, and a place without a backup is no error.
 pub fn delete(place: &Place, above: Option<u64>, chain: Option<&str>) -> Result<Deleted, Error> {
     let deletion = ManifestFile::update(place, |file| truncate(file, above.unwrap_or(0), chain))?;
@@ -43,11 +45,11 @@ pub fn delete(place: &Place, above: Option<u64>, chain: Option<&str>) -> Result<
         return Ok(Deleted::Nothing);
     };
     unlisted.iter().try_for_each(|name| place.remove(name))?;
-    if before.erased_to.is_some() && (above.is_none() || after.height < before.height) {
-        erasure_cache::clear(place)?;
-        if after.height > 0 {
-            place.notify(Notice::ErasuresDeleted);
-        }
+    if after.index.is_none() {
+        id_index::clear(place)?;
+    }
+    if before.erased_to.is_some() && (1..before.height).contains(&after.height) {
+        place.notify(Notice::ErasuresDeleted);
     }
     if above.is_some() {
         let seen = mark_visible(place, &mut after)?;
@@ -70,6 +72,18 @@ pub(super) fn deleted_names(place: &Place) -> Result<BTreeSet<String>, Error> {
     Ok(String::from_utf8_lossy(&text).lines().map(str::to_owned).collect())
 }
 
+/// Replaces a last file that has blocks above a height, as a merged one may.
+fn shorten_last_file(place: &Place, manifest: &mut Manifest, height: u64) -> Result<(), Error> {
+    let Some(last) = manifest.files.last().filter(|it| it.last > height) else { return Ok(()) };
+    let mut records = content(place, last)?;
+    keep_blocks(&mut records, height + 1 - last.first);
+    let shorter = write_file(place, manifest, last.first, &records)?;
+    manifest.files.pop();
+    manifest.files.push(shorter);
+    manifest.truncate(height);
+    Ok(())
+}
+
 /// Takes the files out of the manifest. `None` without a backup.
 fn truncate(
     file: &mut ManifestFile<'_>,
@@ -87,6 +101,10 @@ fn truncate(
     file.check_deletable()?;
     let mut after = before.clone();
     after.truncate(above);
+    // A deletion must work on a full disk, and beside damage.
+    if let Err(error) = shorten_last_file(file.place, &mut after, above) {
+        file.place.notify(Notice::LastFileKept(&error));
+    }
     // The listing comes first, so it has no file of a backup that continues the new manifest.
     let mut found = file.place.list(BLOCKS)?;
     for kept in &after.files {
@@ -95,7 +113,7 @@ fn truncate(
     let mut names = deleted_names(file.place)?;
     // A rebuild or an old copy of the manifest may have left out files with blocks that are to stay.
     for BlocksFile { name, first, last, .. } in BlocksFile::found_in(file.place)? {
-        let is_wanted = first <= above && last > after.height;
+        let is_wanted = first <= above && last.min(above) > after.height;
         if is_wanted && !names.contains(&name) && found.remove(&name).is_some() {
             file.place.notify(Notice::UnlistedFileKept(&name));
         }

@@ -1,20 +1,21 @@
 //! Applies the erasures in a backup to its files, and checks their marks.
 //!
-//! The backup finds erasures and copies in its own blocks, so a validator can neither hide nor invent one.
+//! The backup finds erasures and copies in its own blocks, so a validator can neither hide nor invent one. It reads the
+//! blocks after its [index](super::id_index), and of the earlier files only those that the index names.
 //! `erased_to` in the manifest moves last: after a stop the next backup repeats the work.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
-use cairn_ledger::block::Block;
+use cairn_ledger::{block::Block, erasure::Erasable, ids::TransactionId};
 
 use super::{
     Notice,
     certified::CertifiedChain,
     create::Writer,
     damage::damaged,
-    erasure_cache::{self as cache, IdPrefix, prefix},
-    manifest::{BLOCKS, BlocksFile},
-    reader::{content, pairs, summary, unpack},
+    id_index::{IdIndex, IndexWriter},
+    manifest::BlocksFile,
+    reader::{content, pairs},
 };
 use crate::{
     Error,
@@ -22,53 +23,155 @@ use crate::{
     trusted::Erasures,
 };
 
+/// The most files that one run indexes before the backup has an erasure.
+const INDEXED_FILES_MAX: usize = 32;
+
+/// The erasures that a run needs.
+#[derive(Default)]
+struct NeededErasures {
+    erasures: Erasures,
+    /// The indexed blocks whose erasures it has.
+    loaded: BTreeSet<u64>,
+}
+
 impl Writer<'_, '_> {
     /// Brings `erased_to` to the last block. All files must be certified.
     pub(super) fn erase(&mut self) -> Result<(), Error> {
-        if !self.manifest.has_pending_erasures() {
-            // A copy of an older state may have put replaced files back.
-            if let Some((_, erasures)) = cache::read_erasures(self.place, &self.manifest) {
-                self.supersede_leftovers(&erasures)?;
-                self.save()?;
-            }
+        let index = self.manifest.index();
+        let is_done = !self.manifest.has_pending_erasures() && index.height == self.manifest.height;
+        if self.manifest.erased_to.is_none() || is_done {
             return Ok(());
         }
-        let place = self.place;
-        let (done, mut erasures) = cache::read_erasures(place, &self.manifest).unwrap_or_default();
-        let applied = erasures.set.all().len();
-        for file in self.manifest.files.iter().filter(|it| it.last > done) {
+        let mut needed = NeededErasures::default();
+        for file in self.manifest.files_after(index.height) {
             self.check_interrupt()?;
-            self.decode(file, &content(place, file)?)?.iter().for_each(|it| erasures.note(it));
+            self.blocks_of(file)?.iter().for_each(|it| needed.erasures.note(it));
         }
-        let targets = erasures.set.all()[applied..].iter().flat_map(|it| &it.erasure.targets);
-        let targets: HashSet<IdPrefix> = targets.map(|it| prefix(it.transaction)).collect();
-        let (mut written, mut false_mark) = (0, None);
+        let targets = needed.erasures.set.all().iter().flat_map(|it| &it.erasure.targets);
+        let holders = index.transactions.find(self.place, targets.map(|it| it.transaction))?;
+        let mut extended = IndexWriter::new(self.place, index.clone(), self.sizes.index_entries);
+        let mut committed = HashSet::new();
+        let mut written = 0;
+        let mut false_mark = None;
         for (at, file) in self.manifest.files.clone().iter().enumerate() {
             self.check_interrupt()?;
-            if file.last <= done && !cache::may_have(place, file, &targets) {
+            let is_new = file.last > index.height;
+            if !is_new && holders.range(file.first..=file.last).next().is_none() {
                 continue;
             }
-            let mut blocks = self.decode(file, &content(place, file)?)?;
-            let is_mended = self.mend_marks(file, &mut blocks, &erasures);
-            false_mark =
-                false_mark.or_else(|| blocks.iter().find_map(|it| erasures.false_marks(it).next()));
-            if apply(&erasures, &mut blocks) || is_mended {
+            let mut blocks = self.blocks_of(file)?;
+            let mut is_changed = false;
+            if is_new {
+                self.load_earlier(&index, &blocks, &mut needed)?;
+                if self.mend_marks(file, &mut blocks, &needed.erasures) {
+                    self.load_earlier(&index, &blocks, &mut needed)?;
+                    is_changed = true;
+                }
+                let mut marks = blocks.iter().flat_map(|it| needed.erasures.false_marks(it));
+                false_mark = false_mark.or_else(|| marks.next());
+            }
+            for block in &mut blocks {
+                if needed.erasures.set.apply(block) {
+                    self.manifest.supersede_copies(block.header.height.0..=block.header.height.0);
+                    is_changed = true;
+                }
+            }
+            if is_changed {
                 self.replace(at, &self.encode(&blocks))?;
                 written += 1;
             }
-            cache::write_ids(place, &self.manifest.files[at], &blocks)?;
+            committed.extend(blocks.iter().flat_map(erased_commits));
+            if is_new {
+                extended.add(&blocks, &committed)?;
+            }
         }
         if written > 0 {
-            place.notify(Notice::Erased(written));
+            self.place.notify(Notice::Erased(written));
         }
-        self.supersede_leftovers(&erasures)?;
         if let Some(mark) = false_mark {
             return Err(ValidatorFault::Mark(mark).into());
         }
-        self.manifest.erasures = Some(cache::write_erasures(place, &erasures)?);
+        let extended = extended.finish()?;
         self.manifest.erased_to = Some(self.manifest.height);
+        self.save_index(extended)
+    }
+
+    /// Beside a gap, erases the data that a repair has brought back into the files at these indexes. Only the erasures in
+    /// intact files count that were once certified.
+    pub(super) fn erase_again(&mut self, repaired: &[usize]) -> Result<(), Error> {
+        if repaired.is_empty() {
+            return Ok(());
+        }
+        let mut erasures = Erasures::default();
+        for file in self.manifest.files.iter().filter(|it| !self.manifest.is_unchecked(it)) {
+            self.check_interrupt()?;
+            match self.blocks_of(file) {
+                Ok(blocks) => blocks.iter().for_each(|it| erasures.note(it)),
+                Err(error) => drop(error.into_damage()?),
+            }
+        }
+        for at in repaired {
+            let mut blocks = self.blocks_of(&self.manifest.files[*at])?;
+            if blocks.iter_mut().fold(false, |is_changed, it| erasures.set.apply(it) | is_changed) {
+                self.replace(*at, &self.encode(&blocks))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Indexes merged files, so that the first erasure need not read them all. After it, [`Self::erase`] indexes.
+    pub(super) fn index_merged(&mut self) -> Result<(), Error> {
+        let index = self.manifest.index();
+        if self.manifest.erased_to.is_some() || index.height >= self.manifest.merged_to {
+            return Ok(());
+        }
+        let files = self.manifest.files_after(index.height).iter().take(INDEXED_FILES_MAX);
+        let mut extended = IndexWriter::new(self.place, index, self.sizes.index_entries);
+        for file in files.filter(|it| it.last <= self.manifest.merged_to) {
+            self.check_interrupt()?;
+            extended.add(&self.blocks_of(file)?, &HashSet::new())?;
+        }
+        self.save_index(extended.finish()?)
+    }
+
+    /// Adds the indexed erasures that name a transaction of new blocks, or that their marks name. An erasure also
+    /// covers the copies that come after it.
+    fn load_earlier(
+        &self,
+        index: &IdIndex,
+        blocks: &[Block],
+        needed: &mut NeededErasures,
+    ) -> Result<(), Error> {
+        let mut heights = index.erasures_of(self.place, blocks)?;
+        heights.extend(blocks.iter().flat_map(Block::marks).map(|(_, mark)| mark.height.0));
+        heights.retain(|it| *it <= index.height && needed.loaded.insert(*it));
+        self.load_erasures(&heights, &mut needed.erasures)
+    }
+
+    /// Adds the erasures of the blocks at these heights.
+    pub(super) fn load_erasures(
+        &self,
+        heights: &BTreeSet<u64>,
+        erasures: &mut Erasures,
+    ) -> Result<(), Error> {
+        let is_needed = |it: &&BlocksFile| heights.range(it.first..=it.last).next().is_some();
+        for file in self.manifest.files.iter().filter(is_needed) {
+            for block in self.blocks_of(file)? {
+                if heights.contains(&block.header.height.0) {
+                    erasures.set.add(block.erasures());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn save_index(&mut self, index: IdIndex) -> Result<(), Error> {
+        // The listing comes first, so it has no file of a backup that continues the new manifest.
+        let unused = index.unused_files(self.place);
+        self.manifest.index = Some(index);
         self.save()?;
-        cache::remove_unused(place, &self.manifest);
+        // Ignore errors: a leftover file has no data of a transaction, and only wastes space.
+        let _ = unused.iter().try_for_each(|name| self.place.remove(name));
         Ok(())
     }
 
@@ -90,41 +193,12 @@ impl Writer<'_, '_> {
         is_mended
     }
 
-    /// Gives up the drafts and unlisted files of stopped commands that may have erased data. A command that still
-    /// writes one of them cannot list it afterwards, because the manifest has changed.
-    fn supersede_leftovers(&mut self, erasures: &Erasures) -> Result<(), Error> {
-        let place = self.place;
-        // Credentials that may not list suffice for a backup.
-        let mut names = place.list(BLOCKS).unwrap_or_default();
-        names.retain(|it, _| {
-            self.manifest.is_leftover(it) && !self.manifest.superseded.contains_key(it)
-        });
-        let mut found: Vec<_> =
-            names.keys().filter(|it| it.rsplit('.').next() == Some("part")).cloned().collect();
-        let files = if names.is_empty() { Vec::new() } else { BlocksFile::found_in(place)? };
-        for file in files.into_iter().filter(|it| names.contains_key(&it.name)) {
-            let records = unpack(place, &file);
-            // Commands that run at once each write a replacement.
-            let listed = self.manifest.file_with(file.first).map(|it| &it.sha256);
-            let is_duplicate = records.as_ref().is_ok_and(|it| Some(&summary(it).1) == listed);
-            let has_data = match records.and_then(|it| self.decode(&file, &it)) {
-                Ok(mut blocks) => apply(erasures, &mut blocks),
-                Err(error) => error.into_damage().map(|_| true)?,
-            };
-            if has_data && file.last > self.manifest.height {
-                place.notify(Notice::ErasedDataUnlisted(&file.name));
-            } else if has_data || is_duplicate {
-                found.push(file.name);
-            }
-        }
-        for name in found {
-            let version = place.version(&name)?;
-            self.manifest.supersede(name, version);
-        }
-        Ok(())
+    /// The blocks of a listed file.
+    pub(super) fn blocks_of(&self, file: &BlocksFile) -> Result<Vec<Block>, Error> {
+        self.decode(file, &content(self.place, file)?)
     }
 
-    fn decode(&self, file: &BlocksFile, records: &[u8]) -> Result<Vec<Block>, Error> {
+    pub(super) fn decode(&self, file: &BlocksFile, records: &[u8]) -> Result<Vec<Block>, Error> {
         let chain = CertifiedChain::founded(self.upstream.genesis.clone());
         let decode =
             |(height, pair)| chain.decode(pair).map_err(|fault| InvalidBlock { height, fault });
@@ -142,7 +216,10 @@ impl Writer<'_, '_> {
     }
 }
 
-/// Returns whether a block has changed.
-fn apply(erasures: &Erasures, blocks: &mut [Block]) -> bool {
-    blocks.iter_mut().fold(false, |is_changed, block| erasures.set.apply(block) | is_changed)
+/// The committed transactions of a block that have a mark.
+fn erased_commits(block: &Block) -> impl Iterator<Item = TransactionId> {
+    block.marks().filter_map(|(index, _)| match Erasable::at(block, index) {
+        Ok(Erasable::Committed { id, .. }) => Some(id),
+        Ok(Erasable::Refused { .. }) | Err(_) => None,
+    })
 }

@@ -35,12 +35,12 @@ impl Findings<'_> {
         let Some(name) = self.failed_file(&error) else { return error };
         let file = self.read.files.iter().find(|it| it.name == name);
         let verdict = file.zip(genesis).map(|(file, genesis)| self.judge(file, genesis));
-        if self.is_outdated() {
+        if !self.still_lists(&name) {
             return self.outdated();
         }
         if matches!(verdict, Some(Ok(Verdict::ManifestWrong | Verdict::Intact))) {
             // Ignore errors: the place may be read-only.
-            let _ = self.record(|it| it.mark_unverified(&name));
+            let _ = self.record_about(&name, Manifest::mark_unverified);
         }
         let diagnosis = match (verdict, file) {
             (Some(Err(other)), _) => Diagnosis::Unknown(Box::new(other)),
@@ -48,7 +48,7 @@ impl Findings<'_> {
             // No certificate covers a mark.
             (Some(Ok(Verdict::Intact)), _) if !is_false_mark(&error) => Diagnosis::Intact,
             _ => Diagnosis::Damaged {
-                unrecorded: self.record(|it| it.mark_damaged(&name)).err().map(Box::new),
+                unrecorded: self.record_about(&name, Manifest::mark_damaged).err().map(Box::new),
                 earlier: file.filter(|it| it.first > 1).map(|it| it.first - 1),
             },
         };
@@ -91,7 +91,8 @@ impl Findings<'_> {
         let next = self.read.file_with(file.last + 1).map(records_of).transpose()?.flatten();
         let next = next.and_then(|it| pairs(&it).next().and_then(|it| block::front(it.0).ok()));
         let named = (self.read.certified == file.last).then_some(self.read.block);
-        let is_foreign = next.map(|it| it.parent).or(named).is_some_and(|id| id != chain.block());
+        let is_foreign =
+            next.map(|it| it.parent).or(named).is_some_and(|id| Some(id) != chain.block());
         Ok(if is_foreign { Verdict::FileDamaged } else { Verdict::ManifestWrong })
     }
 
@@ -105,14 +106,27 @@ impl Findings<'_> {
     pub(super) fn record_if_damaged(&self, error: &Error, file: &BlocksFile) {
         if matches!(error, Error::Damaged { .. }) && !self.read.damaged.contains(&file.name) {
             // Ignore errors: the place may be read-only, and a verification finds this damage too.
-            let _ = self.record(|it| it.mark_damaged(&file.name));
+            let _ = self.record_about(&file.name, Manifest::mark_damaged);
         }
     }
 
-    /// Changes the manifest, if its files still are those that were read. It may have grown.
+    /// Records a finding about a file, unless it was replaced meanwhile.
+    pub(super) fn record_about(
+        &self,
+        name: &str,
+        change: impl Fn(&mut Manifest, &str),
+    ) -> Result<Manifest, Error> {
+        self.record(|manifest| {
+            if manifest.lists(name) {
+                change(manifest, name);
+            }
+        })
+    }
+
+    /// Changes the manifest, if it still [extends](Manifest::extends) the one that was read.
     pub(super) fn record(&self, change: impl Fn(&mut Manifest)) -> Result<Manifest, Error> {
         ManifestFile::update(self.place, |file| {
-            let manifest = file.manifest().filter(|now| now.continues(self.read));
+            let manifest = file.manifest().filter(|now| now.extends(self.read));
             let mut manifest = manifest.cloned().ok_or_else(|| self.outdated())?;
             change(&mut manifest);
             file.replace(&manifest)?;
@@ -120,10 +134,23 @@ impl Findings<'_> {
         })
     }
 
-    /// Whether another command has deleted, marked or repaired files since the manifest was read.
+    /// Whether another command has deleted, marked or replaced files since the manifest was read.
     pub(super) fn is_outdated(&self) -> bool {
-        let now = ManifestFile::read(self.place);
-        now.is_ok_and(|now| !now.manifest().is_some_and(|now| now.continues(self.read)))
+        !self.may_hold(|now| now.continues(self.read))
+    }
+
+    /// The same, apart from erasures and merges.
+    pub(super) fn has_other_blocks(&self) -> bool {
+        !self.may_hold(|now| now.extends(self.read))
+    }
+
+    fn still_lists(&self, name: &str) -> bool {
+        self.may_hold(|now| now.extends(self.read) && now.lists(name))
+    }
+
+    /// Whether the current manifest has a property, or cannot be read.
+    fn may_hold(&self, property: impl Fn(&Manifest) -> bool) -> bool {
+        ManifestFile::read(self.place).ok().is_none_or(|now| now.manifest().is_some_and(property))
     }
 
     pub(super) fn outdated(&self) -> Error {

@@ -26,7 +26,13 @@ pub fn list(place: &Place) -> Result<Listing, Error> {
                 continue;
             }
             // Ignore errors: the place may be read-only, and `create` sees this damage itself.
-            let _ = findings.record(|it| seen.iter().for_each(|seen| it.mark_damaged(&seen.file)));
+            let _ = findings.record(|now| {
+                for damage in &seen {
+                    if now.lists(&damage.file) {
+                        now.mark_damaged(&damage.file);
+                    }
+                }
+            });
         }
         return Ok(Listing { manifest, seen });
     }

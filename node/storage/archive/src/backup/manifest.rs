@@ -1,6 +1,9 @@
 //! `manifest.json`: what a backup has.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::BlockId};
@@ -8,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::place::Place;
+use super::{id_index::IdIndex, place::Place, reader::summary};
 use crate::{
     Error,
     error::{BackupFault, Damage, Defect, FileFault, ManifestDefect},
@@ -22,6 +25,9 @@ pub const GENESIS: &str = "genesis.json";
 pub(super) const DELETED: &str = "deleted.txt";
 /// The folder with the blocks.
 pub(super) const BLOCKS: &str = "blocks";
+
+/// Files that are to be removed, each with its version in a bucket.
+pub(super) type GivenUp = BTreeMap<String, Option<String>>;
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,18 +54,30 @@ pub struct Manifest {
     /// A random id that changes whenever files are deleted, found damaged or written again.
     #[serde(default)]
     generation: String,
+    /// The first of the generations that differ from this one only by erasures and merges, unless it is this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lineage: Option<String>,
     /// The files that were found damaged, and neither verified nor written since.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub damaged: BTreeSet<String>,
     /// Up to this block every mark was checked, and every erasure was applied. Only format 2 has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) erased_to: Option<u64>,
-    /// The hash of the cached list of those erasures.
+    /// Finds the blocks that an erasure concerns.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) erasures: Option<String>,
+    pub(super) index: Option<IdIndex>,
     /// The replaced files with erased data that may still exist, each with its version in a bucket.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub superseded: BTreeMap<String, Option<String>>,
+    /// The same for files whose blocks are in other files now, and have no erased data so far.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) redundant: GivenUp,
+    /// The first block that was added past a gap, until the certificates from there on are checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unchecked_from: Option<u64>,
+    /// The files up to this block are not merged any more.
+    #[serde(default)]
+    pub(super) merged_to: u64,
     /// The files of blocks, in height order and without gaps.
     pub files: Vec<BlocksFile>,
     /// Whether the file has a checksum. Earlier versions write none.
@@ -83,13 +101,16 @@ pub struct BlocksFile {
 impl BlocksFile {
     /// The files of blocks in a place, in the order of their first blocks, and without their hashes.
     pub(super) fn found_in(place: &Place) -> Result<Vec<Self>, Error> {
-        let named = |(name, bytes): (String, u64)| {
-            let mut parts = name.strip_prefix(BLOCKS)?.strip_prefix('/')?.split('-');
-            let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
-            let file = Self { name, first, last, bytes, sha256: String::new() };
-            (file.has_valid_name() && (1..=last).contains(&first)).then_some(file)
-        };
-        Ok(place.list(BLOCKS)?.into_iter().filter_map(named).collect())
+        let found = place.list(BLOCKS)?;
+        Ok(found.iter().filter_map(|(name, bytes)| Self::named(name, *bytes)).collect())
+    }
+
+    /// The file with this name, without its hash.
+    pub(super) fn named(name: &str, bytes: u64) -> Option<Self> {
+        let mut parts = name.strip_prefix(BLOCKS)?.strip_prefix('/')?.split('-');
+        let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let file = Self { name: name.to_owned(), first, last, bytes, sha256: String::new() };
+        (file.has_valid_name() && (1..=last).contains(&first)).then_some(file)
     }
 
     pub(super) fn damage(&self, defect: Defect) -> Damage {
@@ -121,10 +142,14 @@ impl Manifest {
             changes: Vec::new(),
             verified: 0,
             generation: new_generation(),
+            lineage: None,
             damaged: BTreeSet::new(),
             erased_to: None,
-            erasures: None,
+            index: None,
             superseded: BTreeMap::new(),
+            redundant: BTreeMap::new(),
+            unchecked_from: None,
+            merged_to: 0,
             files: Vec::new(),
             has_checksum: true,
         }
@@ -156,7 +181,8 @@ impl Manifest {
             }
             next = file.last.saturating_add(1);
         }
-        if let Some(name) = manifest.superseded.keys().find(|it| !manifest.is_leftover(it)) {
+        let mut given_up = manifest.superseded.keys().chain(manifest.redundant.keys());
+        if let Some(name) = given_up.find(|it| !manifest.is_leftover(it)) {
             return Err(fail(ManifestDefect::FileName(name.clone())));
         }
         if manifest.height != next - 1 {
@@ -196,17 +222,40 @@ impl Manifest {
         Err(place.fail_whole(BackupFault::OtherChain { found: own.clone(), expected: other }))
     }
 
-    /// The name for a new file. No other generation has it, so a deletion that still runs spares it.
-    pub(super) fn name_for(&self, first: u64, last: u64, sha256: &str) -> String {
-        let hash = Sha256::new().chain_update(&self.generation).chain_update(sha256).finalize();
-        format!("{BLOCKS}/{first:012}-{last:012}-{}.gz", hex::encode(&hash[..8]))
+    /// A new file with these records and this size. No other generation has its name, so a deletion that still runs
+    /// spares it.
+    pub(super) fn new_file(&self, first: u64, records: &[u8], bytes: u64) -> BlocksFile {
+        let (count, sha256) = summary(records);
+        let last = first + count - 1;
+        let hash = Sha256::new().chain_update(&self.generation).chain_update(&sha256).finalize();
+        let name = format!("{BLOCKS}/{first:012}-{last:012}-{}.gz", hex::encode(&hash[..8]));
+        BlocksFile { name, first, last, bytes, sha256 }
+    }
+
+    /// Whether a name is that of the genesis, or of a listed file of blocks.
+    pub(super) fn lists(&self, name: &str) -> bool {
+        let listed = BlocksFile::named(name, 0).and_then(|it| self.file_with(it.first));
+        name == GENESIS || listed.is_some_and(|it| it.name == name)
     }
 
     /// Whether a name is that of a file of blocks or of its draft, and is not listed.
     pub(super) fn is_leftover(&self, name: &str) -> bool {
         let rest = name.strip_prefix(BLOCKS).and_then(|it| it.strip_prefix('/'));
-        rest.is_some_and(|it| it.contains(".gz") && !it.contains('/'))
-            && self.files.iter().all(|it| it.name != name)
+        rest.is_some_and(|it| it.contains(".gz") && !it.contains('/')) && !self.lists(name)
+    }
+
+    pub(super) fn has_given_up(&self, name: &str) -> bool {
+        self.superseded.contains_key(name) || self.redundant.contains_key(name)
+    }
+
+    /// Whether only the validator that gave a file vouches for it.
+    pub(super) fn is_unchecked(&self, file: &BlocksFile) -> bool {
+        self.unchecked_from.is_some_and(|it| it <= file.first)
+    }
+
+    /// The index; an empty one if the backup has none.
+    pub(super) fn index(&self) -> IdIndex {
+        self.index.clone().filter(|it| it.height <= self.height).unwrap_or_default()
     }
 
     /// Records that the blocks have an erasure, so that a version which would not apply it stays away.
@@ -225,16 +274,45 @@ impl Manifest {
         self.erased_to.is_some_and(|it| it < self.height)
     }
 
-    /// Gives up a file. No later file gets its name.
-    pub(super) fn supersede(&mut self, name: String, version: Option<String>) {
-        self.damaged.remove(&name);
-        self.superseded.insert(name, version);
-        self.generation = new_generation();
+    /// Gives up a file with erased data. No later file gets its name.
+    pub(super) fn supersede(&mut self, name: &str, version: Option<String>) {
+        self.damaged.remove(name);
+        self.superseded.insert(name.to_owned(), version);
+        self.continue_lineage();
+    }
+
+    /// Gives up a file whose blocks other files have. No later file gets its name.
+    pub(super) fn retire(&mut self, name: &str, version: Option<String>) {
+        self.redundant.insert(name.to_owned(), version);
+        self.continue_lineage();
+    }
+
+    /// Records that the redundant files with one of these blocks have erased data.
+    pub(super) fn supersede_copies(&mut self, heights: RangeInclusive<u64>) {
+        let has_data = |name: &String, _: &mut Option<String>| {
+            BlocksFile::named(name, 0)
+                .is_none_or(|it| it.first <= *heights.end() && *heights.start() <= it.last)
+        };
+        self.superseded.extend(self.redundant.extract_if(.., has_data));
     }
 
     /// The file that has a block.
     pub(super) fn file_with(&self, height: u64) -> Option<&BlocksFile> {
-        self.files.iter().find(|file| (file.first..=file.last).contains(&height))
+        self.files_after(height.checked_sub(1)?).first()
+    }
+
+    /// The files with blocks after a height.
+    pub(super) fn files_after(&self, height: u64) -> &[BlocksFile] {
+        &self.files[self.files.partition_point(|it| it.last <= height)..]
+    }
+
+    /// Whether it has the blocks of an earlier manifest, and no file was found damaged or repaired since. Erasures and
+    /// merges may have replaced files: they change no block's id.
+    pub(super) fn extends(&self, earlier: &Self) -> bool {
+        let has_lineage = self.lineage() == earlier.lineage() && self.height >= earlier.height;
+        // The earliest versions have no generations.
+        let is_known = !self.lineage().is_empty() && self.chain_id == earlier.chain_id;
+        (has_lineage && is_known) || self.continues(earlier)
     }
 
     /// Whether the files of an earlier manifest are as they were then.
@@ -252,10 +330,13 @@ impl Manifest {
         self.verified = self.verified.min(self.height);
         // The files that stay can have marks of erasures that go.
         self.erased_to = self.erased_to.map(|it| if it > self.height { 0 } else { it });
+        self.index.take_if(|it| it.height > self.height);
+        self.unchecked_from.take_if(|it| *it > self.height);
+        self.merged_to = self.merged_to.min(self.height);
         if self.certified > self.height {
             self.forget_certificates();
         }
-        self.generation = new_generation();
+        self.begin_lineage();
     }
 
     /// Lowers the claims for a damaged file, so that the next backup checks all files again.
@@ -263,7 +344,7 @@ impl Manifest {
         self.mark_unverified(name);
         if self.damaged.insert(name.to_owned()) {
             self.forget_certificates();
-            self.generation = new_generation();
+            self.begin_lineage();
         }
     }
 
@@ -273,11 +354,13 @@ impl Manifest {
         let before = file.map_or(0, |file| file.first - 1);
         self.verified = self.verified.min(before);
         self.erased_to = self.erased_to.map(|it| it.min(before));
+        // A repair may bring back data that the index does not know.
+        self.index.take_if(|it| it.height > before);
     }
 
     pub(super) fn mark_repaired(&mut self, name: &str) {
         if self.damaged.remove(name) {
-            self.generation = new_generation();
+            self.begin_lineage();
         }
     }
 
@@ -288,6 +371,21 @@ impl Manifest {
         for name in read.chain([GENESIS.to_owned()]).collect::<Vec<_>>() {
             self.mark_repaired(&name);
         }
+    }
+
+    fn lineage(&self) -> &str {
+        self.lineage.as_ref().unwrap_or(&self.generation)
+    }
+
+    fn begin_lineage(&mut self) {
+        self.generation = new_generation();
+        self.lineage = None;
+    }
+
+    fn continue_lineage(&mut self) {
+        let earlier = std::mem::replace(&mut self.generation, new_generation());
+        self.lineage.get_or_insert(earlier);
+        self.lineage.take_if(|it| it.is_empty());
     }
 
     fn forget_certificates(&mut self) {

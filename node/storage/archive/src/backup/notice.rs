@@ -24,6 +24,16 @@ pub enum Notice<'a> {
     Erased(usize),
     /// A file with erased data cannot be removed.
     ErasedDataLocked(&'a Error),
+    /// A file cannot be removed after a merge.
+    MergedFileLocked(&'a Error),
+    /// Files are not merged, because the place may still keep so many that were merged before.
+    MergingPaused(usize),
+    /// A merged file or the index cannot be written. The backup is whole without them.
+    NotMerged(&'a Error),
+    /// This unlisted file has blocks of another branch, and is read in each run.
+    OtherBranchKept(&'a str),
+    /// A file that might have repaired the backup does not serve.
+    SpareUnusable(&'a Error),
     /// This file has erased data, and stays because it also has blocks that the backup lacks.
     ErasedDataUnlisted(&'a str),
     /// A file cannot be read, so its erasures are not applied.
@@ -34,6 +44,8 @@ pub enum Notice<'a> {
     LeftOut(&'a LeftOut),
     /// A deletion keeps this file, which the manifest lacks, because it has blocks that are to stay.
     UnlistedFileKept(&'a str),
+    /// A deletion keeps later blocks, because the file that they share with earlier ones cannot be written again.
+    LastFileKept(&'a Error),
     /// The names of deleted files could not be written.
     DeletionUnrecorded(&'a Error),
     /// The manifest does not say that the backup was verified.

@@ -11,11 +11,14 @@ use std::{
     fmt, fs,
     io::{self, ErrorKind},
     ops::Range,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use cairn_base::files::sync_directory_of;
 use object_store::UpdateVersion;
+use parking_lot::Mutex;
 
 use self::{bucket::Bucket, directory::Draft, refusal::reason};
 use super::{MANIFEST, Notice};
@@ -28,6 +31,24 @@ use crate::{
 pub struct Place {
     location: Location,
     on_notice: Box<OnNotice>,
+    traffic: Mutex<Traffic>,
+}
+
+/// What the calls on a [`Place`] have cost. Retries and the further pages of a listing are not counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Traffic {
+    /// The reads, writes, listings and removals.
+    pub requests: u64,
+    /// The contents that were read and written, and the names that were listed.
+    pub bytes: u64,
+}
+
+/// Changes when a file or a folder in a directory changes.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Stamp {
+    inode: u64,
+    bytes: u64,
+    modified: SystemTime,
 }
 
 type OnNotice = dyn Fn(&Place, Notice<'_>) + Send + Sync;
@@ -79,7 +100,25 @@ impl Place {
             Some(Ok(directory)) => Location::Directory(directory.into()),
             Some(Err(url)) => Location::Bucket(Bucket::open(url)?),
         };
-        Ok(Self { location, on_notice: Box::new(on_notice) })
+        Ok(Self { location, on_notice: Box::new(on_notice), traffic: Mutex::default() })
+    }
+
+    /// The cost of all calls so far.
+    pub fn traffic(&self) -> Traffic {
+        *self.traffic.lock()
+    }
+
+    fn count(&self, bytes: usize) {
+        let mut traffic = self.traffic.lock();
+        traffic.requests += 1;
+        traffic.bytes += bytes as u64;
+    }
+
+    /// `None` in a bucket, and for a file that is not there.
+    pub(super) fn stamp(&self, file: &str) -> Option<Stamp> {
+        let Location::Directory(directory) = &self.location else { return None };
+        let found = fs::metadata(directory.join(file)).ok()?;
+        Some(Stamp { inode: found.ino(), bytes: found.len(), modified: found.modified().ok()? })
     }
 
     pub(super) fn is_bucket(&self) -> bool {
@@ -113,6 +152,7 @@ impl Place {
             }
             Location::Bucket(bucket) => bucket.get(file).map_err(|error| reason(&error)),
         };
+        self.count(found.iter().flatten().map(|it| it.content.len()).sum());
         found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
     }
 
@@ -129,11 +169,13 @@ impl Place {
             }
             Location::Bucket(bucket) => bucket.get_range(file, range).map_err(|it| reason(&it)),
         };
+        self.count(found.iter().flatten().map(Vec::len).sum());
         found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
     }
 
     /// Writes a file durably, whole or not at all.
     pub(super) fn put(&self, file: &str, content: &[u8]) -> Result<(), Error> {
+        self.count(content.len());
         match &self.location {
             Location::Directory(directory) => Draft::write(directory.join(file), content)
                 .and_then(Draft::publish)
@@ -151,6 +193,7 @@ impl Place {
         content: Vec<u8>,
         expected: Option<&FileVersion>,
     ) -> Result<Option<FileVersion>, Error> {
+        self.count(content.len());
         let notify = |notice: Notice<'_>| self.notify(notice);
         match &self.location {
             Location::Directory(directory) => {
@@ -172,6 +215,7 @@ impl Place {
 
     /// Removes a file, if it is there.
     pub(super) fn remove(&self, file: &str) -> Result<(), Error> {
+        self.count(0);
         let fail = |why: String| self.fail(file, FileFault::Unremovable(why));
         match &self.location {
             Location::Directory(directory) => match fs::remove_file(directory.join(file)) {
@@ -187,12 +231,14 @@ impl Place {
 
     /// The version under which a bucket may keep a file after its removal.
     pub(super) fn version(&self, file: &str) -> Result<Option<String>, Error> {
+        self.count(0);
         let Location::Bucket(bucket) = &self.location else { return Ok(None) };
         bucket.version(file).map_err(|error| self.fail(file, FileFault::Unreadable(reason(&error))))
     }
 
     /// Whether a bucket has this version of a removed file, or does not say.
     pub(super) fn may_keep(&self, file: &str, version: &str) -> bool {
+        self.count(0);
         matches!(&self.location, Location::Bucket(bucket) if bucket.may_keep(file, version))
     }
 
@@ -204,11 +250,13 @@ impl Place {
             }
             Location::Bucket(bucket) => bucket.list(folder).map_err(|error| reason(&error)),
         };
+        self.count(found.iter().flat_map(BTreeMap::keys).map(String::len).sum());
         found.map_err(|why| self.fail(folder, FileFault::Unlistable(why)))
     }
 
     /// The size of a file in bytes; `None` if it is not there.
     pub(super) fn size(&self, file: &str) -> Result<Option<u64>, Error> {
+        self.count(0);
         let found = match &self.location {
             Location::Directory(directory) => {
                 directory::size(&directory.join(file)).map_err(|error| error.to_string())

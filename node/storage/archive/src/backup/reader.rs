@@ -1,8 +1,8 @@
-//! Reads the blocks of a backup as one exported stream.
+//! Reads a file of blocks, and the records in it.
 
 use std::{
     io::{self, BufReader, Cursor, Read},
-    sync::Arc,
+    ops::RangeInclusive,
 };
 
 use cairn_ledger::block;
@@ -22,50 +22,6 @@ use crate::{
 
 /// More than any file that is written.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 30;
-
-pub(super) struct BackupReader {
-    place: Arc<Place>,
-    manifest: Manifest,
-    next: usize,
-    part: Box<dyn Read>,
-    ended: bool,
-}
-
-impl BackupReader {
-    pub(super) fn new(place: Arc<Place>, manifest: Manifest) -> Self {
-        Self { place, manifest, next: 0, part: Box::new(io::empty()), ended: false }
-    }
-
-    /// The next part of the stream; `None` at its end.
-    fn part(&mut self) -> io::Result<Option<Box<dyn Read>>> {
-        let Some(file) = self.manifest.files.get(self.next) else {
-            // An empty record and the last height, as the first page of this crate describes it.
-            let end = [&[0; 4][..], &self.manifest.height.to_be_bytes()].concat();
-            return Ok((!std::mem::replace(&mut self.ended, true))
-                .then(|| Box::new(Cursor::new(end)) as _));
-        };
-        self.next += 1;
-        let records = stream(&self.place, file, self.manifest.height).map_err(io::Error::other)?;
-        Ok(Some(records))
-    }
-}
-
-impl Read for BackupReader {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let count = self.part.read(to)?;
-            if count > 0 || to.is_empty() {
-                return Ok(count);
-            }
-            // Frees this file before the next one is read.
-            self.part = Box::new(io::empty());
-            match self.part()? {
-                Some(part) => self.part = part,
-                None => return Ok(0),
-            }
-        }
-    }
-}
 
 /// The last block with an earlier time. Times grow from block to block.
 pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Result<u64, Error> {
@@ -100,8 +56,13 @@ pub(super) fn content(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error
     Ok(records)
 }
 
-/// The same up to the block at `height`. It unpacks the file twice, so that only the packed form is in memory.
-fn stream(place: &Place, file: &BlocksFile, height: u64) -> Result<Box<dyn Read>, Error> {
+/// The same for some heights, of which the file has the first. It unpacks the file twice, so that only the packed form
+/// is in memory.
+pub(super) fn stream(
+    place: &Place,
+    file: &BlocksFile,
+    heights: RangeInclusive<u64>,
+) -> Result<Box<dyn Read>, Error> {
     let fail = |defect| damaged(place, file, defect);
     let packed = place.get(&file.name)?.ok_or_else(|| fail(Defect::Missing))?.content;
     let mut rest = &*packed;
@@ -111,9 +72,13 @@ fn stream(place: &Place, file: &BlocksFile, height: u64) -> Result<Box<dyn Read>
     {
         return Err(fail(Defect::Changed));
     }
-    let end =
-        if height < file.last { ends[(height - file.first) as usize] } else { FILE_BYTES_MAX };
-    Ok(Box::new(BufReader::new(GzDecoder::new(Cursor::new(packed)).take(end))))
+    let end_of = |height: u64| height.checked_sub(file.first).map_or(0, |at| ends[at as usize]);
+    let end = end_of(file.last.min(*heights.end()));
+    let mut records = BufReader::new(GzDecoder::new(Cursor::new(packed)).take(end));
+    let skipped =
+        io::copy(&mut records.by_ref().take(end_of(heights.start() - 1)), &mut io::sink());
+    skipped.map_err(|error| fail(Defect::Compression(error)))?;
+    Ok(Box::new(records))
 }
 
 /// The offset after each block with its certificate, and the hash of [`summary`].
@@ -164,9 +129,15 @@ pub(super) fn summary(records: &[u8]) -> (u64, String) {
 
 /// Removes the records after a number of blocks.
 pub(super) fn keep_blocks(records: &mut Vec<u8>, count: u64) {
-    let kept = pairs(records).take(usize::try_from(count).unwrap_or(usize::MAX));
-    let end = kept.map(|(chain, certificate)| 8 + chain.len() + certificate.len()).sum();
-    records.truncate(end);
+    records.truncate(records.len() - skip_blocks(records, count).len());
+}
+
+/// The records after a number of blocks.
+pub(super) fn skip_blocks(records: &[u8], count: u64) -> &[u8] {
+    let skipped = pairs(records).take(usize::try_from(count).unwrap_or(usize::MAX));
+    let start: usize =
+        skipped.map(|(chain, certificate)| 8 + chain.len() + certificate.len()).sum();
+    &records[start..]
 }
 
 /// Blocks and their certificates, up to the first record that is cut short.

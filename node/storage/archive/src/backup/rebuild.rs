@@ -59,6 +59,7 @@ impl<'a> Rebuild<'a> {
         }
         survey.left_out.iter().for_each(|file| place.notify(Notice::LeftOut(file)));
         self.check_end(&survey, to_height)?;
+        let survey = survey.finish(place)?;
         if !is_stored {
             place.put(GENESIS, genesis.to_json().as_bytes())?;
         }

@@ -5,26 +5,26 @@ use std::{path::PathBuf, sync::Arc};
 use cairn_ledger::{audit::Audit, genesis::Genesis};
 
 use super::{
-    Notice,
-    certified::CertifiedChain,
-    damage::{damaged, stored_genesis},
+    damage::stored_genesis,
     findings::Findings,
+    live::LiveManifest,
     manifest::{GENESIS, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::{BackupReader, content, height_before},
+    reader::height_before,
+    stream::{BackupReader, ErasureReader},
 };
 use crate::{
     Error, Monitor, Trusted,
-    error::{BackupFault, Defect, FileFault},
+    error::{BackupFault, FileFault},
     ledger::{Destination, LedgerReader, import},
-    trusted::Erasures,
 };
 
-/// A backup, as its manifest was when it was opened.
+/// A backup, with the blocks that it had when it was opened. Their files may be replaced while they are read.
 pub struct Backup {
     place: Arc<Place>,
     manifest: Manifest,
+    pub(super) live: Arc<LiveManifest>,
 }
 
 /// The last block to read.
@@ -44,6 +44,7 @@ pub struct Blocks<'a> {
     pub(super) reader: LedgerReader,
     pub(super) trusted: Trusted,
     pub(super) height: u64,
+    erasures: ErasureReader,
     /// Where a verification or a copy keeps its state, as in [`crate::ledger::verify`].
     pub scratch: Option<PathBuf>,
 }
@@ -52,7 +53,8 @@ impl Backup {
     /// Reads the manifest.
     pub fn open(place: Place) -> Result<Self, Error> {
         let manifest = ManifestFile::read(&place)?.existing()?;
-        Ok(Self { place: Arc::new(place), manifest })
+        let live = Arc::new(LiveManifest::new(manifest.clone()));
+        Ok(Self { place: Arc::new(place), manifest, live })
     }
 
     /// Where the backup is.
@@ -73,7 +75,7 @@ impl Backup {
     /// Trusts the genesis in the backup. Fails if `chain` is the id of another chain.
     pub fn trust_own_genesis(&self, chain: Option<&str>) -> Result<Trusted, Error> {
         let genesis = stored_genesis(&self.place, &self.manifest);
-        let genesis = genesis.map_err(|error| self.findings().diagnose(error, None))?;
+        let genesis = genesis.map_err(|error| self.diagnose(error, None))?;
         let found = &self.manifest.chain_id;
         if let Some(expected) = chain.filter(|it| !it.eq_ignore_ascii_case(found)) {
             let (found, expected) = (found.clone(), expected.to_owned());
@@ -83,53 +85,40 @@ impl Backup {
     }
 
     /// Selects blocks, which must be those of the trusted chain.
-    pub fn blocks(&self, mut trusted: Trusted, until: Until) -> Result<Blocks<'_>, Error> {
-        let Self { place, manifest } = self;
+    pub fn blocks(&self, trusted: Trusted, until: Until) -> Result<Blocks<'_>, Error> {
+        let Self { place, manifest, live } = self;
         let height = match until {
             Until::End => manifest.height,
             Until::Height(height) => height,
-            Until::Before(ms) => height_before(place, manifest, ms)
-                .map_err(|error| self.findings().diagnose(error, Some(trusted.genesis())))?,
+            Until::Before(ms) => live
+                .read(place, |now| height_before(place, now, ms))
+                .map_err(|error| self.diagnose(error, Some(trusted.genesis())))?
+                .min(manifest.height),
         };
         if height > manifest.height {
             return Err(place.fail_whole(BackupFault::EndsAt(manifest.height)));
         }
-        if manifest.erased_to.is_some_and(|done| done.min(height) < manifest.height) {
-            trusted.ahead = self.erasures(trusted.genesis())?;
-        }
-        Ok(Blocks { backup: self, reader: self.reader(height), trusted, height, scratch: None })
-    }
-
-    /// The erasures in all intact files, whose certificates are checked.
-    fn erasures(&self, genesis: &Genesis) -> Result<Erasures, Error> {
-        let (mut chain, mut erasures) =
-            (CertifiedChain::founded(genesis.clone()), Erasures::default());
-        for file in &self.manifest.files {
-            let after = content(&self.place, file).and_then(|records| {
-                chain.skip_to(&records);
-                let after = chain.visit(&records, |block| erasures.note(block));
-                after.map_err(|block| damaged(&self.place, file, Defect::Block(block)))
-            });
-            match after {
-                Ok(after) => chain = after,
-                Err(_) if self.findings().is_outdated() => return Err(self.findings().outdated()),
-                Err(error @ Error::Damaged { .. }) => {
-                    self.place.notify(Notice::ErasuresUnknown(&error))
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(erasures)
+        let reads_ahead = manifest.erased_to.is_some_and(|done| done.min(height) < manifest.height);
+        let mut erasures = ErasureReader {
+            place: Arc::clone(place),
+            manifest: Arc::clone(live),
+            genesis: Arc::clone(trusted.genesis()),
+            found: Arc::clone(&trusted.ahead),
+            height: if reads_ahead { 0 } else { manifest.height },
+        };
+        erasures.catch_up()?;
+        let reader = self.reader(&erasures, height);
+        Ok(Blocks { backup: self, reader, trusted, height, erasures, scratch: None })
     }
 
     /// Reads from the first block up to a height.
-    fn reader(&self, height: u64) -> LedgerReader {
-        let Self { place, manifest } = self;
-        let mut manifest = manifest.clone();
-        manifest.height = height;
-        manifest.files.retain(|file| file.first <= height);
-        let reader = BackupReader::new(Arc::clone(place), manifest);
-        LedgerReader::records(place.to_string(), Box::new(reader))
+    fn reader(&self, erasures: &ErasureReader, height: u64) -> LedgerReader {
+        let reader = BackupReader::new(erasures.clone(), height);
+        LedgerReader::records(self.place.to_string(), Box::new(reader))
+    }
+
+    pub(super) fn diagnose(&self, error: Error, genesis: Option<&Genesis>) -> Error {
+        Findings { place: &self.place, read: &self.live.get() }.diagnose(error, genesis)
     }
 
     pub(super) fn findings(&self) -> Findings<'_> {
@@ -140,7 +129,7 @@ impl Backup {
 impl Blocks<'_> {
     /// Begins again with the first block.
     pub(super) fn rewind(&mut self) {
-        self.reader = self.backup.reader(self.height);
+        self.reader = self.backup.reader(&self.erasures, self.height);
     }
 
     /// Verifies the blocks, and creates a data directory from them. It fails as [`import`] does.
@@ -159,6 +148,6 @@ impl Blocks<'_> {
     }
 
     pub(super) fn diagnose(&self, error: Error) -> Error {
-        self.backup.findings().diagnose(error, Some(self.trusted.genesis()))
+        self.backup.diagnose(error, Some(self.trusted.genesis()))
     }
 }

@@ -9,7 +9,8 @@ use super::{
     delete::deleted_names,
     manifest::{BlocksFile, DELETED, Manifest},
     place::Place,
-    reader::{pairs, summary, unpack},
+    reader::{content, pairs, skip_blocks, summary, unpack},
+    replace::write_file,
 };
 use crate::{
     Error, Monitor,
@@ -18,7 +19,7 @@ use crate::{
 };
 
 pub(super) struct Survey {
-    /// Lists the files that reach furthest from the genesis.
+    /// Lists the files that reach furthest from the genesis. They may overlap until [`Survey::finish`].
     pub(super) manifest: Manifest,
     /// The other files.
     pub(super) left_out: Vec<LeftOut>,
@@ -79,23 +80,45 @@ impl Survey {
             chain.record(&mut manifest);
         }
         let mut height = manifest.height;
-        while let Some((_, Some(file))) = chains.ends.remove(&height) {
-            height = file.first - 1;
+        while let Some((_, Some(Continuation { file, after }))) = chains.ends.remove(&height) {
+            height = after;
             manifest.files.push(file);
         }
         manifest.files.reverse();
-        let unused = chains.ends.into_values().filter_map(|(_, file)| file);
+        let unused = chains.ends.into_values().filter_map(|(_, last)| Some(last?.file));
         left_out.extend(unused.map(|file| LeftOut { file, reason: Exclusion::Repeats }));
         left_out
             .extend(deleted.into_iter().map(|file| LeftOut { file, reason: Exclusion::Deleted }));
         Ok(Self { manifest, left_out })
     }
+
+    /// Writes the new blocks of each file that overlaps the one before to a file of their own.
+    pub(super) fn finish(mut self, place: &Place) -> Result<Self, Error> {
+        for at in 1..self.manifest.files.len() {
+            let first = self.manifest.files[at - 1].last + 1;
+            let file = &self.manifest.files[at];
+            if file.first < first {
+                let records = content(place, file)?;
+                let records = skip_blocks(&records, first - file.first);
+                let rest = write_file(place, &self.manifest, first, records)?;
+                let file = std::mem::replace(&mut self.manifest.files[at], rest);
+                self.left_out.push(LeftOut { file, reason: Exclusion::Repeats });
+            }
+        }
+        Ok(self)
+    }
+}
+
+/// A file that continues the chain after a height. It may begin earlier.
+struct Continuation {
+    file: BlocksFile,
+    after: u64,
 }
 
 /// The files that were read so far, in the order of their first blocks.
 struct Chains {
     /// The chain at each height at which a certified file ends, with that file.
-    ends: BTreeMap<u64, (CertifiedChain, Option<BlocksFile>)>,
+    ends: BTreeMap<u64, (CertifiedChain, Option<Continuation>)>,
     /// The ids of the certified blocks, from block 1.
     ids: Vec<BlockId>,
 }
@@ -119,25 +142,31 @@ impl Chains {
         if let Some(at) = known.zip(&ids).position(|(known, id)| known != id) {
             return Err(self.disagreement(place, file, file.first + at as u64));
         }
-        let after = self.ends.get(&(file.first - 1)).map(|(chain, _)| chain.after(&records));
-        let after = match after.transpose() {
+        let Some((&start, (chain, _))) = self.ends.range(file.first - 1..file.last).next() else {
+            let is_repeated = file.last <= self.ids.len() as u64;
+            return Ok(Some(if is_repeated {
+                Exclusion::Repeats
+            } else {
+                Exclusion::AfterGap(file.first - 1)
+            }));
+        };
+        let after = match chain.after(skip_blocks(&records, start + 1 - file.first)) {
             Ok(after) => after,
             Err(block) => return Ok(Some(Exclusion::Invalid(block))),
-        };
-        let Some(after) = after else {
-            return Ok(Some(Exclusion::AfterGap(file.first - 1)));
         };
         if self.ends.contains_key(&file.last) {
             return Ok(Some(Exclusion::Repeats));
         }
         self.ids.extend(ids.into_iter().skip(shared));
         file.sha256 = summary(&records).1;
-        self.ends.insert(file.last, (after, Some(file.clone())));
+        self.ends
+            .insert(file.last, (after, Some(Continuation { file: file.clone(), after: start })));
         Ok(None)
     }
 
     fn disagreement(&self, place: &Place, file: &BlocksFile, height: u64) -> Error {
-        let files = self.ends.range(height..).filter_map(|(_, (_, file))| file.as_ref());
+        let files =
+            self.ends.range(height..).filter_map(|(_, (_, last))| Some(&last.as_ref()?.file));
         let others = files.filter(|it| it.first <= height).map(|it| it.name.clone()).collect();
         place.fail(&file.name, FileFault::OtherBranch { height, others })
     }

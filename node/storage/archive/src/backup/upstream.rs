@@ -6,9 +6,11 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block, genesis::Genesis};
 
 use super::{
-    manifest::{BlocksFile, Manifest},
+    certified::{CertifiedChain, CheckedBlocks},
+    manifest::BlocksFile,
     place::Place,
     reader::{keep_blocks, pairs, summary},
+    spare::Spare,
 };
 use crate::{
     Error,
@@ -16,7 +18,7 @@ use crate::{
 };
 
 /// A file is written when its blocks have this many bytes. At the end of the chain it has fewer.
-const FILE_BYTES: usize = 32 << 20;
+pub(super) const FILE_BYTES: usize = 32 << 20;
 
 /// How often, and with which pause, a validator is asked for a block that another one has backed up.
 const ASKED_MAX: u32 = 5;
@@ -36,6 +38,10 @@ impl AdminPort<'_> {
     fn blocks(&self, from: u64) -> Result<(Vec<u8>, u64), Error> {
         (self.get)(&format!("/blocks?from={from}")).map_err(Error::Caller)
     }
+
+    fn height(&self) -> Result<u64, Error> {
+        Ok(self.blocks(u64::MAX >> 1)?.1)
+    }
 }
 
 /// The validator from which a backup gets its blocks.
@@ -43,6 +49,10 @@ pub struct Upstream<'a> {
     port: AdminPort<'a>,
     /// They serve the blocks that `port` has pruned, or has marked falsely.
     others: Vec<AdminPort<'a>>,
+    /// Other backups, for the blocks that no validator serves.
+    spares: Vec<Spare<'a>>,
+    /// The last block that `port` had when it was chosen.
+    pub(super) height: u64,
     /// In megabytes a second.
     rate: Option<u64>,
     pub(super) genesis: Genesis,
@@ -60,14 +70,29 @@ impl<'a> Upstream<'a> {
                 Err(error) => failed.push(error),
             }
         }
-        if found.windows(2).any(|pair| pair[0].0.genesis.chain() != pair[1].0.genesis.chain()) {
-            let all = found.into_iter().map(|(it, _)| (it.port.url, it.genesis.chain()));
+        if found.windows(2).any(|pair| pair[0].genesis.chain() != pair[1].genesis.chain()) {
+            let all = found.into_iter().map(|it| (it.port.url, it.genesis.chain()));
             return Err(ValidatorFault::SeveralChains(all.collect()).into());
         }
-        found.sort_by_key(|(_, height)| std::cmp::Reverse(*height));
-        let mut found = found.into_iter().map(|(it, _)| it);
+        found.sort_by_key(|it| std::cmp::Reverse(it.height));
+        let mut found = found.into_iter();
         let best = found.next().ok_or(ValidatorFault::NoneAnswers(failed))?;
         Ok(Self { others: found.map(|it| it.port).collect(), ..best })
+    }
+
+    /// Takes the blocks that no validator serves from another backup of the chain. Its files may have other boundaries.
+    pub fn add_backup(&mut self, place: &'a Place) -> Result<(), Error> {
+        self.spares.push(Spare::backup(place, &self.genesis)?);
+        Ok(())
+    }
+
+    pub(super) fn has_backups(&self) -> bool {
+        !self.spares.is_empty()
+    }
+
+    /// The last block that the validator has now.
+    pub(super) fn current_height(&self) -> Result<u64, Error> {
+        self.port.height()
     }
 
     fn blocks(&self, from: u64) -> Result<(Vec<u8>, u64), Error> {
@@ -77,28 +102,37 @@ impl<'a> Upstream<'a> {
         })
     }
 
-    /// Returns the height of the validator, too.
-    fn open(port: AdminPort<'a>, rate: Option<u64>) -> Result<(Self, u64), Error> {
-        let (_, height) = port.blocks(u64::MAX >> 1)?;
+    fn open(port: AdminPort<'a>, rate: Option<u64>) -> Result<Self, Error> {
+        let height = port.height()?;
         let (genesis_text, _) = (port.get)("/genesis").map_err(Error::Caller)?;
         let genesis = Genesis::from_json(&String::from_utf8_lossy(&genesis_text));
         let genesis = genesis.map_err(ValidatorFault::Genesis)?;
-        Ok((Self { port, others: Vec::new(), rate, genesis, genesis_text }, height))
+        Ok(Self {
+            port,
+            others: Vec::new(),
+            spares: Vec::new(),
+            height,
+            rate,
+            genesis,
+            genesis_text,
+        })
     }
 
     /// Fails unless the validator has the last checked block of the backup. Otherwise it is far behind, or its
     /// chain was restored to an earlier block, and the run would report success without a copy.
-    pub(super) fn check_continues(&self, place: &Place, manifest: &Manifest) -> Result<(), Error> {
-        let (last, mut asked) = (manifest.certified, 0);
-        if last == 0 {
-            return Ok(());
-        }
+    pub(super) fn check_continues(
+        &self,
+        place: &Place,
+        chain: &CertifiedChain,
+    ) -> Result<(), Error> {
+        let (last, mut asked) = (chain.height(), 0);
+        let Some(id) = chain.block().filter(|_| last > 0) else { return Ok(()) };
         let fault = loop {
             // A validator may have pruned every block of the backup.
             let (records, height) = self.blocks(last).or_else(|_| self.blocks(last + 1))?;
             match pairs(&records).next().and_then(|(chain, _)| block::front(chain).ok()) {
-                Some(header) if header.parent == manifest.block => return Ok(()),
-                Some(header) if header.id() == manifest.block => return Ok(()),
+                Some(header) if header.parent == id => return Ok(()),
+                Some(header) if header.id() == id => return Ok(()),
                 Some(_) => break BackupFault::ValidatorDiverges { last },
                 None if asked == ASKED_MAX => break BackupFault::ValidatorBehind { last, height },
                 None => sleep(ASK_PAUSE),
@@ -108,55 +142,53 @@ impl<'a> Upstream<'a> {
         Err(place.fail_whole(fault))
     }
 
-    /// Blocks for one new file, and the height of the chain.
-    pub(super) fn blocks_from(&self, first: u64) -> Result<(Vec<u8>, u64), Error> {
-        self.fetch(None, first, |records, _| records.len() >= FILE_BYTES)
+    /// One or more of the blocks that continue a chain, up to `last`. The error is that of the validator.
+    pub(super) fn next_blocks(
+        &self,
+        before: &CertifiedChain,
+        last: u64,
+    ) -> Result<CheckedBlocks, Error> {
+        let records = self.fetch(|| self.blocks(before.height() + 1));
+        let checked = records.and_then(|records| {
+            Ok(before.check_up_to(records, last).map_err(ValidatorFault::Block)?)
+        });
+        checked.or_else(|error| {
+            self.spares.iter().find_map(|it| it.next_blocks(before, last)).ok_or(error)
+        })
     }
 
-    /// The blocks of a file that the manifest lists.
-    pub(super) fn blocks_of(&self, file: &BlocksFile) -> Result<Vec<u8>, Error> {
-        self.fetch_file(None, file)
-    }
-
-    /// The same blocks from each validator that has them.
+    /// The blocks of a file from each validator that has them.
     pub(super) fn copies_of(&self, file: &BlocksFile) -> impl Iterator<Item = Vec<u8>> {
         let ports = std::iter::once(&self.port).chain(&self.others);
-        ports.filter_map(move |port| self.fetch_file(Some(port), file).ok())
+        ports.filter_map(move |port| self.fetch_file(port, file).ok())
     }
 
-    fn fetch_file(
-        &self,
-        only: Option<&AdminPort<'_>>,
-        file: &BlocksFile,
-    ) -> Result<Vec<u8>, Error> {
-        let (mut records, height) = self.fetch(only, file.first, |_, next| next > file.last)?;
-        if height < file.last {
-            return Err(ValidatorFault::Behind(height).into());
+    fn fetch_file(&self, port: &AdminPort<'_>, file: &BlocksFile) -> Result<Vec<u8>, Error> {
+        let mut records = Vec::new();
+        let mut next = file.first;
+        while next <= file.last {
+            let more = self.fetch(|| port.blocks(next))?;
+            next += summary(&more).0;
+            records.extend(more);
         }
         keep_blocks(&mut records, file.last + 1 - file.first);
         Ok(records)
     }
 
-    /// Fetches blocks until the chain ends, or `is_enough` holds for the records and the next height.
+    /// The records of one response, which has at least one block. It waits as long as the rate demands.
     fn fetch(
         &self,
-        only: Option<&AdminPort<'_>>,
-        first: u64,
-        is_enough: impl Fn(&[u8], u64) -> bool,
-    ) -> Result<(Vec<u8>, u64), Error> {
-        let (mut records, mut next) = (Vec::new(), first);
-        loop {
-            let watch = Stopwatch::start();
-            let (more, height) = only.map_or_else(|| self.blocks(next), |it| it.blocks(next))?;
-            next += summary(&more).0;
-            if let Some(rate) = self.rate {
-                let due = more.len() as f64 / (rate * 1_000_000) as f64;
-                sleep(Duration::from_secs_f64((due - watch.seconds()).max(0.0)));
-            }
-            records.extend_from_slice(&more);
-            if more.is_empty() || next > height || is_enough(&records, next) {
-                return Ok((records, height));
-            }
+        request: impl FnOnce() -> Result<(Vec<u8>, u64), Error>,
+    ) -> Result<Vec<u8>, Error> {
+        let watch = Stopwatch::start();
+        let (records, height) = request()?;
+        if let Some(rate) = self.rate {
+            let due = records.len() as f64 / (rate * 1_000_000) as f64;
+            sleep(Duration::from_secs_f64((due - watch.seconds()).max(0.0)));
         }
+        if pairs(&records).next().is_none() {
+            return Err(ValidatorFault::Behind(height).into());
+        }
+        Ok(records)
     }
 }

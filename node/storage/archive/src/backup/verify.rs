@@ -32,7 +32,7 @@ impl<'a> Blocks<'a> {
         });
         let audit = audit.map_err(|error| self.diagnose(error))?;
         // A restore without a trusted genesis needs it.
-        stored_genesis(place, manifest).map_err(|error| backup.findings().diagnose(error, None))?;
+        stored_genesis(place, manifest).map_err(|error| backup.diagnose(error, None))?;
         let is_wrong = last.is_some_and(|id| id != manifest.block || changes != manifest.changes);
         if is_wrong || manifest.certified > manifest.height {
             return Err(manifest_damaged(place, ManifestDefect::ContradictsBlocks));
@@ -53,7 +53,7 @@ impl Verified<'_> {
         let (backup, height) = (self.backup, self.audit.tip().height.0);
         backup.findings().record(|it| it.mark_verified(height)).unwrap_or_else(|error| {
             backup.place().notify(Notice::VerificationUnrecorded(&error));
-            let mut manifest = backup.manifest().clone();
+            let mut manifest = Manifest::clone(&backup.live.refresh(backup.place()));
             manifest.mark_verified(height);
             manifest
         })
