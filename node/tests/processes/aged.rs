@@ -7,8 +7,12 @@
 mod generator;
 mod usage;
 
-use std::{env, fs, process::Command, sync::Arc, thread, time::Duration};
+use std::{env, fs, sync::Arc, thread, time::Duration};
 
+use cairn_archive::{
+    Unattended,
+    backup::{self, AdminPort, Place, Upstream},
+};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::TransactionId;
 use cairn_node::keys;
@@ -16,13 +20,14 @@ use cairn_store::testing;
 use serde_json::Value;
 
 use self::{
-    generator::{Age, generate, issuer},
+    generator::{Age, CUSTOMER, generate, issuer},
     usage::{Usage, number_after},
 };
 use super::{
     commands::Shell,
     federation::{Backend, Federation, Node},
     pruning::run,
+    secrets::files_with_any,
 };
 
 const BLOCKS: u64 = 10_000;
@@ -172,26 +177,25 @@ impl AgedLedger {
 
     fn measure_backup_after_erasure(&mut self) -> Vec<Figure> {
         let admin = self.node().admin;
-        let back_up = format!("backup create --to backup --admin 127.0.0.1:{admin}");
-        run(&self.shell, &back_up);
+        run(&self.shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
         run(&self.shell, &format!("erase --asset {} --key issuer.key --yes", self.order));
-        // The counters of a shell include those of its ended children.
-        let mut command = Command::new("sh");
-        command.args(["-c", &format!("\"$0\" {back_up} >/dev/null && cat /proc/$$/io")]);
-        let done = command
-            .arg(env!("CARGO_BIN_EXE_cairn"))
-            .current_dir(&self.shell.home)
-            .output()
-            .unwrap();
-        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-        let counters = String::from_utf8(done.stdout).unwrap();
-        let count = |name| number_after(&counters, name);
+        // The library counts what the command does not print.
+        let height = self.node().end().unwrap();
+        let get = |path: &str| {
+            let answer = ureq::get(format!("http://127.0.0.1:{admin}{path}")).call()?;
+            Ok((answer.into_body().read_to_vec()?, height))
+        };
+        let port = AdminPort { url: "the validator".to_owned(), get: Box::new(get) };
+        let upstream = Upstream::choose(vec![port], None).unwrap();
+        let backup = self.shell.home.join("backup");
+        let place = Place::open(&backup, |_, _| {}).unwrap();
+        assert!(!files_with_any(&backup, &[CUSTOMER]).is_empty());
+        backup::create(&place, &upstream, &Unattended).unwrap();
+        assert!(files_with_any(&backup, &[CUSTOMER]).is_empty());
+        let traffic = place.traffic();
         vec![
-            Figure::counted("backup: reads and writes", count("syscr:") + count("syscw:")),
-            Figure::counted(
-                "backup: KiB read and written",
-                (count("rchar:") + count("wchar:")) >> 10,
-            ),
+            Figure::counted("backup: requests", traffic.requests),
+            Figure::measured("backup: KiB", traffic.bytes >> 10),
         ]
     }
 

@@ -33,6 +33,9 @@ const BLOCKS_PER_ERASURE: u64 = 10;
 const BLOCKS_PER_BACKUP: u64 = 228;
 const PAYERS: u32 = 100;
 
+/// The data of the one order.
+pub(super) const CUSTOMER: &str = "Quillfeather";
+
 /// The size of an aged ledger.
 #[derive(Clone, Copy)]
 pub(super) struct Age {
@@ -59,7 +62,7 @@ pub(super) fn generate(
     let place = Place::open(backup, |_, _| {}).unwrap();
     chain.declare_class("note", &json!({"retention_seconds": 1}));
     chain.declare_class("order", &json!({"by": ["issuer"]}));
-    let order = chain.create_in_class("order", json!({"customer": "Quillfeather"}));
+    let order = chain.create_in_class("order", json!({"customer": CUSTOMER}));
     let mut coin = Coin::create(&chain);
     let mut note = None;
     let mut bicycles = 0;
