@@ -31,6 +31,8 @@ use crate::{
 
 /// The number of keys per scan where they may be the pieces of large blocks.
 const PAGE_ROWS: u32 = 16;
+/// The number of blocks after a damaged one that a step reads while they are damaged too.
+const DAMAGED_TOGETHER: u64 = 64;
 /// The maximum number of findings that are listed. All are counted.
 const NAMED_MAX: usize = 64;
 
@@ -181,7 +183,8 @@ impl Scrub {
 
     /// Checks the next blocks, and the other keys of their heights.
     fn check_next(&self, pass: &mut Pass) -> Result<Step, StoreError> {
-        let rewriting = self.blocks.rewriting.lock();
+        // Also during the sweep, which would otherwise remove a row that a repair has just replaced.
+        let _rewriting = self.blocks.rewriting.lock();
         let first = pass.next;
         let pruned = self.tikv.keyring.pruned_to();
         let absent = absent_after(&self.index, Height(first.0 - 1));
@@ -203,12 +206,18 @@ impl Scrub {
             }
             if batch.blocks.is_empty() {
                 step.bytes += self.check_alone(pass)?;
+                // Consecutive damaged blocks share a sweep, and the response of a peer.
+                let last = last.min(Height(first.0 + DAMAGED_TOGETHER));
+                while pass.next <= last
+                    && pass.report.damaged.last().map(|it| it.next()) == Some(pass.next)
+                {
+                    step.bytes += self.check_alone(pass)?;
+                }
             }
             step.blocks = pass.next.0 - first.0;
             // A small block has a piece and a certificate, and a page that is not full ends the scan.
             page = page.max(2 * batch.blocks.len() as u32 + 1);
         }
-        drop(rewriting);
         for letter in LETTERS {
             step.bytes += self.sweep(keys_at(letter, first..pass.next), page, &mut pass.report)?;
         }
