@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys and tip.pinned, so that it joins again";
+const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that it joins again";
 
 pub(super) struct IndexedBlocks {
     pub(super) tikv: Arc<AuthenticatedKeys>,
