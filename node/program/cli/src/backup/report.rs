@@ -138,7 +138,7 @@ pub(super) fn printed(
         let files = if count == 1 { "this file".to_owned() } else { format!("{count} files") };
         fields.push((
             "repair",
-            format!("cairn backup create --destination {place} writes {files} again"),
+            format!("cairn backup create --destination {place} writes {files} again; if the validators have pruned the blocks, add --repair-from OTHER_BACKUP"),
         ));
     }
     Printed::fields(&fields, json(manifest, place))
