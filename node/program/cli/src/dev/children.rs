@@ -17,13 +17,16 @@ use tokio::{
     time::sleep,
 };
 
-use super::{layout::ValidatorHome, shards};
+use super::{layout::ValidatorHome, recovery, shards};
 
 /// Interval at which the processes are polled.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long the start waits for observers.
 const OBSERVERS_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long the start waits for validators of a ledger that needs a recovery.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time that processes have to exit after SIGTERM, before SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -139,6 +142,9 @@ async fn watch(
                         note!("{} is ready", running.home.label());
                     }
                 }
+                if started.elapsed() > RECOVERY_TIMEOUT {
+                    stop_awaiting_lost_volumes(children).await;
+                }
                 // An observer is never ready without a quorum, or after its revocation.
                 let is_late = |it: &RunningValidator<'_>| {
                     it.home.is_observer && started.elapsed() > OBSERVERS_TIMEOUT
@@ -167,6 +173,21 @@ async fn watch(
         tokio::select! {
             () = sleep(POLL_INTERVAL) => {}
             () = stop.received() => return Ok(()),
+        }
+    }
+}
+
+/// A validator that has lost its volume may become ready only after a recovery, which needs it running.
+async fn stop_awaiting_lost_volumes(children: &mut [RunningValidator<'_>]) {
+    for ledger in children.chunk_by_mut(|a, b| a.home.shard == b.home.shard) {
+        let homes = Vec::from_iter(ledger.iter().filter(|it| !it.ended).map(|it| it.home));
+        if homes.is_empty() || recovery::is_needed(&homes).await != Some(true) {
+            continue;
+        }
+        for waiting in ledger.iter_mut().filter(|it| !it.ready && !it.ended && !it.home.is_observer)
+        {
+            note!("{} serves only after a recovery", waiting.home.label());
+            waiting.ready = true;
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) async fn advise(running: &[&ValidatorHome]) {
 }
 
 /// `None` if a validator does not answer.
-async fn is_needed(ledger: &[&ValidatorHome]) -> Option<bool> {
+pub(super) async fn is_needed(ledger: &[&ValidatorHome]) -> Option<bool> {
     let status = status(ledger[0]).await?;
     let mut kept = status.voting_power.clone();
     for home in ledger.iter().filter(|it| !it.is_observer) {
