@@ -45,17 +45,12 @@ const ITEMS_MAX: usize = 1000;
 /// Maximum size of a body in bytes. It is enough for a full list of small transactions.
 const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// One transaction, or a list of them.
+/// One signed transaction, or a list of up to 1,000. Invalid ones of a list are reported in the list of results.
+/// Give a generated client the signed bytes: a model that drops a null or adds an empty list changes the id.
 #[derive(ToSchema)]
-#[serde(untagged)]
 #[expect(dead_code, reason = "only its schema is used")]
 #[schema(as = Sent)]
-pub(super) enum SubmittedBody {
-    /// A transaction.
-    One(Box<schema::Transaction>),
-    /// Up to 1,000 transactions. Invalid ones are reported in the list of results.
-    Many(Vec<schema::Anything>),
-}
+pub(super) struct SubmittedBody(serde_json::Value);
 
 /// One report, or one for each transaction of a list.
 #[derive(ToSchema)]

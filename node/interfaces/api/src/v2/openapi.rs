@@ -222,7 +222,43 @@ pub(crate) fn document() -> Value {
     });
     document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"] =
         codes::all().iter().map(|code| code.name).collect();
+    adapt_to_generators(&mut document);
     document
+}
+
+/// Says the same in forms from which openapi-generator makes clients that work.
+fn adapt_to_generators(document: &mut Value) {
+    let schemas = &mut document["components"]["schemas"];
+    // Generators ignore `if`, and so take the signed bytes. For `oneOf` they would demand a model.
+    schemas["Sent"]["if"] = json!({"type": "array"});
+    schemas["Sent"]["else"] = json!({"$ref": "#/components/schemas/Transaction"});
+    // Go validates the alternatives of a `oneOf`, and fails on a nullable field with a pattern.
+    let reports = schemas["Reports"].as_object_mut().expect("a schema is an object");
+    let alternatives = reports.remove("oneOf").expect("an untagged enum has alternatives");
+    reports.insert("anyOf".to_owned(), alternatives);
+    // In Go, the constants of all enums share one namespace.
+    for (name, schema) in schemas.as_object_mut().into_iter().flatten() {
+        if let Some(values) = schema["enum"].as_array() {
+            let values = values.iter().filter_map(Value::as_str);
+            let constants = values.map(|value| constant_name(name, value)).collect();
+            schema["x-enum-varnames"] = constants;
+        }
+    }
+    let delivery = &mut document["paths"]["/api/v2/links/{name}/deliveries"]["post"];
+    delivery["requestBody"]["content"]["application/octet-stream"]["schema"] =
+        json!({"type": "string", "format": "binary"});
+}
+
+/// `ASSET_KIND_POLICY_VOTE` for the value `policy_vote` of the schema `AssetKind`.
+fn constant_name(schema: &str, value: &str) -> String {
+    let mut name = String::new();
+    for letter in schema.chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(letter);
+    }
+    format!("{name}_{value}").to_ascii_uppercase()
 }
 
 fn problem(description: &Value) -> Value {

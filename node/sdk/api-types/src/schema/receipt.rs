@@ -14,6 +14,12 @@ pub struct Receipt {
     /// The bytes of the transaction.
     transaction: String,
     encoding: ReceiptEncoding,
+    /// The hash of the data, if that is left out.
+    #[schema(required = false)]
+    data_hash: Hash,
+    /// The hash of what an erasure keeps, if the leaf has it.
+    #[schema(required = false)]
+    kept_hash: Hash,
     /// Its index in the block, from 0.
     index: u32,
     outcome: ReceiptOutcome,
