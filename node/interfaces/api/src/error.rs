@@ -34,6 +34,10 @@ const RETRY_ISSUER_S: u64 = 10;
 /// `Retry-After` in seconds for a transaction without a decision.
 const RETRY_UNDECIDED_S: u64 = 5;
 
+/// The advice for a caller who sends plain JSON.
+const HOW_TO_SIGN: &str = "Validators take only signed transactions: docs/reference/signing.md says how \
+                           to make one, and `cairn gateway` signs plain JSON for you.";
+
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message describes each variant")]
@@ -184,6 +188,8 @@ pub enum ApiError {
     NotAnAsset { id: TransactionId, asset: TransactionId },
     #[error("Method not allowed")]
     MethodNotAllowed,
+    #[error("Method not allowed: writes go to POST /api/v2/transactions. {HOW_TO_SIGN}")]
+    NotWritable,
 }
 
 impl From<StoreError> for ApiError {
@@ -303,7 +309,7 @@ impl ApiError {
             Self::TooManyStreams(_) => ErrorCode::StreamsFull,
             Self::UnknownArguments(_) | Self::UnknownParameter { .. } => ErrorCode::ParamUnknown,
             Self::NotFound | Self::NotAnAsset { .. } => ErrorCode::NotFound,
-            Self::MethodNotAllowed => ErrorCode::Method,
+            Self::MethodNotAllowed | Self::NotWritable => ErrorCode::Method,
         }
     }
 
@@ -420,6 +426,10 @@ impl ApiError {
     /// The `detail` of API v2. v1's texts are incomplete without their context.
     pub fn detail(&self) -> String {
         match self {
+            Self::Refused(refusal @ (Refusal::IdMissing | Refusal::IdMismatch { .. })) => {
+                format!("{} {HOW_TO_SIGN}", refusal.detail())
+            }
+            Self::Refused(refusal @ Refusal::Fulfillment) => format!("{refusal}. {HOW_TO_SIGN}"),
             Self::Refused(refusal) => refusal.detail(),
             other => other.to_string(),
         }

@@ -392,7 +392,10 @@ async fn not_found(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn method_not_allowed(State(api): ApiState, request: Request) -> Response {
-    Dialect::of(&api, request.uri().path()).respond(&api, &ApiError::MethodNotAllowed)
+    let path = request.uri().path();
+    let is_write = request.method() == Method::POST && path.starts_with("/api/v2/");
+    let error = if is_write { ApiError::NotWritable } else { ApiError::MethodNotAllowed };
+    Dialect::of(&api, path).respond(&api, &error)
 }
 
 /// The format of failures.

@@ -101,6 +101,25 @@ impl Chain {
 }
 
 #[tokio::test]
+async fn a_write_without_a_signature_leads_to_the_page_on_signing_and_to_the_gateway() {
+    let world = World::new();
+    let good = text(&asset("new"));
+    let table = [
+        ("transactions", r#"{"asset":{"data":{"name":"Points"}}}"#.to_owned(), "FIELD_MISSING"),
+        ("transactions", r#"{"id":null}"#.to_owned(), "TX_ID_MISMATCH"),
+        ("transactions", changed(&good, "pGSAI", "sign"), "FULFILLMENT_FORMAT"),
+        ("assets", r#"{"name":"Points"}"#.to_owned(), "METHOD"),
+    ];
+    for (route, body, code) in table {
+        let problem = world.post(&format!("/api/v2/{route}"), body).await.json();
+        assert_eq!(problem["code"], code);
+        let detail = problem["detail"].as_str().unwrap();
+        assert!(detail.contains("docs/reference/signing.md"), "{detail}");
+        assert!(detail.contains("`cairn gateway`"), "{detail}");
+    }
+}
+
+#[tokio::test]
 async fn bodies_that_are_no_transactions() {
     let good = text(&asset("new"));
     let with = |from: &str, to: &str| good.replace(from, to);
