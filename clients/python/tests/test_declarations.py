@@ -11,7 +11,6 @@ from cairn_client import (
     Share,
     SigningKey,
     Transfer,
-    Transient,
     batches,
 )
 
@@ -47,9 +46,8 @@ def test_a_change_of_a_class_keeps_the_other_fields() -> None:
     changes = {"issuers": [bob.public], "description": None}
     with pytest.raises(Rejected, match="CLASS_ADMINISTRATOR"):
         client.change_class("gem", changes, bob)
-    with pytest.raises(Transient, match="no second validator"):
-        patient([URLS[0], f"{URLS[1]}/absent"]).change_class("gem", changes, alice)
-    assert client.change_class("gem", changes, alice) and not client.change_class("gem", changes, alice)
+    assert patient([URLS[0], f"{URLS[1]}/absent"]).change_class("gem", changes, alice)
+    assert not client.change_class("gem", changes, alice)
     found = client.current_class("gem")
     assert (found["version"], found["unique"], found.get("description")) == (2, ["serial"], None)
     client.create(Create({"serial": 1}, class_="gem"), bob)

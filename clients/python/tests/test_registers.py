@@ -84,7 +84,12 @@ def lie(monkeypatch: pytest.MonkeyPatch, url: str, route: str, change: Callable[
 
     def response(request: Request, answer: httpx.Response, body: bytes) -> Response:
         if request.url == url and route in request.path:
-            body = json.dumps(change(json.loads(body))).encode()
+            found = json.loads(body)
+            if "certified=true" in request.path and found.get("result"):
+                found["result"] = json.dumps(change(json.loads(found["result"])))
+            else:
+                found = change(found)
+            body = json.dumps(found).encode()
         return honest(request, answer, body)
 
     monkeypatch.setattr(transport, "_response", response)
@@ -161,7 +166,8 @@ def test_a_version_keeps_its_rules_whatever_protocol_one_validator_reports(
     with pytest.raises(PaymentError, match="one_share.* needs protocol 4"):
         patient(url).prepare_class(second, alice.public)
     lie(monkeypatch, url, "classes/", lambda it: it | {"definition": {"name": "badge"}})
-    with pytest.raises(Transient, match="confirms the rules of badge"):
+    # The proof of the other validator has the rule.
+    with pytest.raises(PaymentError, match="one_share.* needs protocol 4"):
         twice(url, monkeypatch).prepare_class(second, alice.public)
     fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "classes/", 429)
     with pytest.raises(Transient, match="confirms the rules of badge"):
@@ -185,7 +191,8 @@ def test_a_false_height_does_not_hide_the_protocol_of_other_validators(
         return replace(honest(request, answer, body), retry_after=None)
 
     monkeypatch.setattr(transport, "_response", response)
-    with pytest.raises(Transient, match="confirms the rules of note"):
+    # The proof of the other validator has the rule.
+    with pytest.raises(PaymentError, match="records.* needs protocol 4"):
         twice(url, monkeypatch).prepare_class({"name": "note", "version": 2}, alice.public)
 
 
@@ -223,10 +230,8 @@ def test_one_validator_falsifies_neither_a_scale_nor_a_record_nor_a_freeze(
     lie(monkeypatch, url, "/standing", lambda it: it | {"rules": it["rules"] | {"decimals": 9}})
     lie(monkeypatch, url, "/freezes", lambda it: it | {"frozen": True})
     lie(monkeypatch, url, "records/", lambda it: it | {"data": {"n": 1000}})
-    with pytest.raises(Transient, match="confirms the decimal places"):
-        both.to_shares(money, "1")
-    with pytest.raises(Transient, match="confirms the freeze"):
-        both.freeze(money, judge, reason="r")
+    assert both.to_shares(money, "1") == 100
+    assert both.freeze(money, judge, reason="r")
     assert both.transact(lambda it: it.get(id)["data"], alice) == ({"n": 1}, [])
     lie(monkeypatch, url, "records/", lambda it: it | {"revision_id": other})
     with pytest.raises(InvalidAnswer, match="is not revision 1"):
@@ -296,6 +301,23 @@ def test_a_split_keeps_the_rules_and_a_custodian_hands_over(client: Client) -> N
         client.split(Transfer(rough, retire=1), [stone(2, "4"), stone(3, "0.21")], alice)
     parts = client.split(Transfer(rough, retire=1), [stone(2, "4"), stone(3, "0.2")], alice)
     assert client.resolve("stone/a+3") == parts[2].id
+
+
+def test_an_update_takes_at_most_three_requests(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.declare_class({"name": "boat", "records": True, "unique": ["hull"]}, alice)
+    known, other = (client.create(Create({"hull": it}, class_="boat"), alice).asset for it in "AB")
+    client.update_record(known, 1, {"hull": "A", "n": 1}, alice)
+    paths: list[str] = []
+    honest = transport._response
+    monkeypatch.setattr(transport, "_response", lambda it, *rest: paths.append(it.path) or honest(it, *rest))
+    for id, revision, hull, requests in [(known, 2, "A", 2), (other, 1, "B", 3), (known, 3, "C", 3)]:
+        paths.clear()
+        client.update_record(id, revision, {"hull": hull, "n": 2}, alice)
+        assert len(paths) == requests, paths
+    with pytest.raises(Rejected, match="CLASS_UNIQUE"):
+        client.update_record(other, 2, {"hull": "C"}, alice)
 
 
 def test_a_record_frees_its_unique_values(client: Client) -> None:
@@ -427,6 +449,8 @@ def test_a_sealed_field_is_checked_unless_each_validator_that_answers_has_pruned
     reader, data = SigningKey.generate(), {"home": "secret"}
     client.publish_reader_key(ReaderKeys.add_to("pruned.reader"), reader)
     id = client.create(Create(data, class_="note", seal={"home": [reader.public]}), alice).asset
+    # After a transfer, the output does not list the data of the revision.
+    client.transfer(Transfer(id, to={alice.public: 1}), alice)
     fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "revision=1", 410, "PRUNED")
 
     for status, code in [(503, "HEIGHT_NOT_REACHED"), (429, None)]:

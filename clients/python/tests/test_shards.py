@@ -36,6 +36,7 @@ from cairn_client import (
     Swap,
     Transfer,
     Transient,
+    session,
 )
 from cairn_client.moves import await_move
 from cairn_client.shards.placement import candidates
@@ -202,12 +203,16 @@ def test_a_copy_on_another_shard_is_not_added(shards):
     assert shards.balances(key.public).total == {f"{id}@shard-0": 1, f"{id}@shard-1": 1}
 
 
-def test_one_validator_does_not_decide_where_a_creation_has_run(shards):
+def test_one_validator_decides_only_with_a_proof_where_a_creation_has_run(shards, monkeypatch):
     key, listed = SigningKey.generate(), json.loads(LIST.read_text())
     text = next(it for it in map(str, range(1000)) if 1 in candidates(key.public, it, 3))
     listed["shards"][0]["urls"].append(f"http://127.0.0.1:{int(os.environ['BASE_PORT']) + 79}")
-    with pytest.raises(Transient, match="no second validator"), Shards(listed, retries=0) as alone:
-        alone.create(Create(idempotency_key=text), key)
+    with monkeypatch.context() as patch:
+        patch.setattr(session, "_UNCERTIFIED", ("",))
+        with pytest.raises(Transient, match="no second validator"), Shards(listed, retries=0) as alone:
+            alone.create(Create(idempotency_key=text), key)
+    with Shards(listed, retries=100) as proving:
+        assert proving.create(Create(idempotency_key=text), key).value.height
 
 
 def lock_until_expired(client, move, key, seconds=2):

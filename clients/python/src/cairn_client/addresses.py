@@ -23,7 +23,7 @@ def public_key(text: str) -> str:
         raise TypeError(f"a public key or an address is a str, not {type(text).__name__}")
     # An address that was cut can be valid base58.
     if len(text) <= BARE_LENGTH_MAX and not text.lower().startswith(f"{_PREFIX}1"):
-        base58.decode(text)
+        base58.decode_public(text)
         return text
     number = 0
     for letter in text.lower()[len(_PREFIX) + 1 :][:_KEY_DIGITS]:

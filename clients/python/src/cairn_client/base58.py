@@ -1,5 +1,7 @@
 """The text form of keys and signatures."""
 
+from functools import lru_cache
+
 _DIGITS = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 
@@ -20,3 +22,14 @@ def decode(text: str, size: int = 32) -> bytes:
     if encode(data) != text:
         raise ValueError(f"a key or signature is not {size} bytes in base58")
     return data
+
+
+@lru_cache(maxsize=4096)
+def decode_public(key: str) -> bytes:
+    """The bytes of a public key. Most recur, and no secret may stay in a cache."""
+    return decode(key)
+
+
+@lru_cache(maxsize=4096)
+def encode_public(key: bytes) -> str:
+    return encode(key)

@@ -19,7 +19,7 @@ def send_all(session: Session, transactions: Sequence[bytes]) -> Flow[list[Repor
     """One validator's report on each transaction, in order. Sending all again is safe."""
     reports: list[Report] = []
     may_be_sent = False
-    for batch in list(_batches(transactions)):
+    for batch in list(_batches(session, transactions)):
         body = b"[" + b",".join(text for _, text in batch) + b"]"
         answers = yield from session.request("transactions?wait=committed", body)
         may_be_sent |= any(it.is_success or it.hides_outcome for it in answers)
@@ -42,7 +42,7 @@ def send_all(session: Session, transactions: Sequence[bytes]) -> Flow[list[Repor
     return reports
 
 
-def _batches(transactions: Sequence[bytes]) -> Iterator[list[tuple[str, bytes]]]:
+def _batches(session: Session, transactions: Sequence[bytes]) -> Iterator[list[tuple[str, bytes]]]:
     batch: list[tuple[str, bytes]] = []
     size = 0
     for text in transactions:
@@ -53,6 +53,8 @@ def _batches(transactions: Sequence[bytes]) -> Iterator[list[tuple[str, bytes]]]
             yield batch
             batch, size = [], 0
         batch.append((parsed.id, text))
+        for output in parsed.spends:
+            session.taken.put(output, True)
         size += len(text)
     if batch:
         yield batch

@@ -5,6 +5,7 @@ import math
 import re
 from collections.abc import Mapping
 from hashlib import sha3_256
+from json.encoder import encode_basestring
 from typing import Any
 
 Json = dict[str, Any]
@@ -71,23 +72,35 @@ def checked_id(text: str) -> str:
 
 
 def _write(value: object, as_written: bool) -> str:
+    # The frequent types come first: a transaction is written several times.
+    if isinstance(value, str):
+        return _quoted(value)
+    if isinstance(value, (dict, Mapping)):
+        try:
+            members = [f"{_quoted(name)}:{_write(value[name], as_written)}" for name in sorted(value)]
+        except TypeError:
+            if all(isinstance(name, str) for name in value):
+                raise
+            raise TypeError("the keys of a JSON object must be strings") from None
+        return "{" + ",".join(members) + "}"
+    if isinstance(value, (list, tuple)):
+        return "[" + ",".join([_write(it, as_written) for it in value]) + "]"
     match value:
-        case str():
-            return f'"{str.translate(value, _ESCAPES)}"'
+        case None:
+            return "null"
         case WrittenFloat() | _NegativeZero() if as_written:
             return value.text
         case float() if not math.isfinite(value):
             raise ValueError(f"JSON has no {value}")
-        case None | int() | float():
+        case int() | float():
             return json.dumps(value)
-        case list() | tuple():
-            return "[" + ",".join(_write(it, as_written) for it in value) + "]"
-        case Mapping():
-            if not all(isinstance(name, str) for name in value):
-                raise TypeError("the keys of a JSON object must be strings")
-            members = (f"{_write(name, False)}:{_write(value[name], as_written)}" for name in sorted(value))
-            return "{" + ",".join(members) + "}"
     raise TypeError(f"JSON has no {type(value).__name__}: write it as a string")
+
+
+def _quoted(text: str) -> str:
+    quoted = encode_basestring(text)
+    # Python writes the digits of an escape in lower case.
+    return f'"{str.translate(text, _ESCAPES)}"' if "\\u" in quoted else quoted
 
 
 def _members(pairs: list[tuple[str, Any]]) -> Json:

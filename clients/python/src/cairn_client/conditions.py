@@ -105,14 +105,14 @@ def _signatures(data: bytes) -> Iterator[tuple[str, bytes]]:
     for tag, contents in _elements(data):
         (_, first), (_, second) = _elements(contents)
         if tag == _ED25519:
-            yield base58.encode(first), second
+            yield base58.encode_public(first), second
         else:
             yield from _signatures(first)
 
 
 def _fulfil(condition: Condition, signatures: Mapping[str, bytes]) -> bytes:
     if isinstance(condition, str):
-        return _der(_ED25519, _der(0x80, base58.decode(condition)) + _der(0x81, signatures[condition]))
+        return _der(_ED25519, _der(0x80, base58.decode_public(condition)) + _der(0x81, signatures[condition]))
     met = [it for it in condition.subconditions if can_spend(it, signatures)]
     del met[condition.threshold :]
     unmet = [_encode(it) for it in condition.subconditions if it not in met]
@@ -122,7 +122,7 @@ def _fulfil(condition: Condition, signatures: Mapping[str, bytes]) -> bytes:
 def _fingerprint(condition: Condition) -> tuple[bytes, int]:
     """The hash and the cost."""
     if isinstance(condition, str):
-        contents, cost = _der(0x80, base58.decode(condition)), 131072
+        contents, cost = _der(0x80, base58.decode_public(condition)), 131072
     else:
         parts = condition.subconditions
         contents = _integer(0x80, condition.threshold) + _set(0xA1, map(_encode, parts))

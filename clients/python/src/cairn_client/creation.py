@@ -4,6 +4,7 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
+from functools import partial
 from typing import Any
 from urllib.parse import quote
 
@@ -14,13 +15,13 @@ from .claims import claims_of
 from .conditions import all_of
 from .definitions import check_fields, lacks_compare, later_part, normalised
 from .demands import confirmed_current
-from .effects import Flow, Sleep, call
+from .effects import Flow, Sleep
 from .errors import CairnError, NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
 from .rules import following, repeated
-from .sending import Sent, send
+from .sending import Sent, send, sign
 from .session import Session, with_query
 from .terms import Draft, metadata_of, recipients
 from .transaction import TERMS, Parsed, Prepared, Share
@@ -122,8 +123,7 @@ def declaration(session: Session, kind: str, data: Json, signers: list[str]) -> 
 
 
 def sign_and_send(session: Session, prepared: Prepared, keys: Sequence[Signer]) -> Flow[Sent]:
-    yield from call(prepared.sign, *keys)
-    return (yield from send(session, prepared.signed()))
+    return (yield from send(session, (yield from sign(prepared, keys))))
 
 
 def creation_of(
@@ -159,7 +159,7 @@ def _class_of(session: Session, asset: Create) -> Flow[Json]:
             raise PaymentError(f"{asset.issue} has no class, so its supply is fixed", "SUPPLY_FIXED")
     if name is None:
         return {}
-    current = yield from newest_class(session, name)
+    current = yield from session.shared.run(("class", name), partial(newest_class, session, name))
     # A further issue is sealed by the version of its asset.
     if asset.issue is None and (asset.data or asset.metadata):
         current = yield from confirmed_current(session, name, current)

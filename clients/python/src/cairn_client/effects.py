@@ -1,6 +1,7 @@
 """The logic is generators that yield these effects. Each client performs them in its way."""
 
 from collections.abc import Callable, Generator
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
@@ -46,17 +47,42 @@ class Invoke:
 
 
 @dataclass
+class Wait:
+    """Waits until another call completes the future."""
+
+    future: Future[None]
+
+
+@dataclass
+class Detach:
+    """Starts a flow that outlives the call. `ended` is called once, with the error that has ended it, if any."""
+
+    flow: "Flow[None]"
+    ended: Callable[[BaseException | None], None]
+
+
+@dataclass
 class Emit(Generic[T]):
     """Passes an item to the caller of an iterator."""
 
     item: T
 
 
-Effect = Request | Receive | Sleep | Call | Invoke
+Effect = Request | Receive | Sleep | Call | Invoke | Wait | Detach
 Flow = Generator[Effect, Any, T]
 Items = Generator[Effect | Emit[T], Any, None]
 
 
 def call(function: Callable[..., T], *arguments: object) -> Flow[T]:
-    result: T = yield Call(lambda: function(*arguments))
-    return result
+    """An error of the function is raised in the flow, which may serve other callers too."""
+
+    def attempt() -> Future[T]:
+        outcome = Future[T]()
+        try:
+            outcome.set_result(function(*arguments))
+        except Exception as error:  # noqa: BLE001
+            outcome.set_exception(error)
+        return outcome
+
+    done: Future[T] = yield Call(attempt)
+    return done.result()

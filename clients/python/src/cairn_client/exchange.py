@@ -15,7 +15,7 @@ from .effects import Flow, call
 from .errors import PaymentError, Pruned
 from .group import Group
 from .keys import Signer
-from .payments import Transfer, prepare_transfer
+from .payments import Transfer, prepare_leg
 from .seal_paths import Seal
 from .sending import Sent, send_group
 from .session import Session
@@ -71,7 +71,7 @@ def offer(session: Session, swap: Swap, key: Signer, *, to: str, until: Deadline
     members = []
     for amounts, sender, receiver in ((swap.give, key.public, to), (swap.get, to, key.public)):
         for asset, amount in amounts.items():
-            members.append((yield from prepare_transfer(session, swap.leg(asset, receiver, amount), sender)))
+            members.append((yield from prepare_leg(session, swap.leg(asset, receiver, amount), sender)))
     # Without salt, two equal offers would be one deal.
     members[0] = members[0].with_terms(salt=members[0].terms.get("salt") or secrets.token_hex(32))
     group = yield from bind(session, members, until)

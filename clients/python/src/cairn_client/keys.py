@@ -71,9 +71,14 @@ class SigningKey:
         return f"<SigningKey {self.public}>"
 
 
+def is_in_memory(key: Signer) -> bool:
+    """Whether a signer is the library's own, which neither blocks nor errs."""
+    return type(key) is SigningKey
+
+
 def holds(public: str, message: bytes, signature: bytes) -> bool:
     """Whether a signature is valid. OpenSSL is faster, and accepts fewer than ZIP-215."""
-    key = base58.decode(public)
+    key = base58.decode_public(public)
     try:
         Ed25519PublicKey.from_public_bytes(key).verify(signature, message)
     except InvalidSignature:

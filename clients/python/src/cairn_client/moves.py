@@ -155,7 +155,7 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
             term["tally"] = yield from _next_tally(session, move, owners)
         payment = yield from payment_of(session, transfer, owners, keys[0], lock=term)
         try:
-            return (yield from payment.once().run(payment.pay(keys)))
+            return (yield from payment.pay(keys))
         except Rejected as error:
             if error.code != "MOVE_TALLY":
                 raise

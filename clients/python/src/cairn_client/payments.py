@@ -1,6 +1,7 @@
 """Each call pays once. It chooses outputs again if another payment has spent them first."""
 
 import random
+import secrets
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -11,6 +12,7 @@ from . import reads
 from .addresses import public_key
 from .blank import with_least_metadata
 from .canonical import Json, canonical, checked_id
+from .chains import CHOICES_MAX, CONFLICT_PAUSE_MAX_S, Order, Payer, too_many_conflicts
 from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
 from .effects import Flow, Sleep, call
@@ -19,14 +21,11 @@ from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, derived, has_data, protection_of
 from .seal_paths import Seal
-from .sending import Sent
+from .sending import Sent, Submission, sign
 from .session import Session
 from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
 from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
 from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
-
-# Each further choice follows another committed payment of the same owner.
-_CHOICES_MAX = 1000
 
 
 @dataclass(frozen=True)
@@ -74,13 +73,27 @@ def transfer(session: Session, transfer: Transfer, payer: Signer, *more: Signer)
                 session, payment.paid_by((yield from payment.choose())), payment.protection, keys
             )
         )
-    return (yield from payment.once().run(payment.pay(keys)))
+    return (yield from payment.pay(keys))
 
 
 def prepare_transfer(session: Session, transfer: Transfer, owner: str, *more: str) -> Flow[Prepared]:
-    """Choose outputs for owners who sign apart. It reserves nothing."""
+    """Choose outputs for owners who sign apart. Each call is another payment, unless it has a key or `spend`.
+
+    It prefers outputs that this client has not put into another prepared payment in the last minute.
+    """
+    prepared = yield from prepare_leg(session, transfer, owner, *more, reserves=True)
+    if transfer.spend or prepared.terms.keys() & {"salt", "idempotency"}:
+        return prepared
+    return prepared.with_terms(salt=secrets.token_hex(32))
+
+
+def prepare_leg(
+    session: Session, transfer: Transfer, owner: str, *more: str, reserves: bool = False
+) -> Flow[Prepared]:
+    """A transfer without signatures, which equal calls make alike."""
     owners = [public_key(it) for it in (owner, *more)]
     payment = yield from payment_of(session, transfer, owners, is_keyed=transfer.until is not None)
+    payment.wallet.reserves = reserves
     yield from payment.once().check_unused()
     spent = yield from payment.choose()
     if not transfer.spend:
@@ -97,6 +110,12 @@ def template(session: Session, transfer: Transfer, payer: Signer) -> Flow[tuple[
         raise ValueError("the outbox chooses outputs for an amount: sign this yourself, and pass `Presigned`")
     payment = yield from payment_of(session, transfer, [payer.public], payer)
     return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares), payment.protection
+
+
+def remembers(session: Session, transfer: Transfer, keys: Sequence[str]) -> bool:
+    """Whether the change of the last payment of these keys covers this one. Others may have spent it."""
+    payer, amount = session.payers.get((transfer.asset, *keys)), total(shares_of(transfer, keys[0])[0])
+    return bool(payer and not transfer.spend and 0 < amount <= total(payer.remembered(session)))
 
 
 def claim(session: Session, escrow: str, receiver: Signer, metadata: Json | None = None) -> Flow[Sent]:
@@ -131,8 +150,31 @@ class _Payment:
         )
 
     def pay(self, keys: Sequence[Signer]) -> Flow[Sent]:
+        """Pay under the idempotency key, in the queue of these keys unless the outputs are named."""
+        return self.once().run(self._pay_alone(keys) if self.transfer.spend else self._pay_in_queue(keys))
+
+    def _pay_in_queue(self, keys: Sequence[Signer]) -> Flow[Sent]:
+        session, terms = self.wallet.session, self.metadata[TERMS]
+
+        def signed(spent: list[Unspent], rest: list[Share]) -> Flow[Submission]:
+            prepared = self.protection.apply(self.paid_by(spent, rest))
+            return Submission(session, [(yield from sign(prepared, keys))])
+
+        order = Order(
+            wallet=self.wallet,
+            amount=total(self.shares),
+            key=terms["idempotency"]["key"],
+            sign=signed,
+            pay_alone=lambda: self._pay_alone(keys),
+            # The amount of everything, and the next tally of a link, depend on the payments before.
+            is_alone=not self.shares or "tally" in terms.get("move", {}),
+        )
+        with session.payers.using((self.wallet.asset, *self.wallet.keys), Payer) as payer:
+            return (yield from payer.pay(order))
+
+    def _pay_alone(self, keys: Sequence[Signer]) -> Flow[Sent]:
         conflicts = 0
-        for _ in range(_CHOICES_MAX):
+        for _ in range(CHOICES_MAX):
             spent = yield from self.choose(shuffle=conflicts > 0)
             try:
                 if self.transfer.spend or self.wallet.fitting(spent) == spent:
@@ -143,22 +185,22 @@ class _Payment:
                 if error.code != "DOUBLE_SPEND" or self.transfer.spend:
                     raise
                 conflicts += 1
-                yield Sleep(random.uniform(0, min(0.05 * 2**conflicts, 1)))
-        raise Transient(f"other payments have spent the chosen outputs {conflicts} times")
+                yield Sleep(random.uniform(0, CONFLICT_PAUSE_MAX_S))
+        raise too_many_conflicts()
 
     def choose(self, shuffle: bool = False) -> Flow[list[Unspent]]:
         if self.transfer.spend:
             return self.wallet.named(self.transfer.spend)
         return self.wallet.choose(total(self.shares) or None, shuffle=shuffle)
 
-    def paid_by(self, spent: list[Unspent]) -> Prepared:
+    def paid_by(self, spent: list[Unspent], rest: list[Share] | None = None) -> Prepared:
         escrow, payer = self.transfer.escrow, self.wallet.keys[0]
         if escrow and unix_ms(escrow.until) <= time.time() * 1000:
             raise PaymentError("the deadline of the escrow has passed")
         if self.transfer.idempotency_key and not any(payer in keys_of(it.condition) for it in spent):
             raise PaymentError(f"the payer {payer}, which is the first key, owns none of the inputs")
         shares = self._shares_of(total(spent))
-        rest = change(spent, total(shares))
+        rest = rest or change(spent, total(shares))
         self.wallet.check_change(spent, rest)
         return Prepared.transfer(self.wallet.asset, self.metadata, spent, shares + rest)
 

@@ -131,6 +131,8 @@ def _any_unspent(session: Session, asset: str, owners: Sequence[str]) -> Flow[Js
 
 def creation(session: Session, asset: str) -> Flow[Parsed | None]:
     """The CREATE of an asset. A voucher has none, and a node may have pruned it."""
+    if known := session.creations.get(asset):
+        return known
     try:
         found = yield from transaction(session, asset)
     except NotFound:
@@ -140,6 +142,7 @@ def creation(session: Session, asset: str) -> Flow[Parsed | None]:
         return None
     if found.asset != asset:
         raise NotFound(f"{asset} is a transfer of asset {found.asset}: use the id of the asset", "NOT_FOUND")
+    session.creations.put(asset, found)
     return found
 
 

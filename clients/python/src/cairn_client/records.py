@@ -9,14 +9,14 @@ from typing import Any, cast
 from . import models, reads
 from .addresses import public_key
 from .canonical import Json, checked_id, copied_object
-from .claims import claims_of
+from .claims import claims_of, has_same_values
 from .creation import sign_and_send
 from .effects import Flow, Items
-from .errors import Insufficient, NotFound, PaymentError, Pruned, Rejected
+from .errors import Insufficient, NotFound, PaymentError, Pruned, Rejected, Transient
 from .fields import envelopes_of, fields_of
 from .keys import Signer
 from .protection import protection_of
-from .response import PRUNED, answer_of
+from .response import PRUNED, STORE_UNAVAILABLE, answer_of
 from .rivals import until_first
 from .rules import repeated
 from .seal_paths import Seal, covering
@@ -24,7 +24,7 @@ from .sending import CONFLICTS, Sent
 from .session import Session, with_query
 from .standing import standing
 from .terms import own_metadata
-from .transaction import TERMS, Prepared, Share
+from .transaction import TERMS, OutputReference, Prepared, Share, Unspent
 from .wallet import Wallet
 
 # The member of the metadata that has the data of a revision.
@@ -39,6 +39,17 @@ class Change:
     data: Json | None
     metadata: Json
     seal: Seal
+
+
+@dataclass(frozen=True)
+class _Last:
+    """The last revision of a record. `data` is `None` if it is erased or pruned. `terms` are those of the next."""
+
+    id: str
+    output: Unspent
+    data: Json | None
+    class_: Json
+    terms: Json
 
 
 def new_data(data: Data, metadata: Data | None, seal: Seal | None) -> Change:
@@ -151,10 +162,8 @@ def revision_of(
     owners: Sequence[str],
     unchanged: Sequence[Json] = (),
 ) -> Flow[Prepared]:
-    id, number = checked_id(last[0]), last[1]
-    if type(number) is not int:
-        raise TypeError(f"a revision is the int that the record had when it was read, not {number!r}")
-    chain = yield from session.chain_for_registers()
+    id, number = _checked(last)
+    yield from session.chain_for_registers()
     yield from session.current_height()
     wallet, spent = Wallet(session, id, owners), []
     with suppress(Insufficient):
@@ -168,25 +177,16 @@ def revision_of(
     if not spent:
         message = f"these keys do not own {id}, or it is in escrow"
         raise deleted(id) if now["deleted"] else PaymentError(message, "NOT_OWNER")
-    shares = [Share(spent[0].condition, 1)]
-    wallet.check_change(spent, shares)
-
-    # The paths that the caller and the class seal are those of a creation.
-    content = {"asset": {"id": id, "data": change.data}, "metadata": change.metadata}
-    protection = yield from protection_of(session, content, change.seal, None)
-    terms = revision_terms(now) | {"chain": chain, "salt": secrets.token_hex(32)}
-    if unchanged:
-        terms["unchanged"] = list(unchanged)
-    if change.data is None:
-        metadata = change.metadata | {TERMS: terms | {"retire": 0}}
-    else:
-        yield from _check_still_sealed(session, (id, number), fields_of(content), protection.readers)
-        class_ = now["rules"] | now["class"]
-        if claims := (yield from claims_of(session, class_, id, change.data, protection.readers)):
-            terms["claims"] = claims
-        metadata = change.metadata | {DOCUMENT: change.data, TERMS: terms}
-    readers = {_in_revision(path): it for path, it in protection.readers.items()}
-    return replace(protection, readers=readers).apply(Prepared.transfer(id, metadata, spent, shares))
+    wallet.check_change(spent, [Share(spent[0].condition, 1)])
+    former = None if change.data is None else (yield from _unless_pruned(session, id, number))
+    with answer_of(session.url):
+        data = former["data"] if former else None
+    terms = revision_terms(now) | ({"unchanged": list(unchanged)} if unchanged else {})
+    return (
+        yield from _next_revision(
+            session, _Last(id, spent[0], data, now["rules"] | now["class"], terms), change
+        )
+    )
 
 
 def revision_terms(now: models.Standing) -> Json:
@@ -203,17 +203,70 @@ def _no_record(id: str) -> PaymentError:
     return PaymentError(f"asset {id} is no record: its class was not created with `records`", "NO_RECORD")
 
 
-def _check_still_sealed(
-    session: Session, last: tuple[str, int], values: Json, sealed: Collection[str]
-) -> Flow[None]:
-    """Validators accept a field in clear that only its writer had chosen to seal."""
-    id, number = last
-    if (former := (yield from _unless_pruned(session, id, number))) is None:
-        return
+def _checked(last: tuple[str, int]) -> tuple[str, int]:
+    id, number = checked_id(last[0]), last[1]
+    if type(number) is not int:
+        raise TypeError(f"a revision is the int that the record had when it was read, not {number!r}")
+    return id, number
+
+
+def _last_in_output(session: Session, last: tuple[str, int], owner: str) -> Flow[_Last | None]:
+    """The usual case in one read: this key alone owns the output of that revision, which lists its data.
+
+    The ledger refuses the next revision if the row is stale or false.
+    """
+    id, number = _checked(last)
+    yield from session.chain_for_registers()
+    page = yield from session.read("outputs", public_key=owner, asset_id=id, spent=False, limit=1)
     with answer_of(session.url):
-        # An erased revision has no data.
-        envelopes = envelopes_of({"asset": {"data": former["data"]}, "metadata": None})
-    for path in envelopes:
+        row = next(iter(page["items"]), None)
+        if not row or (row["condition"]["details"] or {}).get("public_key") != owner:
+            return None
+        output = OutputReference(row["transaction_id"], row["output_index"])
+        metadata = row["metadata"] or {}
+        listed = (
+            1 if output.transaction_id == id else metadata.get(TERMS, {}).get("revision", {}).get("number")
+        )
+    if listed != number:
+        return None
+    try:
+        origin = yield from reads.creation(session, id)
+    except Transient as error:
+        if error.code != STORE_UNAVAILABLE:
+            raise
+        return None
+    if not origin or not origin.terms.get("register", {}).get("records"):
+        return None
+    if not isinstance(data := origin.data if number == 1 else metadata.get(DOCUMENT), dict):
+        return None
+    rules, class_ = origin.terms["register"], origin.terms["class"]
+    terms = {"register": rules, "revision": {"number": number + 1, "class": class_}}
+    return _Last(id, Unspent(output, owner, 1), data, rules | class_, terms)
+
+
+def _next_revision(session: Session, last: _Last, change: Change) -> Flow[Prepared]:
+    # The paths that the caller and the class seal are those of a creation.
+    content = {"asset": {"id": last.id, "data": change.data}, "metadata": change.metadata}
+    protection = yield from protection_of(session, content, change.seal, None)
+    terms = last.terms | {"chain": protection.chain, "salt": secrets.token_hex(32)}
+    if change.data is None:
+        metadata = change.metadata | {TERMS: terms | {"retire": 0}}
+    else:
+        _check_still_sealed(last, fields_of(content), protection.readers)
+        if not has_same_values(last.class_, last.data, change.data, protection.readers):
+            terms["claims"] = yield from claims_of(
+                session, last.class_, last.id, change.data, protection.readers, is_current=False
+            )
+        metadata = change.metadata | {DOCUMENT: change.data, TERMS: terms}
+    readers = {_in_revision(path): it for path, it in protection.readers.items()}
+    clear = Prepared.transfer(last.id, metadata, [last.output], [Share(last.output.condition, 1)])
+    return replace(protection, readers=readers).apply(clear)
+
+
+def _check_still_sealed(last: _Last, values: Json, sealed: Collection[str]) -> None:
+    """Validators accept a field in clear that only its writer had chosen to seal."""
+    number = last.terms["revision"]["number"] - 1
+    for path in envelopes_of({"asset": {"data": last.data}, "metadata": None}):
         if values.get(path) is not None and not covering(path, sealed):
             raise ValueError(
                 f"`{path.removeprefix('data.')}` was sealed in revision {number}, and this update would "
@@ -242,9 +295,20 @@ def _listed(session: Session, path: str, query: Json) -> Items[models.Record]:
 
 
 def _send(session: Session, last: tuple[str, int], change: Change, keys: Sequence[Signer]) -> Flow[Sent]:
+    owners = [it.public for it in keys]
+    if listed := (yield from _last_in_output(session, last, owners[0])):
+        try:
+            return (
+                yield from sign_and_send(session, (yield from _next_revision(session, listed, change)), keys)
+            )
+        except Rejected as error:
+            # The validator may have lagged.
+            if error.code not in CONFLICTS | {"CLASS_UNIQUE"}:
+                raise
+
     def attempt() -> Flow[Sent]:
-        prepared = yield from revision_of(session, last, change, [it.public for it in keys])
+        prepared = yield from revision_of(session, last, change, owners)
         return (yield from sign_and_send(session, prepared, keys))
 
     # The rival may have changed only the owner.
-    return until_first(attempt, CONFLICTS - {"REVISION_CONFLICT"})
+    return (yield from until_first(attempt, CONFLICTS - {"REVISION_CONFLICT"}))

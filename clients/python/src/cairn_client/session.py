@@ -4,17 +4,38 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from threading import Lock
+from typing import TYPE_CHECKING
 from urllib.parse import parse_qs, urlencode
 
 from .addresses import public_key
 from .canonical import Json
 from .effects import Flow, Request, Sleep, T, call
 from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, Rejected, ShardError, Transient
+from .queues import Queue, Registry, SharedReads
+from .recent import Recent
 from .response import PRUNED, Response, answer_of
+from .transaction import OutputReference, Parsed
+from .verifier import Expected, Trust
+
+if TYPE_CHECKING:
+    from .chains import Payer
+    from .idempotency import Lookup
+    from .sending import Write
 
 RETRY_AFTER_MAX_S = 10
+# The time of a validator for a second opinion, before the others get their turn.
+OPINION_S = 2.0
 # The essence of a result that a signature proves, so that it needs no second validator.
 PROVEN = object()
+# The requests with single writes that are in flight at once. A validator takes 64 lists of one client.
+_WRITES_MAX = 32
+_LIST_MAX = 500
+# How long a draft keeps other payments off its inputs.
+_TAKEN_S = 60
+# How long a proof is preferred to the word of a node that has failed.
+_FAILED_S = 30
+_PROOF_AGE_MAX_MS = 60_000
+_UNCERTIFIED = ("status", "moves", "links", "erasures")
 
 
 class Session:
@@ -37,10 +58,24 @@ class Session:
         self.retries = retries
         self.request_timeout, self.decision_timeout = request_timeout, decision_timeout
         self.height = 0
-        self.demands: dict[str, dict[str, list[str]]] = {}
+        self.demands = Recent[str, dict[str, list[str]]](10_000)
         # By name: the current version of a class, and the time of its confirmation.
         self.current_classes: dict[str, tuple[Json, float]] = {}
         self.decimals: dict[str, int] = {}
+        self.creations = Recent[str, Parsed](256)
+        self.shared = SharedReads()
+        self.writes: Queue[Write] = Queue(_WRITES_MAX)
+        self.lookups: Queue[Lookup] = Queue()
+        self.payers: Registry[Payer] = Registry()
+        self.list_max = _LIST_MAX
+        # The outputs in prepared payments, and those that were spent past the queues.
+        self.taken = Recent[OutputReference, bool](10_000, _TAKEN_S)
+        # For a payment with an unknown outcome: the undecided ones whose change it spends.
+        self.ancestors = Recent[str, list[bytes]](2 * _LIST_MAX)
+        # Once a proof has replaced a second validator: its trust file, and that all writes name the chain.
+        self.trust: Trust | None = None
+        self.names_chain = False
+        self._failed = Recent[str, bool](len(self.urls), _FAILED_S)
         self._has_registers = False
         self._chain: str | None = None
         self._lock = Lock()
@@ -69,9 +104,9 @@ class Session:
                 self.url = following
         return following
 
-    def request(self, path: str, body: bytes | None = None) -> Flow[list[Response]]:
+    def request(self, path: str, body: bytes | None = None, timeout: float = 0) -> Flow[list[Response]]:
         """Try each validator, and obey `Retry-After`. Gives the answers to all attempts."""
-        timeout = self.request_timeout if body is None else self.decision_timeout
+        timeout = timeout or (self.request_timeout if body is None else self.decision_timeout)
         url, retries, failures = self.url, 0, 0
         answers: list[Response] = []
         while failures < len(self.urls):
@@ -132,24 +167,52 @@ class Session:
     def agreed(
         self, ask: Callable[["Session"], Flow[T]], what: str, essence: Callable[[T], object] = lambda it: it
     ) -> Flow[T]:
-        """A result whose essence two validators give, or the only one. `ask` gets a session of each."""
-        seen: list[object] = []
+        """A result whose essence two validators give, or the only one, or that one proves.
+
+        `ask` gets a session of each.
+        """
+        seen: dict[str, object] = {}
         errors: list[CairnError] = []
-        for url in [self.url, *self.others(self.url)]:
+        for url in sorted([self.url, *self.others(self.url)], key=lambda it: it in self._failed):
+            if url in self._failed and self.trust and (proven := (yield from self._proven(ask, seen, []))):
+                return proven[0]
             try:
                 with answer_of(url):
-                    seen.append(essence(found := (yield from ask(self.alone(url)))))
+                    seen[url] = essence(found := (yield from ask(self.alone(url))))
             except CairnError as error:
+                if isinstance(error, Transient):
+                    self._failed.put(url, True)
                 errors.append(error)
                 continue
-            if seen[-1] is PROVEN or seen.count(seen[-1]) == min(2, len(self.urls)):
+            if seen[url] is PROVEN or list(seen.values()).count(seen[url]) == min(2, len(self.urls)):
                 return found
         if not seen:
             raise min(errors, key=lambda it: isinstance(it, Transient))
-        message = "; ".join([f"no second validator confirms {what}", *map(str, errors)])
+        unproven: list[CairnError] = []
+        if proven := (yield from self._proven(ask, seen, unproven)):
+            return proven[0]
+        reasons = [*map(str, errors), *(f"there is no proof: {it}" for it in unproven)]
+        message = "; ".join([f"no second validator confirms {what}", *reasons])
         if len(seen) == 1 and all(isinstance(it, Pruned) for it in errors):
             raise Pruned(message, "PRUNED")
         raise Transient(message)
+
+    def _proven(
+        self, ask: Callable[["Session"], Flow[T]], urls: Collection[str], errors: list[CairnError]
+    ) -> Flow[tuple[T] | None]:
+        for url in urls:
+            proving = _Proving(self, url)
+            try:
+                with answer_of(url):
+                    found = yield from ask(proving)
+            except CairnError as error:
+                # The chain may have had a recovery, which a new trust file lists.
+                self.trust = None
+                errors.append(error)
+            else:
+                self.trust, self.names_chain = proving.trust, True
+                return (found,)
+        return None
 
     def current_height(self) -> Flow[int]:
         """The height of a quorum. Later reads see all that was committed before."""
@@ -161,6 +224,9 @@ class Session:
 
     def chain_for_terms(self) -> Flow[str]:
         """The id of the chain. Fails before protocol 3."""
+        return self._chain or (yield from self.shared.run("chain", self._read_chain))
+
+    def _read_chain(self) -> Flow[str]:
         if (chain := self._chain) is None:
             status = yield from self.read("status")
             with answer_of(self.url):
@@ -200,7 +266,7 @@ class Session:
 
     def forget_chain(self) -> None:
         """The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another."""
-        self._chain = None
+        self._chain = self.trust = None
         self.fail_over(self.url)
 
     def _drop_height(self, seen: int) -> Flow[None]:
@@ -209,6 +275,62 @@ class Session:
         with self._lock:
             if self.height == seen:
                 self.height = current
+
+
+class _Proving(Session):
+    """Takes from one node only the answers that the validators have signed."""
+
+    def __init__(self, session: Session, url: str) -> None:
+        super().__init__([url], session.retries, session.request_timeout, session.decision_timeout)
+        self.height, self.trust = session.height, session.trust
+        self._client = session
+
+    def has_registers(self) -> Flow[bool]:
+        """No proof has the protocol. The routes of registers answer in any."""
+        yield from ()
+        return True
+
+    def current_height(self) -> Flow[int]:
+        """A certified read has the height of a quorum."""
+        yield from ()
+        return self.height
+
+    def request(self, path: str, body: bytes | None = None, timeout: float = 0) -> Flow[list[Response]]:
+        if body is not None or path.startswith(_UNCERTIFIED):
+            raise Transient("validators do not certify this")
+        trust = self.trust = self.trust or (yield from self._read_trust())
+        target = with_query(path, {"certified": True})
+        answer = last_answer((yield from super().request(target)))
+        if not answer.is_success:
+            # As itself, an uncertified 404 or 410 would count as an answer.
+            raise Transient(str(answer.error()))
+        expected = Expected(f"/api/v2/{target}", self.height, _PROOF_AGE_MAX_MS, allows_past=True)
+        proven = yield from call(trust.verify_read, answer.body, expected)
+        if proven.result is None:
+            return [Response(self.url, 404, b'{"code": "NOT_FOUND"}', proven.height)]
+        return [Response(self.url, 200, proven.result.encode(), proven.height)]
+
+    def _read_trust(self) -> Flow[Trust]:
+        """The node's own trust file. The id of the chain is a hash that covers its first validators.
+
+        A liar can invent a federation. But it cannot give it the id that another node reports, and no real
+        ledger commits a write that names the invented id.
+        """
+        chain = yield from self._client.chain_for_terms()
+        answer = last_answer((yield from super().request("trust")))
+        if not answer.is_success:
+            raise Transient(str(answer.error()))
+        trust = Trust(answer.body)
+        # A checkpoint would replace the validators that the id covers.
+        if trust.chain_id != chain or trust.checkpoint_height:
+            raise ValueError(f"its trust file does not begin with the genesis of chain {chain}")
+        for other in self._client.others(self.url):
+            status: Response = yield Request(other, "status", min(self.request_timeout, OPINION_S))
+            with suppress(InvalidAnswer):
+                if status.is_success and status.json().get("chain_id", chain) != chain:
+                    self._client.forget_chain()
+                    raise ValueError(f"{other} has another chain than {chain}")
+        return trust
 
 
 def last_answer(answers: list[Response]) -> Response:

@@ -12,7 +12,7 @@ from .errors import CairnError, OutcomeUnknown, PaymentError
 from .exchange import bind
 from .idempotency import Once, with_key
 from .keys import Signer
-from .payments import Transfer, payment_of, prepare_transfer
+from .payments import Transfer, payment_of, prepare_leg
 from .rules import rules_in
 from .seal_paths import folded
 from .sending import Sent, send_group
@@ -40,7 +40,7 @@ def split(
     if earlier := (yield from _earlier(uses)):
         return earlier
     try:
-        retirement = yield from prepare_transfer(session, parent, owner.public)
+        retirement = yield from prepare_leg(session, parent, owner.public)
         group = yield from bind(session, [retirement, *creations], int(time.time() + _DEADLINE_S) * 1000)
         yield from call(group.sign, owner, issuer)
         return (yield from send_group(session, group.signed()))
@@ -50,7 +50,7 @@ def split(
             if earlier := (yield from _earlier(uses)):
                 return earlier
         if isinstance(error, OutcomeUnknown):
-            error.idempotency_key = parent.idempotency_key
+            error.idempotency_key = str(parent.idempotency_key)
         raise
 
 

@@ -58,7 +58,7 @@ def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow
     terms = terms | {"until": until, "files": list(draft.files)}
     terms = {name: it for name, it in terms.items() if it not in (None, [])}
     chain = yield from session.chain_for_terms()
-    if terms or session.shard:
+    if terms or session.shard or session.names_chain:
         terms["chain"] = chain
     if draft.idempotency_key is not None:
         terms["idempotency"] = {"key": key_of(draft.idempotency_key), "payer": payer}

@@ -10,7 +10,7 @@ from . import conditions
 from .canonical import Json, canonical, checked_id, digest, parse
 from .conditions import Condition, all_of, can_spend, condition_of, details, keys_of
 from .errors import PaymentError
-from .keys import Signer, holds
+from .keys import Signer, holds, is_in_memory
 
 AMOUNT_MAX = 9 * 10**18
 TERMS = "$cairn"
@@ -112,11 +112,13 @@ class Prepared(Body):
             super().__init__(parse(canonical(fields, as_written=True)))
             self._payer: str | None = self.terms.get("idempotency", {}).get("payer")
             self._inputs: list[tuple[Condition, dict[str, bytes]]] = []
-            for it, message in zip(fields["inputs"], self._messages()):
+            for it in fields["inputs"]:
                 signatures: dict[str, bytes] = {}
                 self._inputs.append((condition_of(it["fulfillment"], signatures), signatures))
-                for key, signature in signatures.items():
-                    _check(key, message, signature)
+            if any(signatures for _, signatures in self._inputs):
+                for (_, signatures), message in zip(self._inputs, self._messages()):
+                    for key, signature in signatures.items():
+                        _check(key, message, signature)
 
     @classmethod
     def create(
@@ -160,7 +162,8 @@ class Prepared(Body):
             for key in keys:
                 if key.public in keys_of(condition) and key.public not in signatures:
                     signature = key.sign(message)
-                    _check(key.public, message, signature)
+                    if not is_in_memory(key):
+                        _check(key.public, message, signature)
                     signatures[key.public] = signature
         return self
 

@@ -6,13 +6,15 @@ import os
 import ssl
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence
-from contextlib import AsyncExitStack, ExitStack
-from functools import wraps
+from contextlib import AsyncExitStack, ExitStack, closing
+from contextvars import copy_context
+from functools import partial, wraps
+from threading import Thread
 from typing import Any, Concatenate, ParamSpec, Self
 
 import httpx
 
-from .effects import Binary, Call, Emit, Flow, Invoke, Items, Receive, Request, Sleep, T
+from .effects import Binary, Call, Detach, Emit, Flow, Invoke, Items, Receive, Request, Sleep, T, Wait
 from .response import LOST, UNREACHABLE, Response
 from .session import Session
 
@@ -71,7 +73,7 @@ class Transport(Settings):
 
     def _run(self, flow: Items[T]) -> Generator[T, None, None]:
         result: object = None
-        with ExitStack() as opened:
+        with closing(flow), ExitStack() as opened:
             while effect := _resume(flow, result):
                 match effect:
                     case Request():
@@ -100,12 +102,29 @@ class Transport(Settings):
                             raise TypeError(
                                 "an asynchronous connection or function needs `AsyncOutbox` or `AsyncClient`"
                             )
+                    case Wait(future):
+                        future.result()
+                    case Detach():
+                        Thread(
+                            target=copy_context().run, args=[self._run_detached, effect], daemon=True
+                        ).start()
                     case Emit(item):
                         yield item
+
+    def _run_detached(self, effect: Detach) -> None:
+        try:
+            list(self._run(_once(effect.flow)))
+        except BaseException as error:  # noqa: BLE001
+            effect.ended(error)
+        else:
+            effect.ended(None)
 
 
 class AsyncTransport(Settings):
     async def aclose(self) -> None:
+        for task in self._detached:
+            task.cancel()
+        await asyncio.gather(*self._detached, return_exceptions=True)
         await self._http.aclose()
 
     async def __aenter__(self) -> Self:
@@ -116,10 +135,13 @@ class AsyncTransport(Settings):
 
     def _open(self, verify: ssl.SSLContext | bool) -> None:
         self._http = httpx.AsyncClient(verify=verify)
+        self._detached: set[asyncio.Task[None]] = set()
 
     async def _run(self, flow: Items[T]) -> AsyncGenerator[T, None]:
         result: object = None
-        async with AsyncExitStack() as opened:
+        # Closing the flow takes a cancelled call out of its queue.
+        async with AsyncExitStack() as whole, AsyncExitStack() as opened:
+            whole.callback(flow.close)
             while effect := _resume(flow, result):
                 match effect:
                     case Request():
@@ -146,8 +168,22 @@ class AsyncTransport(Settings):
                         result = await asyncio.to_thread(function)
                     case Invoke(function):
                         result = await function()
+                    case Wait(future):
+                        await asyncio.wrap_future(future)
+                    case Detach():
+                        task = asyncio.create_task(self._run_detached(effect.flow))
+                        self._detached.add(task)
+                        task.add_done_callback(partial(self._end_detached, effect))
                     case Emit(item):
                         yield item
+
+    async def _run_detached(self, flow: Flow[None]) -> None:
+        async for _ in self._run(_once(flow)):
+            pass
+
+    def _end_detached(self, effect: Detach, task: asyncio.Task[None]) -> None:
+        self._detached.discard(task)
+        effect.ended(asyncio.CancelledError() if task.cancelled() else task.exception())
 
 
 def blocking(logic: Callable[Concatenate[Session, P], Flow[T]]) -> Callable[Concatenate[Transport, P], T]:

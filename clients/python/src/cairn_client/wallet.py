@@ -2,9 +2,8 @@
 
 import random
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from itertools import accumulate
 
 from . import reads
 from .canonical import Json
@@ -19,6 +18,8 @@ from .transaction import AMOUNT_MAX, TERMS, OutputReference, Parsed, Share, Unsp
 OWNER_BYTES = 340
 # The size of a transaction, less a reserve for the change and the fixed fields.
 ROOM_BYTES = 56 * 1024
+# Most payments need only the first rows.
+_FIRST_PAGE, _PAGE = 100, 1000
 
 
 @dataclass
@@ -29,6 +30,8 @@ class Wallet:
     asset: str
     keys: Sequence[str] = ()
     room: int = ROOM_BYTES
+    # Whether it chooses for a draft, which prefers the outputs that no other draft has.
+    reserves: bool = False
     _makers: dict[str, Parsed] = field(default_factory=dict)
 
     def choose(self, amount: int | None, *, shuffle: bool = False) -> Flow[list[Unspent]]:
@@ -50,12 +53,12 @@ class Wallet:
             )
         if shuffle and len(self.keys) == 1:
             random.shuffle(held)
-        own = [it for it in held if self._is_own(it)]
-        held = own if total(own) >= amount else own + [it for it in held if not self._is_own(it)]
-        chosen = covering(held, amount)
-        if self.fitting(chosen) != chosen:
-            chosen = covering(sorted(held, key=lambda it: -it.amount), amount)
-        # The change goes to the listed condition, which no signature covers.
+        chosen = self._reserve(held, amount) if self.reserves else self._pick(held, amount)
+        yield from self.confirm(chosen)
+        return chosen
+
+    def confirm(self, chosen: list[Unspent]) -> Flow[None]:
+        """Compare listed outputs with their transactions. No signature covers the condition that gets the change."""
         is_store_away = False
         for it in chosen:
             # Each further read would wait for all its retries. Such an output stays unproven.
@@ -72,7 +75,6 @@ class Wallet:
                 continue
             if made != it or not _is_free(self._makers[it.output.transaction_id].terms, it):
                 raise InvalidAnswer(f"{self.session.url}: {it.output} differs from its transaction")
-        return chosen
 
     def spendable(self, enough: int | None = None) -> Flow[int]:
         """The amount that the keys can spend. It may stop counting at `enough`."""
@@ -116,7 +118,7 @@ class Wallet:
         rows: list[Json] = []
         query = {"public_key": key, "asset_id": self.asset, "spent": False}
         while True:
-            page = yield from self.session.read("outputs", limit=1000, **query)
+            page = yield from self.session.read("outputs", limit=_PAGE, **query)
             rows += page["items"]
             if not page.get("next_cursor"):
                 return rows
@@ -124,11 +126,29 @@ class Wallet:
 
     def holdings(self, amount: int | None) -> Flow[list[Unspent]]:
         """The outputs that the keys can spend, as a node lists them. It may stop at `amount`."""
+
+        def is_enough(own: list[Unspent]) -> bool:
+            free = [it for it in own if not (self.reserves and it.output in self.session.taken)]
+            return amount is not None and total(self.fitting(free)) >= amount
+
+        return self._listed(is_enough, _FIRST_PAGE if amount else _PAGE)
+
+    def own_outputs(self, amounts: list[int], *, wants_choice: bool) -> Flow[list[Unspent]]:
+        """The outputs that list no other key. It may stop when they cover these payments."""
+
+        def is_enough(own: list[Unspent]) -> bool:
+            largest = sorted(own, key=lambda it: -it.amount)
+            return total(own) >= sum(amounts) and total(self.fitting(largest)) >= max(amounts)
+
+        held = yield from self._listed(is_enough, _PAGE if wants_choice else _FIRST_PAGE)
+        return list(filter(self._is_own, held))
+
+    def _listed(self, is_enough: Callable[[list[Unspent]], bool], limit: int) -> Flow[list[Unspent]]:
         held: dict[OutputReference, Unspent] = {}
         for key in self.keys:
             query = {"public_key": key, "asset_id": self.asset, "spent": False}
             while True:
-                page = yield from self.session.read("outputs", limit=1000, **query)
+                page = yield from self.session.read("outputs", limit=limit, **query)
                 with answer_of(self.session.url):
                     # A node that has pruned an output lacks the details of a nested condition.
                     for row in (it for it in page["items"] if it["condition"]["details"]):
@@ -141,11 +161,31 @@ class Wallet:
                             and _is_free(terms, it)
                         ):
                             held[output] = it
-                oldest = self.fitting(list(filter(self._is_own, held.values())))
-                if (amount and total(oldest) >= amount) or not page.get("next_cursor"):
+                if not page.get("next_cursor") or is_enough(list(filter(self._is_own, held.values()))):
                     break
-                query["cursor"] = page["next_cursor"]
+                query["cursor"], limit = page["next_cursor"], _PAGE
         return list(held.values())
+
+    def _pick(self, held: list[Unspent], amount: int) -> list[Unspent]:
+        own = [it for it in held if self._is_own(it)]
+        held = own if total(own) >= amount else own + [it for it in held if not self._is_own(it)]
+        chosen = covering(held, amount)
+        if self.fitting(chosen) != chosen:
+            chosen = covering(sorted(held, key=lambda it: -it.amount), amount)
+        return chosen
+
+    def _reserve(self, held: list[Unspent], amount: int) -> list[Unspent]:
+        """Other drafts may have been thrown away, so their outputs are taken if the rest cannot pay."""
+        taken = self.session.taken
+        with taken.lock:
+            chosen = self._pick(held, amount)
+            free = self._pick([it for it in held if it.output not in taken], amount)
+            is_as_good = all(map(self._is_own, free)) or not all(map(self._is_own, chosen))
+            if total(free) >= amount and self.fitting(free) == free and is_as_good:
+                chosen = free
+            for it in chosen:
+                taken.put(it.output, True)
+        return chosen
 
     def _is_own(self, output: Unspent) -> bool:
         return all(key in self.keys for key in keys_of(output.condition))
@@ -173,8 +213,11 @@ def change(spent: Sequence[Unspent], amount: int) -> list[Share]:
 
 
 def covering(outputs: list[Unspent], amount: int) -> list[Unspent]:
-    before = accumulate((it.amount for it in outputs), initial=0)
-    return [it for it, held in zip(outputs, before) if held < amount]
+    for at, it in enumerate(outputs):
+        if amount <= 0:
+            return outputs[:at]
+        amount -= it.amount
+    return list(outputs)
 
 
 def _is_free(terms: Json, unspent: Unspent) -> bool:

@@ -15,7 +15,7 @@ from ..effects import Flow, T
 from ..errors import Insufficient, NotFound, ShardError, Transient
 from ..exchange import Swap
 from ..group import Group
-from ..idempotency import D, has_run, random_key
+from ..idempotency import D, NewKey, has_run, random_key
 from ..keys import Signer
 from ..moves import Moved
 from ..payments import Transfer, shares_of
@@ -58,6 +58,9 @@ def resolve(shards: ShardSet, name: str) -> Flow[str]:
 def transfer(shards: ShardSet, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[OnShard[Sent]]:
     """Pay where the keys have enough, or else at the home. A keyed payment or a retirement is always made there."""
     home, asset = yield from locate(shards, transfer.asset)
+    with suppress(Insufficient):
+        if paid := (yield from _pay_from_change(home, transfer, [payer, *more])):
+            return replace(paid, value=replace(paid.value, asset=asset))
     moved: list[Moved] = []
     for _ in range(_CHOICES_MAX):
         shard = yield from _for_transfer(home, transfer, [it.public for it in (payer, *more)])
@@ -130,7 +133,7 @@ def _pin(draft: D, shard: Shard) -> D:
     """`OutcomeUnknown` gives a random key to the caller, so that key has to lead back to its shard."""
     if draft.idempotency_key is not None:
         return draft
-    return replace(draft, idempotency_key=f"cairn/on/{shard.shard}/{random_key()}")
+    return replace(draft, idempotency_key=NewKey(f"cairn/on/{shard.shard}/{random_key()}"))
 
 
 def _pinned(shards: ShardSet, draft: Draft) -> Shard | None:
@@ -200,6 +203,20 @@ def _for_transfer(home: Shard, transfer: Transfer, owners: list[str]) -> Flow[Sh
             if (yield from covers(shard, owners, transfer.asset, amount)):
                 return shard
     return home
+
+
+def _pay_from_change(home: Shard, transfer: Transfer, keys: list[Signer]) -> Flow[OnShard[Sent] | None]:
+    """Pay without a read, if a shard that may make this payment has the change of the last one."""
+    shards = home.shards
+    is_bound = transfer.idempotency_key is not None or transfer.retire
+    for shard in [_pinned(shards, transfer) or home] if is_bound else shards.beginning_with(home):
+        try:
+            local = replace(transfer, asset=(yield from id_on(shards, shard.shard, transfer.asset)))
+        except Transient:
+            break
+        if payments.remembers(shard, local, [it.public for it in keys]):
+            return shard.answered((yield from payments.transfer(shard, _pin(local, shard), *keys)))
+    return None
 
 
 def _has_side(shard: Shard, key: str, amounts: Mapping[str, int]) -> Flow[bool]:

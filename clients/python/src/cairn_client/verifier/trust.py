@@ -51,6 +51,10 @@ class Trust:
     def read(cls, path: str | os.PathLike[str]) -> Self:
         return cls(Path(path).read_bytes())
 
+    @property
+    def chain_id(self) -> str:
+        return self._chain_id.hex()
+
     def verify(self, receipt: bytes) -> Proven:
         """Verify a receipt offline. Raises `VerifyError` at the first check that fails."""
         file = ReceiptFile(receipt)
