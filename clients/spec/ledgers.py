@@ -1,10 +1,12 @@
 """Starts the ledgers of the scenarios, and reads their state past the client that is tested."""
 
 import json
+import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 from threading import Event
 from typing import Any
@@ -53,6 +55,8 @@ class Ledger:
         self.ports = [port + 10 * at for at in range(4 if kind.startswith("federation") else 1)]
         self.s3_port = port + 9
         self.backup = "s3://backups/history" if kind == "history" else f"{folder}/backup"
+        self.killed: list[int] = []
+        self.restarted = ExitStack()
         self.environment = s3_server.environment(self.s3_port)
 
     @contextmanager
@@ -65,7 +69,8 @@ class Ledger:
                 listed = json.loads((self.folder / "shards.json").read_text())["shards"]
                 self.ports = [int(it["urls"][0].rsplit(":", 1)[1]) for it in listed]
             if self.kind not in ("pruning", "history"):
-                yield
+                with self.restarted:
+                    yield
                 return
         config = self.folder / "validator-0/cairn.toml"
         reads_backup = self.kind == "history"
@@ -93,6 +98,15 @@ class Ledger:
         )
         return sum(int(it["amount"]) for it in rows if it["asset_id"] in ids and it["public_keys"] == [owner])
 
+    def kill(self, port: int) -> None:
+        """Kill the validator of a federation that has this port."""
+        self.killed.append(port)
+        os.kill(int((self._home(port) / "pid").read_text()), signal.SIGKILL)
+
+    def restart_killed(self) -> None:
+        while self.killed:
+            self._restart(self.killed.pop())
+
     def prune(self, key: Path) -> None:
         """Drop all blocks so far. Nothing else makes the backup that allows it."""
         [port] = self.ports
@@ -101,6 +115,13 @@ class Ledger:
             self._run(f"asset create --data={{}} --key={key} --url=http://127.0.0.1:{port}")
         self._back_up()
         until("the blocks are pruned", lambda: get(port, f"blocks/{height}").get("code") == "PRUNED")
+
+    def _home(self, port: int) -> Path:
+        return self.folder / f"validator-{self.ports.index(port)}"
+
+    def _restart(self, port: int) -> None:
+        self.restarted.enter_context(self._process("node", f"--config={self._home(port)}/cairn.toml"))
+        until("the validator is ready", lambda: "height" in get(port, "status?current=true"))
 
     def _run(self, line: str) -> None:
         ran = subprocess.run([self.cairn, *line.split()], capture_output=True, env=self.environment, check=False)

@@ -16,12 +16,16 @@ class Model:
         self.balances: dict[str, Counter[str]] = {}
         self.classes: dict[str, str] = {}
         self.done: list[Step] = []
+        self.chains = 0
+        # Another client has paid from these holdings, so remembered change may be stale.
+        self.contended: set[tuple[str, str]] = set()
         self.steps: list[Step] = [{"do": "declare", "by": "mint", "name": "$name", "reissuable": True}]
 
     def scenario(self) -> list[Step]:
         self.create()
+        self.chain()
         for _ in range(OPERATIONS):
-            self.random.choices([self.create, self.spend, self.repeat], [1, 6, 2])[0]()
+            self.random.choices([self.create, self.spend, self.repeat, self.chain], [1, 6, 2, 1])[0]()
         for asset, held in self.balances.items():
             self.steps.append({"check": "balances", "of": f"${asset}", "mint": 0} | {it: held[it] for it in OWNERS})
             self.steps.append({"check": "transaction", "of": f"${asset}", "class": self.classes[asset]})
@@ -52,6 +56,40 @@ class Model:
         step = {"do": "create", "by": "mint", "data": {"lot": 1}, "to": [[f"${owner}", amount]]}
         self.write(step | {"as": self.new_asset(class_, owner, amount)} | ({"class": class_} if class_ else {}))
 
+    def chain(self) -> None:
+        """Concurrent payments of one key, among them one that is refused. Most meet a fault, and are repeated."""
+        holdings = [(asset, owner) for asset, held in self.balances.items() for owner in held if held[owner] >= 10]
+        if not holdings:
+            return self.create()
+        asset, owner = self.random.choice(holdings)
+        held = self.balances[asset]
+        payment: Step = {"do": "transfer", "by": owner, "asset": f"${asset}"}
+        overdraft = payment | {"to": [["$mint", held[owner] + 1]], "fails": "insufficient"}
+        refused = payment | {"to": [["$mint", 1]], "metadata": {"a.b": 1}, "fails": "key_name"}
+        calls = []
+        for at in range(self.random.randint(2, 4)):
+            receiver, amount = self.random.choice(OWNERS), self.random.randint(1, 2)
+            held[owner] -= amount
+            held[receiver] += amount
+            calls.append(payment | {"to": [[f"${receiver}", amount]], "key": f"chain-{self.chains}-{at}"})
+        self.chains += 1
+        self.contended.add((asset, owner))
+        self.disturb(calls)
+        self.done += calls
+        calls.insert(self.random.randrange(len(calls)), self.random.choice([overdraft, refused]))
+        self.steps.append({"do": "together", "steps": calls, "processes": self.random.choice([1, 2])})
+
+    def disturb(self, calls: list[Step]) -> None:
+        step: Step = {"do": "together", "strikes": self.random.choice([1, 2])}
+        match self.random.choice([None, "lost_request", "lost_answer", "outage", "killed_client", "cancel"]):
+            case "killed_client":
+                self.steps.append(step | {"fault": "killed_client", "may_fail": "killed", "steps": list(calls)})
+            case "cancel":
+                cancelled = [it | {"cancel_ms": self.random.randint(1, 60), "may_fail": "cancelled"} for it in calls]
+                self.steps.append(step | {"steps": cancelled})
+            case str(fault):
+                self.steps.append(step | {"fault": fault, "steps": [it | {"may_fail": "unreached"} for it in calls]})
+
     def spend(self) -> None:
         holdings = [(asset, owner) for asset, held in self.balances.items() for owner in +held]
         if not holdings:
@@ -62,7 +100,8 @@ class Model:
         step: Step = {"do": "transfer", "by": owner, "asset": f"${asset}"}
         match self.random.choice(["pay", "pay", "overdraw", "retire", "split", "issue"]):
             case "overdraw":
-                self.steps.append(step | {"to": [[to, held[owner] + 1]], "fails": "insufficient", "unsent": True})
+                unsent = (asset, owner) not in self.contended
+                self.steps.append(step | {"to": [[to, held[owner] + 1]], "fails": "insufficient", "unsent": unsent})
             case "retire":
                 held[owner] -= amount
                 self.write(step | {"retire": amount})

@@ -5,7 +5,7 @@ import re
 import secrets
 import time
 import tomllib
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -13,22 +13,25 @@ from cairn_client import Client, SigningKey, Threshold, Transfer
 from waiting import until
 
 from ledgers import Ledger
+from processes import Process
 from proxies import Network
 
 Step = dict[str, Any]
 
 ERRORS = tomllib.loads(Path(__file__).with_name("errors.toml").read_text())
-EXPECTATIONS = ("as", "gives", "fails", "may_fail", "unsent", "fault")
+EXPECTATIONS = ("as", "gives", "fails", "may_fail", "unsent", "fault", "strikes", "processes", "commits")
 
 
 class Player:
-    def __init__(self, ledger: Ledger, network: Network, perform: Callable[[Step], Step]) -> None:
-        self.ledger, self.network, self.perform = ledger, network, perform
+    def __init__(self, ledger: Ledger, network: Network, processes: list[Process]) -> None:
+        self.ledger, self.network, self.processes = ledger, network, processes
         # Scenarios share a ledger, so each has keys, files and a name for its class of its own.
         self.name = f"c{secrets.token_hex(6)}"
         self.folder = ledger.folder.with_name(self.name)
         self.folder.mkdir()
         self.values: Step = {"name": self.name, "in_an_hour": int(time.time() + 3600) * 1000}
+        # By signer and idempotency key, the transaction of a concurrent call.
+        self.keyed: dict[tuple[str, str], str] = {}
         network.sent.clear()
 
     def play(self, steps: list[Step]) -> None:
@@ -62,6 +65,8 @@ class Player:
         """The step as a runner takes it."""
         operation = {name: it for name, it in step.items() if name not in EXPECTATIONS}
         operation |= {name: str(self.key_file(step[name])) for name in ("by", "issuer") if name in step}
+        if "steps" in step:
+            operation["steps"] = [self.operation(it) for it in step["steps"]]
         if "to" in step:
             operation["to"] = step["to"] * operation.pop("outputs", 1)
         if "file" in step:
@@ -73,7 +78,7 @@ class Player:
             operation["receipt"] = str(self.folder / "receipt")
         if operation.pop("other_root", False):
             operation["digest"] = step["digest"][:-64] + "0" * 64
-        if step["do"] in ("verify_file", "digest", "verify_extension"):
+        if step.get("do") in ("verify_file", "digest", "verify_extension"):
             operation["trust"] = str(self.ledger.folder / "genesis.json")
         return operation
 
@@ -84,10 +89,41 @@ class Player:
             return self.give_nested(step)
         if step["do"] == "demand_seal":
             return self.demand_seal(step)
+        if step["do"] == "connect":
+            for process in self.processes:
+                process.is_connected = False
+            return
+        if "steps" in step:
+            step["steps"] = [copy for it in step["steps"] for copy in repetitions(it)]
         before = len(self.network.sent)
-        self.network.arm(step.get("fault"))
-        result = self.perform(self.operation(step))
+        self.arm(step)
+        try:
+            result = self.perform(step)
+        finally:
+            self.network.arm(None)
+            self.ledger.restart_killed()
         assert not step.get("unsent") or len(self.network.sent) == before, "a transaction was sent"
+        if "results" in result and "fails" not in step:
+            self.expect_each(step, result["results"])
+        else:
+            self.expect(step, result)
+
+    def arm(self, step: Step) -> None:
+        kills = {"killed_validator": self.ledger.kill, "killed_client": lambda _: self.processes[0].kill()}
+        self.network.arm(step.get("fault"), step.get("strikes", 1), kills.get(step.get("fault", "")))
+
+    def perform(self, step: Step) -> Step:
+        """With several processes, the steps of `together` go to them in turn."""
+        operation, count = self.operation(step), step.get("processes", 1)
+        if count == 1:
+            return self.processes[0].perform(operation)
+        parts = [operation | {"steps": operation["steps"][at::count]} for at in range(count)]
+        with ThreadPoolExecutor(count) as pool:
+            answers = list(pool.map(Process.perform, self.processes, parts))
+        assert all("results" in it for it in answers), answers
+        return {"results": [answers[at % count]["results"][at // count] for at in range(len(step["steps"]))]}
+
+    def expect(self, step: Step, result: Step) -> None:
         if "error" in result:
             kind = step.get("fails") or step.get("may_fail")
             assert kind and re.search(ERRORS[kind], result["error"]), result["error"]
@@ -97,6 +133,20 @@ class Player:
         assert "gives" not in step or results[0] == step["gives"], f"it gave {results[0]}"
         if "as" in step:
             self.values |= dict(zip(step["as"].split(), results, strict=True))
+
+    def expect_each(self, step: Step, results: list[Step]) -> None:
+        """Each call has a transaction of its own, unless it repeats an idempotency key."""
+        ids: dict[object, str] = {}
+        for at, (call, result) in enumerate(zip(step["steps"], results, strict=True)):
+            self.expect(call, result)
+            if "ids" in result and "key" in call:
+                name = call["by"], call["key"]
+                ids[name] = self.keyed.setdefault(name, result["ids"][0])
+                assert ids[name] == result["ids"][0], f"{name} has two transactions"
+            elif "ids" in result:
+                ids[at] = result["ids"][0]
+        assert len(set(ids.values())) == len(ids), f"two calls have one transaction: {results}"
+        assert step.get("commits", len(ids)) == len(ids), results
 
     def give_nested(self, step: Step) -> None:
         """Pay one share under the condition `1 of [1 of [owner]]`, past the client that is tested."""
@@ -148,3 +198,9 @@ class Player:
             "signer": found["inputs"][0]["owners_before"][0],
             "erased": "erased" in found,
         }
+
+
+def repetitions(step: Step) -> list[Step]:
+    """`times` copies of a step. In their idempotency keys, `#` becomes the number of the copy."""
+    count = step.pop("times", 1)
+    return [step | ({"key": step["key"].replace("#", str(at))} if "key" in step else {}) for at in range(count)]

@@ -4,6 +4,8 @@ import http.client
 import json
 import re
 import threading
+import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -13,18 +15,25 @@ FAULTS = (
     "outage",
     "busy",
     "duplicate",
+    "slow_answer",
+    "killed_validator",
+    "killed_client",
     "first_down",
+    "only_first",
+    "only_last",
+    "only_liar",
     "lagging_index",
     "hidden_demand",
     "backup_away",
 )
+SLOW_S = 0.5
 
 
 class Network:
     def __init__(self, targets: list[int], first_port: int) -> None:
         self.targets, self.ports = targets, range(first_port, first_port + len(targets))
-        self.fault: str | None = None
-        self.has_struck = False
+        self.lock = threading.Lock()
+        self.arm(None)
         # The bodies of all writes, and the height of the last commit.
         self.sent: list[bytes] = []
         self.height = 0
@@ -32,9 +41,29 @@ class Network:
             handler = type("Handler", (Proxy,), {"network": self, "target": target})
             threading.Thread(target=Server(("127.0.0.1", port), handler).serve_forever, daemon=True).start()
 
-    def arm(self, fault: str | None) -> None:
+    def arm(self, fault: str | None, strikes: int = 1, kill: Callable[[int], None] | None = None) -> None:
+        """`strikes` is the number of the write that meets the fault, unless a list comes before it. `kill` gets its validator's port."""
         assert fault in (None, *FAULTS), f"there is no fault {fault}"
         self.fault, self.has_struck = fault, False
+        self.writes_left, self.kill = strikes, kill
+
+    def fault_of_write(self, is_list: bool) -> str | None:
+        with self.lock:
+            self.writes_left = 0 if is_list and self.writes_left > 0 else self.writes_left - 1
+            self.has_struck |= self.writes_left == 0
+            return self.fault if self.writes_left == 0 else None
+
+    def is_down(self, target: int) -> bool:
+        match self.fault:
+            case "outage":
+                return self.has_struck
+            case "first_down":
+                return target == self.targets[0]
+            case "only_first" | "only_liar":
+                return target != self.targets[0]
+            case "only_last":
+                return target != self.targets[-1]
+        return False
 
 
 class Server(ThreadingHTTPServer):
@@ -55,17 +84,22 @@ class Proxy(BaseHTTPRequestHandler):
         network, body = self.network, self.rfile.read(int(self.headers.get("Content-Length", 0)))
         is_write = b'"fulfillment"' in body
         network.sent += [body] * is_write
-        is_down = {"outage": network.has_struck, "first_down": self.target == network.targets[0]}
-        # The other faults strike the first write of a step.
-        fault = network.fault if is_write and not network.has_struck else None
-        network.has_struck |= is_write
-        if is_down.get(network.fault or "") or fault == "lost_request":
+        is_down = network.is_down(self.target)
+        fault = network.fault_of_write(body.startswith(b"[")) if is_write else None
+        is_liar = network.fault in ("hidden_demand", "only_liar") and self.target == network.targets[0]
+        if is_down or fault == "lost_request":
+            self.close_connection = True
+        elif fault and network.kill:
+            # The transactions are pending at the moment of the kill.
+            self.path = self.path.replace("wait=committed", "wait=accepted")
+            self.forward(body)
+            network.kill(self.target)
             self.close_connection = True
         elif fault == "busy":
             self.answer(429, {"Retry-After": "0", "Cairn-Height": "0"}, b'{"code": "RATE_LIMITED"}')
         elif network.fault == "lagging_index" and (empty := self.lagging_answer()):
             self.answer(200, {"Cairn-Height": "0"}, empty)
-        elif network.fault == "hidden_demand" and self.target == network.targets[0] and "/classes/" in self.path:
+        elif is_liar and "/classes/" in self.path:
             self.answer(*self.without_demand())
         elif network.fault == "backup_away" and not is_write:
             self.answer(*self.without_backup(body))
@@ -73,6 +107,8 @@ class Proxy(BaseHTTPRequestHandler):
             *_, (status, headers, text) = [self.forward(body) for _ in range(2 if fault == "duplicate" else 1)]
             if is_write and (height := re.search(rb'"height":(\d+)', text)):
                 network.height = int(height[1])
+            if fault == "slow_answer":
+                time.sleep(SLOW_S)
             if fault in ("lost_answer", "outage"):
                 self.close_connection = True
             else:

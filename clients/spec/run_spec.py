@@ -3,7 +3,6 @@
 import argparse
 import json
 import re
-import subprocess
 import sys
 import tempfile
 import tomllib
@@ -14,6 +13,7 @@ from pathlib import Path
 from ledgers import KINDS, USUAL_KINDS, Ledger, first_port
 from model import Model
 from player import Player, Step
+from processes import Process
 from proxies import Network
 
 HERE = Path(__file__).resolve().parent
@@ -45,20 +45,17 @@ class Runner:
             "typescript": ["node", options.typescript],
         }[client]
         self.client, self.ledger, self.network = client, ledger, Network(ledger.ports, port)
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         urls = [f"http://127.0.0.1:{it}" for it in self.network.ports]
-        self.connection = {"do": "connect", "urls": ",".join(urls)}
+        connection = {"do": "connect", "urls": ",".join(urls)}
         if ledger.has_shards:
             listed = ledger.folder.with_name(f"{client}.json")
             listed.write_text(
                 json.dumps({"shards": [{"name": f"shard-{at}", "urls": [it]} for at, it in enumerate(urls)]})
             )
-            self.connection["shards"] = str(listed)
-
-    def perform(self, operation: Step) -> Step:
-        assert self.process.stdout
-        print(json.dumps(operation), file=self.process.stdin, flush=True)
-        return dict(json.loads(self.process.stdout.readline() or '{"error": "the runner has ended"}'))
+            connection["shards"] = str(listed)
+        # The second process begins with another validator.
+        other = connection if ledger.has_shards else connection | {"urls": ",".join(reversed(urls))}
+        self.processes = [Process(command, connection), Process(command, other)]
 
     def run(self, chosen: dict[str, Step], alone: bool) -> Counter[str]:
         outcomes = Counter[str]()
@@ -68,7 +65,7 @@ class Runner:
             if is_excused or is_elsewhere or scenario.get("alone", False) != alone:
                 continue
             try:
-                Player(self.ledger, self.network, self.perform).play([self.connection, *scenario["steps"]])
+                Player(self.ledger, self.network, self.processes).play([{"do": "connect"}, *scenario["steps"]])
                 outcomes["passed"] += 1
             except AssertionError as error:
                 print(f"FAILED {name}, {self.client} on {self.ledger.kind}: {error}", flush=True)
@@ -84,8 +81,8 @@ def run_on(kind: str, options: argparse.Namespace) -> Counter[str]:
             runners = [Runner(it, ledger, options, port + 4 * at) for at, it in enumerate(options.clients)]
             counts = list(pool.map(lambda it: it.run(chosen, alone=False), runners))
             counts += [it.run(chosen, alone=True) for it in runners]
-            for it in runners:
-                it.process.communicate()
+            for process in (it for runner in runners for it in runner.processes):
+                process.end()
     return sum(counts, Counter())
 
 

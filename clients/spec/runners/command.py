@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -87,16 +88,48 @@ def in_terms_of_flags(step: Step) -> Step:
     return step | {"seal": [f"{field}={reader}" for field, reader in step.get("seal", {}).items()]}
 
 
+def public_key(key: Path) -> str:
+    return key.read_text().split("public key: ")[1].split()[0]
+
+
 def signer_file(key: Path, works: bool) -> str:
     """A program with the key file stands in for a KMS."""
     signs = "import sys, cairn_client as c; sys.stdout.buffer.write(c.SigningKey.read(sys.argv[1]).sign(sys.stdin.buffer.read()))"
     command = [sys.executable, "-c", signs if works else "exit('the KMS is down')", str(key)]
-    public, path = key.read_text().split("public key: ")[1].split()[0], key.with_suffix(".signer")
+    public, path = public_key(key), key.with_suffix(".signer")
     path.write_text(f'public_key = "{public}"\ncommand = {json.dumps(command)}\ntimeout_seconds = 300\n')
     return str(path)
 
 
+def prepare_all(step: Step, connection: str) -> list[Step]:
+    def run(line: str, text: str = "") -> str:
+        return subprocess.run(
+            [sys.argv[1], *line.split()],
+            input=text,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+            check=False,
+        ).stdout
+
+    signed = []
+    for it in step["steps"]:
+        [(receiver, amount)] = it["to"]
+        prepared = run(
+            f"tx prepare {connection} --owner={public_key(Path(step['by']))} --asset={it['asset']} --to={receiver}:{amount}"
+        )
+        signed.append(run(f"tx sign - --key={step['by']}", prepared).strip())
+    reports = map(json.loads, run(f"tx send - {connection} --output=json", "\n".join(signed)).splitlines())
+    return [{"ids": [it["id"]]} if it["status"] == "committed" else {"error": json.dumps(it)} for it in reports]
+
+
 def perform(step: Step, connection: str) -> Step:
+    if step["do"] == "prepare_all":
+        return {"results": prepare_all(step, connection)}
+    if step["do"] == "together":
+        with ThreadPoolExecutor(len(step["steps"])) as pool:
+            return {"results": list(pool.map(lambda it: perform(it, connection), step["steps"]))}
+    step.pop("cancel_ms", None)
     step = in_terms_of_flags(step)
     do, offer = step.pop("do"), step.pop("offer", "")
     line = [sys.argv[1], *(it.format(**step) for it in COMMANDS[do].split()), connection, "--output=json"]

@@ -1,7 +1,9 @@
 """Performs the operations of the clients' specification with the Python library: one JSON line in, one out."""
 
+import asyncio
 import json
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -199,20 +201,61 @@ def read(ledger: Any, step: Step) -> object:
     raise NotImplementedError(step["do"])
 
 
+def prepare_all(ledger: Any, step: Step) -> list[Step]:
+    key, client = cairn.SigningKey.read(step["by"]), having(ledger, step["steps"][0]["asset"])
+    prepared = [client.prepare_transfer(transfer(ledger, it), key.public) for it in step["steps"]]
+    reports = client.send_all([it.sign(key).signed() for it in prepared])
+    return [{"ids": [it["id"]]} if it["status"] == "committed" else {"error": it["reason"]["code"]} for it in reports]
+
+
+async def cancelling(connection: Step, steps: list[Step]) -> list[Step]:
+    """Only asyncio cancels a call. These steps are payments."""
+
+    async def pay(step: Step) -> Step:
+        call = ledger.transfer(transfer(ledger, step), cairn.SigningKey.read(step["by"]))
+        try:
+            return ids(await asyncio.wait_for(call, step["cancel_ms"] / 1000 if "cancel_ms" in step else None))
+        except TimeoutError:
+            return {"error": "cancelled"}
+        except cairn.CairnError as error:
+            return failure(error)
+
+    ledger: Any = (
+        cairn.AsyncShards(connection["shards"]) if "shards" in connection else cairn.AsyncClient(connection["urls"])
+    )
+    async with ledger:
+        return await asyncio.gather(*map(pay, steps))
+
+
+def failure(error: Exception) -> Step:
+    return {"error": f"{type(error).__name__} {getattr(error, 'code', '')} {error}"}
+
+
+def perform(ledger: Any, connection: Step, step: Step) -> Step:
+    try:
+        if step["do"] == "together" and any("cancel_ms" in it for it in step["steps"]):
+            return {"results": asyncio.run(cancelling(connection, step["steps"]))}
+        if step["do"] == "together":
+            with ThreadPoolExecutor(len(step["steps"])) as pool:
+                return {"results": list(pool.map(lambda it: perform(ledger, connection, it), step["steps"]))}
+        if step["do"] == "prepare_all":
+            return {"results": prepare_all(ledger, step)}
+        if "by" in step:
+            key = cairn.SigningKey.read(step["by"])
+            return write(ledger, in_shares(ledger, step), Kms(key, step["kms"]) if "kms" in step else key)
+        return {"value": read(ledger, step)}
+    except (cairn.CairnError, ValueError, TypeError, AttributeError) as error:
+        return failure(error)
+
+
 def main() -> None:
     ledger: Any = None
+    connection: Step = {}
     for step in map(json.loads, sys.stdin):
-        try:
-            if step["do"] == "connect":
-                ledger, result = cairn.Shards(step["shards"]) if "shards" in step else cairn.Client(step["urls"]), {}
-            elif "by" in step:
-                key = cairn.SigningKey.read(step["by"])
-                result = write(ledger, in_shares(ledger, step), Kms(key, step["kms"]) if "kms" in step else key)
-            else:
-                result = {"value": read(ledger, step)}
-        except (cairn.CairnError, ValueError, TypeError, AttributeError) as error:
-            result = {"error": f"{type(error).__name__} {getattr(error, 'code', '')} {error}"}
-        print(json.dumps(result), flush=True)
+        if step["do"] == "connect":
+            connection = step
+            ledger = cairn.Shards(step["shards"]) if "shards" in step else cairn.Client(step["urls"])
+        print(json.dumps({} if step is connection else perform(ledger, connection, step)), flush=True)
 
 
 main()
