@@ -169,6 +169,13 @@ impl StoreReader for PoweredStore {
         unreachable!("the executor reads no index of owners")
     }
 
+    fn unspent_outputs(
+        &self,
+        _: &cairn_store::UnspentRange,
+    ) -> Result<cairn_store::UnspentPart, StoreError> {
+        unreachable!("the executor reads no index of owners")
+    }
+
     fn outputs_between(
         &self,
         _: &PublicKey,

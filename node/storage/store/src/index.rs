@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`writing`] | adds blocks, flushes, and merges runs |
 //! | [`lookups`], [`lists`], [`chunks`] | read single rows, lists, and the snapshot for a validator that joins |
+//! | [`unspent`] | keeps the lists of unspent outputs, which follow from the rows |
 //! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
 //! | [`replay`], [`rebuilding`] | add stored blocks, and those of a backup |
 //! | [`checking`] | compares all files with their checksums |
@@ -31,6 +32,7 @@ mod row;
 mod run;
 #[cfg(test)]
 mod tests;
+mod unspent;
 mod writing;
 
 use std::{
@@ -50,10 +52,7 @@ use parking_lot::{Mutex, RwLock};
 
 pub use self::indexer::SMALL_INDEX;
 use self::{
-    cache::{LongLists, UnspentCache},
-    manifest::Manifest,
-    memtable::Memtable,
-    run::Run,
+    cache::UnspentCache, manifest::Manifest, memtable::Memtable, run::Run, unspent::UnspentLists,
 };
 pub(crate) use self::{
     checking::CheckedTo,
@@ -231,8 +230,11 @@ pub(crate) struct Index {
     tables: RwLock<Tables>,
     /// What is on the disk; `None` once the directory is replaced. It is locked before `tables`, while files are made.
     saved: Mutex<Option<Manifest>>,
-    long_lists: Mutex<LongLists>,
+    unspent: UnspentLists,
     is_damaged: AtomicBool,
+    /// The number of single rows that were read.
+    #[cfg(test)]
+    row_reads: std::sync::atomic::AtomicUsize,
 }
 
 /// What reads see. It changes only by whole blocks.
@@ -320,9 +322,17 @@ impl Index {
             progress: manifest.progress.clone(),
         };
         run::remove_others(&home.path, &manifest.runs);
-        let (tables, saved) = (RwLock::new(tables), Mutex::new(Some(manifest)));
-        let (long_lists, is_damaged) = Default::default();
-        Ok(Self { home: home.clone(), salt, rows, tables, saved, long_lists, is_damaged })
+        Ok(Self {
+            home: home.clone(),
+            salt,
+            rows,
+            tables: RwLock::new(tables),
+            unspent: UnspentLists::open(&home.path, salt, manifest.progress.height),
+            saved: Mutex::new(Some(manifest)),
+            is_damaged: AtomicBool::new(false),
+            #[cfg(test)]
+            row_reads: Default::default(),
+        })
     }
 
     /// The last block whose rows it has.

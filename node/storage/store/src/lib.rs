@@ -61,7 +61,10 @@ pub use error::StoreError;
 pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
 pub use index::SMALL_INDEX;
-pub use lookup::{AssetRange, Located, Spent, Stretch};
+pub use lookup::{
+    AssetRange, Located, OutputPlace, Spent, Stretch, UnspentList, UnspentOutput, UnspentPart,
+    UnspentRange,
+};
 pub use past::add_past;
 pub use rows::{Committed, Created, Rows};
 pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};

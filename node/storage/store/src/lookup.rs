@@ -1,6 +1,10 @@
 //! The arguments and results of look-ups in a store's index.
 
-use cairn_ledger::{block::Place, ids::Height};
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+    rules::OutputRow,
+};
 
 use crate::StoreError;
 
@@ -67,4 +71,114 @@ impl AssetRange {
             held.take(self.most).collect()
         }
     }
+}
+
+/// A list of unspent outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnspentList {
+    /// Those that have this key among their owners.
+    Owner(PublicKey),
+    /// Those of this asset.
+    Asset(TransactionId),
+    /// Those of both.
+    Holding(PublicKey, TransactionId),
+}
+
+impl UnspentList {
+    /// The list of an owner, an asset or both; `None` without either.
+    pub fn of(owner: Option<PublicKey>, asset: Option<TransactionId>) -> Option<Self> {
+        match (owner, asset) {
+            (Some(owner), Some(asset)) => Some(Self::Holding(owner, asset)),
+            (Some(owner), None) => Some(Self::Owner(owner)),
+            (None, asset) => asset.map(Self::Asset),
+        }
+    }
+
+    /// Whether it has the unspent outputs of this asset with these owners.
+    pub(crate) fn has(&self, asset: &TransactionId, owners: &[PublicKey]) -> bool {
+        match self {
+            Self::Owner(owner) => owners.contains(owner),
+            Self::Asset(id) => id == asset,
+            Self::Holding(owner, id) => id == asset && owners.contains(owner),
+        }
+    }
+}
+
+/// The place of an output in the chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OutputPlace {
+    /// The place of its transaction.
+    pub transaction: Place,
+    /// Its index in that transaction.
+    pub index: u32,
+}
+
+/// Selects a part of a list of unspent outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnspentRange {
+    /// The list.
+    pub list: UnspentList,
+    /// The outputs that were unspent after this block; after the last one if it is not stored yet.
+    pub as_of: Height,
+    /// Reverses the order of the chain.
+    pub newest_first: bool,
+    /// Only those after this place, in the selected order.
+    pub after: Option<OutputPlace>,
+    /// The maximum number, at least 1.
+    pub most: usize,
+}
+
+impl UnspentRange {
+    /// The first outputs of a list, in the order of the chain.
+    pub fn first(list: UnspentList, as_of: Height, most: usize) -> Self {
+        Self { list, as_of, newest_first: false, after: None, most }
+    }
+
+    /// Whether a place comes after [`Self::after`].
+    pub(crate) fn is_behind_start(&self, place: OutputPlace) -> bool {
+        let order = |it: OutputPlace| (it.transaction.height, it.transaction.index, it.index);
+        self.after.is_none_or(|after| match self.newest_first {
+            true => order(place) < order(after),
+            false => order(place) > order(after),
+        })
+    }
+
+    /// Joins the parts that `read` returns, until they have [`Self::most`] outputs or the list ends.
+    pub fn read_all(
+        self,
+        read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
+    ) -> Result<Vec<UnspentOutput>, StoreError> {
+        let (mut outputs, mut rest) = (Vec::new(), self);
+        while rest.most > 0 {
+            let part = read(&rest)?;
+            (rest.after, rest.most) = (part.next, rest.most - part.outputs.len());
+            outputs.extend(part.outputs);
+            if part.next.is_none() {
+                break;
+            }
+        }
+        Ok(outputs)
+    }
+}
+
+/// An unspent output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnspentOutput {
+    /// The place of its transaction.
+    pub place: Place,
+    /// Its transaction and index.
+    pub at: OutputReference,
+    /// Its asset, amount and owners.
+    pub row: OutputRow,
+}
+
+/// A part of a list of unspent outputs. It may be short, or empty, although the list goes on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnspentPart {
+    /// The outputs, in the selected order.
+    pub outputs: Vec<UnspentOutput>,
+    /// [`UnspentRange::after`] of the next part; `None` at the end of the list.
+    pub next: Option<OutputPlace>,
+    /// How many outputs were looked at for it.
+    pub examined: usize,
 }

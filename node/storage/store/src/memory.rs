@@ -20,8 +20,9 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use super::{
-    AssetRange, Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter,
-    erased::edited, owners, pruned::Horizon, recent::size, rows::Rows, whole_blocks,
+    AssetRange, Located, Maintenance, OutputPlace, Spent, Store, StoreError, StoreReader,
+    StoreWriter, UnspentOutput, UnspentPart, UnspentRange, erased::edited, owners, pruned::Horizon,
+    recent::size, rows::Rows, whole_blocks,
 };
 
 /// Blocks and state in maps.
@@ -56,6 +57,8 @@ struct Tables {
     refused: HashMap<TransactionId, Place>,
     assets: HashMap<TransactionId, Vec<Place>>,
     owners: HashMap<PublicKey, Vec<OutputReference>>,
+    /// All outputs, spent or not, in the order of the chain.
+    outputs: Vec<UnspentOutput>,
 }
 
 impl MemoryStore {
@@ -77,6 +80,7 @@ impl MemoryStore {
                 refused: HashMap::new(),
                 assets: HashMap::new(),
                 owners: HashMap::new(),
+                outputs: Vec::new(),
             }),
             tips: watch::Sender::new(Height(0)),
         }
@@ -94,6 +98,8 @@ impl Tables {
             self.refused.insert(*id, rows.place(*index));
         }
         for created in rows.created {
+            let place = Place { height: rows.height, index: created.index };
+            self.outputs.push(UnspentOutput { place, at: created.at, row: created.row.clone() });
             for owner in owners(&created.row) {
                 self.owners.entry(*owner).or_default().push(created.at);
             }
@@ -189,6 +195,26 @@ impl StoreReader for MemoryStore {
         };
         let outputs = tables.owners.get(owner).into_iter().flatten();
         Ok(outputs.filter(wanted).take(most).copied().collect())
+    }
+
+    fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
+        let tables = self.tables.read();
+        let place_of =
+            |it: &UnspentOutput| OutputPlace { transaction: it.place, index: it.at.index };
+        let spent_at =
+            |it: &UnspentOutput| Some(tables.committed[tables.spent.get(&it.at)?].height);
+        let listed = tables.outputs.iter().filter(|it| {
+            range.list.has(&it.row.asset, &it.row.owners)
+                && range.is_behind_start(place_of(it))
+                && it.place.height <= range.as_of
+                && spent_at(it).is_none_or(|height| height > range.as_of)
+        });
+        let outputs: Vec<_> = match range.newest_first {
+            true => listed.rev().take(range.most).cloned().collect(),
+            false => listed.take(range.most).cloned().collect(),
+        };
+        let next = outputs.last().filter(|_| outputs.len() == range.most).map(place_of);
+        Ok(UnspentPart { examined: outputs.len(), outputs, next })
     }
 
     fn outputs_between(

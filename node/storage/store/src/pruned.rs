@@ -15,7 +15,8 @@ use crate::{AssetRange, Spent, StoreError};
 pub(super) struct Horizon(pub(super) Height);
 
 impl Horizon {
-    fn require(self, is_whole: bool) -> Result<(), StoreError> {
+    /// Fails if blocks are pruned and an answer is not whole without them.
+    pub(super) fn require(self, is_whole: bool) -> Result<(), StoreError> {
         match is_whole || self.0 == Height(0) {
             true => Ok(()),
             false => Err(StoreError::Pruned { to: self.0 }),

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use super::{
     AssetRange, DamageCounts, Located, Maintenance, Rows, Spent, Store, StoreError, StoreReader,
-    StoreWriter,
+    StoreWriter, UnspentList, UnspentPart, UnspentRange,
 };
 
 /// The interval between attempts.
@@ -152,6 +152,14 @@ impl StoreReader for RetryingStore {
         self.wait("reading an index", || {
             self.store.outputs_between(owner, heights.clone(), newest_first, least)
         })
+    }
+
+    fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
+        self.wait("reading an index", || self.store.unspent_outputs(range))
+    }
+
+    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+        self.wait("reading an index", || self.store.unspent_count(list, as_of))
     }
 
     fn pruned_to(&self) -> Height {

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use crate::{
     AssetRange, BlockTree, DamageCounts, IdRange, Located, Rows, SnapshotPart, Spent, StoreError,
+    UnspentList, UnspentPart, UnspentRange,
 };
 
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
@@ -168,6 +169,17 @@ pub trait StoreReader: Send + Sync + 'static {
         newest_first: bool,
         least: usize,
     ) -> Result<Vec<(Height, OutputReference)>, StoreError>;
+
+    /// A part of the unspent outputs of an owner, an asset or both, also of pruned blocks. At the last heights it costs
+    /// what it returns. At an old height it passes spent outputs, up to a limit for each part.
+    fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError>;
+
+    /// The length of such a list after a block. An index reads no output for it, so it also counts those of another list
+    /// with the same 48-bit hash.
+    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+        let all = UnspentRange::first(list, as_of, usize::MAX);
+        Ok(all.read_all(|range| self.unspent_outputs(range))?.len())
+    }
 
     /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it fail with
     /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::unindexed`] blocks. The state,

@@ -16,7 +16,7 @@ use cairn_ledger::{
 };
 use cairn_store::{
     AssetRange, BlockTree, Located, Maintenance, Spent, StoreError, StoreReader, StoreWriter,
-    erasure_table::StoredErasure,
+    UnspentPart, UnspentRange, erasure_table::StoredErasure,
 };
 use sha2::{Digest, Sha256};
 
@@ -61,6 +61,7 @@ impl StoreReader for Counting {
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
         fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
+        fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
         fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
             -> Result<Vec<(Height, OutputReference)>, StoreError>;
     }

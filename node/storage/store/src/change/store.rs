@@ -16,7 +16,8 @@ use tokio::sync::watch;
 
 use crate::{
     AssetRange, DamageCounts, IdRange, Located, Maintenance, Rows, SnapshotPart, Snapshots, Spent,
-    Store, StoreError, StoreReader, StoreStatus, StoreWriter,
+    Store, StoreError, StoreReader, StoreStatus, StoreWriter, UnspentList, UnspentPart,
+    UnspentRange,
     change::{
         ChangingStore,
         copy::{next_needed, snapshots},
@@ -69,6 +70,8 @@ impl StoreReader for ChangingStore {
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
         fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
             -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
+        fn unspent_count(list: UnspentList, as_of: Height) -> Result<usize, StoreError>;
         fn pruned_to() -> Height;
         fn unavailable_because() -> Option<String>;
         fn incomplete_because() -> Option<String>;

@@ -1,8 +1,5 @@
 //! What the index remembers of unspent outputs, in bounded memory.
 
-use std::collections::VecDeque;
-
-use cairn_ledger::ids::{Height, OutputReference, PublicKey};
 use hashbrown::HashTable;
 
 use super::entry::mix;
@@ -46,42 +43,6 @@ impl UnspentCache {
             if let Ok(found) = table.find_entry(hash, |it| it.0 == key) {
                 found.remove();
             }
-        }
-    }
-}
-
-/// A list is remembered once a read has passed so many spent outputs.
-const SPENT_MIN: usize = if cfg!(test) { 2 } else { 500 };
-/// The limits of all remembered lists together, about 7 MB.
-const LISTS_MAX: usize = 1024;
-const LISTED_MAX: usize = 200_000;
-
-/// The unspent outputs of the owners with a long history, each as of a height. A read continues from there, and so
-/// does not pass the spent outputs again.
-#[derive(Debug, Default)]
-pub(super) struct LongLists(VecDeque<(PublicKey, Height, Vec<OutputReference>)>);
-
-impl LongLists {
-    pub(super) fn get(&self, owner: &PublicKey) -> Option<(Height, Vec<OutputReference>)> {
-        self.0.iter().find(|it| it.0 == *owner).map(|it| (it.1, it.2.clone()))
-    }
-
-    /// Takes the result of a read that has passed so many spent outputs.
-    pub(super) fn put(
-        &mut self,
-        owner: &PublicKey,
-        spent: usize,
-        (height, unspent): (Height, &[OutputReference]),
-    ) {
-        let earlier = self.0.iter().position(|it| it.0 == *owner).and_then(|at| self.0.remove(at));
-        if earlier.is_some() || spent >= SPENT_MIN {
-            self.0.push_front((*owner, height, unspent.to_vec()));
-            let mut listed = 0;
-            self.0.truncate(LISTS_MAX);
-            self.0.retain(|it| {
-                listed += it.2.len();
-                listed <= LISTED_MAX
-            });
         }
     }
 }

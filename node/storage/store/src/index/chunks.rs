@@ -19,13 +19,6 @@ use crate::{
 };
 
 impl Index {
-    /// The approximate number of spent outputs and entries of the registry.
-    pub(super) fn spent_count(&self) -> u64 {
-        let tables = self.tables.read();
-        let recent = tables.memtables().map(|it| it.count(Family::Spenders) as u64);
-        tables.runs.iter().map(|run| run.count(Family::Spenders)).chain(recent).sum()
-    }
-
     /// See [`crate::Snapshots::chunk`]. It stops reading at `bytes_max`.
     pub(crate) fn chunk(
         &self,

@@ -81,6 +81,9 @@ impl Entry {
     }
 }
 
+/// The greatest [`id_key`].
+pub(super) const ID_KEY_MAX: u64 = u64::MAX >> 16;
+
 /// The first six bytes of an id. Ids are hashes already, and a snapshot is read in their order.
 pub(super) fn id_key(id: &TransactionId) -> u64 {
     u64::from_be_bytes(*id.0.first_chunk().expect("an id has 32 bytes")) >> 16

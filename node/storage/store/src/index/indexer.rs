@@ -100,7 +100,7 @@ struct Work {
     /// The next block for the index that replaces a damaged one, while there is one.
     renewal: Option<Height>,
     /// When each [`thread::Task`] has failed last, if its last attempt has.
-    failed: [Option<Stopwatch>; 4],
+    failed: [Option<Stopwatch>; 5],
     /// How often the index was found damaged, and how often it was replaced.
     counts: DamageCounts,
 }
@@ -198,7 +198,7 @@ impl Indexer {
             (head.tip, head.header, head.state) = (tip, Some(header.clone()), state.clone());
             Arc::clone(&head.index)
         };
-        if index.weight() >= self.limits.flush_weight {
+        if index.weight() >= self.limits.flush_weight || index.unspent.has_work() {
             self.wake();
         }
         self.tips.send_replace(header.height);

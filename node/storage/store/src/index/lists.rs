@@ -1,7 +1,7 @@
 //! Reads the transactions of an asset and the outputs of an owner. A list may be long, so commits go on while it is
 //! read. Each entry names its block, and those of later blocks are ignored.
 
-use std::ops::RangeInclusive;
+use std::{iter, ops::RangeInclusive};
 
 use cairn_ledger::{
     block::Place,
@@ -11,11 +11,18 @@ use cairn_ledger::{
 use super::{
     Index,
     entry::{Bounds, Entries, Entry, Family, id_key, merged, owner_key, position, positions},
-    row::{Row, TransactionRow},
+    row::TransactionRow,
 };
 use crate::{AssetRange, Spent, StoreError, whole_blocks};
 
 impl Index {
+    /// The number of entries of a family. Those that a snapshot had too count twice.
+    pub(super) fn count(&self, family: Family) -> u64 {
+        let tables = self.tables.read();
+        let recent = tables.memtables().map(|it| it.count(family) as u64);
+        tables.runs.iter().map(|run| run.count(family)).chain(recent).sum()
+    }
+
     /// The entries within bounds, in order.
     pub(super) fn entries(&self, family: Family, bounds: Bounds, backwards: bool) -> Entries<'_> {
         let (mut recent, mut sources): (Vec<_>, Vec<_>) = {
@@ -30,7 +37,7 @@ impl Index {
     }
 
     /// The transactions with a key. One that a snapshot had too has two rows, of which the later one counts.
-    fn transactions(
+    pub(super) fn transactions(
         &self,
         (family, key): (Family, u64),
         positions: RangeInclusive<u64>,
@@ -38,7 +45,7 @@ impl Index {
     ) -> impl Iterator<Item = Result<(Place, TransactionRow), StoreError>> {
         let bounds = (key, *positions.start())..=(key, *positions.end());
         let mut entries = self.entries(family, bounds, backwards).peekable();
-        std::iter::from_fn(move || {
+        iter::from_fn(move || {
             Some(entries.next()?.and_then(|mut entry| {
                 let place = entry.place();
                 let is_same =
@@ -46,10 +53,7 @@ impl Index {
                 while let Some(other) = entries.next_if(is_same) {
                     entry = entry.max(other?);
                 }
-                match self.look(|it| it.row(family, key, entry.row))? {
-                    Row::Transaction(row) => Ok((place, row)),
-                    _ => unreachable!("no other row has such a key"),
-                }
+                Ok((place, self.look(|it| it.transaction_row(family, &entry))?))
             }))
         })
     }
@@ -74,7 +78,10 @@ impl Index {
             None => {}
         }
         let key = (Family::Assets, id_key(asset));
-        let transfers = self.transactions(key, first..=last, range.newest_first);
+        // A read of the CREATE alone does not begin the list.
+        let transfers =
+            iter::once_with(|| self.transactions(key, first..=last, range.newest_first));
+        let transfers = transfers.flatten();
         let transfers = transfers.filter_map(|found| {
             found.map(|(place, row)| (row.asset == *asset).then_some(place)).transpose()
         });
@@ -104,34 +111,22 @@ impl Index {
         })
     }
 
-    /// See [`crate::StoreReader::outputs_of`].
+    /// See [`crate::StoreReader::outputs_of`]. It passes all outputs that the owner ever had.
     pub(super) fn outputs_of(
         &self,
         owner: &PublicKey,
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        let remembered = self.long_lists.lock().get(owner).filter(|_| spent == Spent::No);
-        let ((after, earlier), tip) = (remembered.unwrap_or_default(), self.height());
-        let mut read = 0;
-        let mut select = |at: Result<OutputReference, StoreError>| {
-            let at = at?;
-            read += 1;
-            if spent == Spent::Either {
-                return Ok(Some(at));
-            }
-            let is_spent = self.look(|it| it.spender(&at))?.is_some_and(|(_, it)| it <= tip);
-            Ok((is_spent == (spent == Spent::Yes)).then_some(at))
+        let tip = self.height();
+        let select = |found: Result<(Height, OutputReference), StoreError>| {
+            let (_, at) = found?;
+            let is_wanted =
+                spent == Spent::Either || self.is_spent(&at, tip)? == (spent == Spent::Yes);
+            Ok(is_wanted.then_some(at))
         };
-        let later = self.outputs(owner, after.next()..=tip, false).map(|it| Ok(it?.1));
-        let all = earlier.into_iter().map(Ok).chain(later);
-        let found: Result<Vec<_>, StoreError> =
-            all.filter_map(|it| select(it).transpose()).take(most).collect();
-        let found = found?;
-        if spent == Spent::No && found.len() < most {
-            self.long_lists.lock().put(owner, read - found.len(), (tip, &found));
-        }
-        Ok(found)
+        let all = self.outputs(owner, Height(0)..=tip, false);
+        all.filter_map(|it| select(it).transpose()).take(most).collect()
     }
 
     /// See [`crate::StoreReader::outputs_between`].

@@ -68,6 +68,8 @@ impl Lookup<'_> {
 
     /// The row to which a key leads.
     pub(super) fn row(&self, family: Family, key: u64, at: u64) -> Result<Row, StoreError> {
+        #[cfg(test)]
+        self.index.row_reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let read = |bytes: &[u8]| {
             let mut reader = Reader::new("row of the index", bytes);
             let row = Row::read(&mut reader)?;
@@ -78,6 +80,29 @@ impl Lookup<'_> {
             _ => read(bytes).map(Ok),
         })?;
         first.or_else(|length| self.bytes((at, length as u64), read))
+    }
+
+    /// The row of an entry whose family has only transactions.
+    pub(super) fn transaction_row(
+        &self,
+        family: Family,
+        entry: &Entry,
+    ) -> Result<TransactionRow, StoreError> {
+        match self.row(family, entry.key, entry.row)? {
+            Row::Transaction(row) => Ok(row),
+            _ => unreachable!("no other row has such a key"),
+        }
+    }
+
+    /// The transaction with this [`id_key`] at a place.
+    pub(super) fn transaction_at(
+        &self,
+        key: u64,
+        place: Place,
+    ) -> Result<Option<TransactionRow>, StoreError> {
+        let entries = self.entries(Family::Transactions, key)?;
+        let entry = entries.iter().find(|it| it.place() == place);
+        entry.map(|it| self.transaction_row(Family::Transactions, it)).transpose()
     }
 
     pub(super) fn transaction(
@@ -210,11 +235,21 @@ impl Index {
         outputs.iter().map(|at| self.look(|it| it.output_row(at))).collect()
     }
 
+    /// Whether a block up to a height has spent an output.
+    pub(super) fn is_spent(&self, at: &OutputReference, by: Height) -> Result<bool, StoreError> {
+        Ok(self.look(|it| it.spender(at))?.is_some_and(|(_, height)| height <= by))
+    }
+
     /// The rows of a block; `None` if the index has not read it.
     pub(crate) fn rows(&self, height: Height) -> Result<Option<Rows>, StoreError> {
+        Ok(self.block_rows(height)?.map(|rows| rows_of_block(height, rows)))
+    }
+
+    /// The same as they are stored.
+    pub(super) fn block_rows(&self, height: Height) -> Result<Option<Vec<Row>>, StoreError> {
         let Some((at, bytes)) = self.look(|it| it.block(height))? else { return Ok(None) };
         let damaged = |it: DecodeError| corrupt(&self.home.path.join(ROWS), at, it.to_string());
-        decode_block(height, &bytes).map(Some).map_err(damaged)
+        decode_block(&bytes).map(Some).map_err(damaged)
     }
 
     /// Applies a block of this index to the hash of the state before it. Returns false if the block spends an output
@@ -230,11 +265,22 @@ impl Index {
     }
 }
 
-fn decode_block(height: Height, bytes: &[u8]) -> Result<Rows, DecodeError> {
+fn decode_block(bytes: &[u8]) -> Result<Vec<Row>, DecodeError> {
     let mut reader = Reader::new("rows of a block", bytes);
-    let mut rows = Rows { height, ..Rows::default() };
+    let mut rows = Vec::new();
     while !reader.is_done() {
         match Row::read(&mut reader)? {
+            Row::Block(..) => return Err(reader.malformed()),
+            row => rows.push(row),
+        }
+    }
+    Ok(rows)
+}
+
+fn rows_of_block(height: Height, stored: Vec<Row>) -> Rows {
+    let mut rows = Rows { height, ..Rows::default() };
+    for row in stored {
+        match row {
             Row::Transaction(row) => {
                 let TransactionRow { index, id, asset, .. } = row;
                 rows.committed.push(Committed { id, index, asset });
@@ -245,10 +291,10 @@ fn decode_block(height: Height, bytes: &[u8]) -> Result<Rows, DecodeError> {
             Row::Spender(at, value) if registry::is_key(&at) => rows.entries.push((at, value)),
             Row::Spender(at, spender) => rows.spent.push((at, spender)),
             Row::Refusal(id, index) => rows.refused.push((id, index)),
-            Row::Block(..) => return Err(reader.malformed()),
+            Row::Block(..) => unreachable!("it follows the rows of its block"),
         }
     }
-    Ok(rows)
+    rows
 }
 
 /// The value of each key, in shares.

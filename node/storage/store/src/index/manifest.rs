@@ -1,6 +1,6 @@
 //! The manifest names the files of an index, and says which blocks they have. Replacing it commits a flush or a merge.
 
-use std::{fs, io::Write, ops::Range};
+use std::{fs, io::Write, ops::Range, path::Path};
 
 use cairn_ledger::{
     block::Header,
@@ -102,22 +102,14 @@ impl Manifest {
     pub(super) fn write(&self, home: &Home) -> Result<(), StoreError> {
         let mut writer = Writer::tagged(TAG);
         writer.raw(&home.label).u64(self.salt).u64(self.row_bytes).u64(self.last_run);
-        writer.u64(self.runs.len() as u64);
-        for RunName { number, bytes, pages, checksum } in &self.runs {
-            writer.u64(*number).u64(*bytes).u64(*pages).u64(*checksum);
-        }
+        write_runs(&mut writer, &self.runs);
         self.progress.write(&mut writer);
-        let mut bytes = writer.finish();
-        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
-        replace(&home.path.join(FILE), |file| file.write_all(&bytes))
+        write_checked(&home.path.join(FILE), writer.finish())
     }
 
     pub(super) fn read(home: &Home) -> Result<Self, StoreError> {
         let path = home.path.join(FILE);
-        let bytes = fs::read(&path).map_err(unreadable(&path, 0))?;
-        let checked =
-            bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
-        let (bytes, _) = checked.ok_or_else(|| corrupt(&path, 0, "its checksum does not match"))?;
+        let bytes = read_checked(&path)?;
         let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&home.label));
         let own = own.ok_or_else(|| corrupt(&path, 0, "it belongs to another store"))?;
         Self::decode(own).map_err(|error| corrupt(&path, 0, error.to_string()))
@@ -126,12 +118,39 @@ impl Manifest {
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("manifest of the index", bytes);
         let (salt, row_bytes, last_run) = (reader.u64()?, reader.u64()?, reader.u64()?);
-        let mut runs = Vec::new();
-        for _ in 0..reader.u64()? {
-            let (number, bytes, pages) = (reader.u64()?, reader.u64()?, reader.u64()?);
-            runs.push(RunName { number, bytes, pages, checksum: reader.u64()? });
-        }
+        let runs = read_runs(&mut reader)?;
         let progress = Progress::read(&mut reader)?;
         reader.finish().map(|()| Self { salt, row_bytes, runs, last_run, progress })
     }
+}
+
+pub(super) fn write_runs(writer: &mut Writer, runs: &[RunName]) {
+    writer.u64(runs.len() as u64);
+    for RunName { number, bytes, pages, checksum } in runs {
+        writer.u64(*number).u64(*bytes).u64(*pages).u64(*checksum);
+    }
+}
+
+pub(super) fn read_runs(reader: &mut Reader<'_>) -> Result<Vec<RunName>, DecodeError> {
+    let mut runs = Vec::new();
+    for _ in 0..reader.u64()? {
+        let (number, bytes, pages) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        runs.push(RunName { number, bytes, pages, checksum: reader.u64()? });
+    }
+    Ok(runs)
+}
+
+/// Replaces a file by these bytes and their checksum.
+pub(super) fn write_checked(path: &Path, mut bytes: Vec<u8>) -> Result<(), StoreError> {
+    bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
+    replace(path, |file| file.write_all(&bytes))
+}
+
+/// The bytes that [`write_checked`] has got.
+pub(super) fn read_checked(path: &Path) -> Result<Vec<u8>, StoreError> {
+    let bytes = fs::read(path).map_err(unreadable(path, 0))?;
+    let checked =
+        bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
+    let (bytes, _) = checked.ok_or_else(|| corrupt(path, 0, "its checksum does not match"))?;
+    Ok(bytes.to_vec())
 }

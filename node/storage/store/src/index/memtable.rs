@@ -94,6 +94,11 @@ impl Encoded {
         self.add_entry(Family::Refusals, id_key(id), place, row);
     }
 
+    /// The number of its entries.
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
     /// The keys of what is spent.
     pub(super) fn spent(&self) -> impl Iterator<Item = u64> {
         self.entries.iter().filter(|it| it.0 == Family::Spenders).map(|it| it.1.key)

@@ -187,7 +187,11 @@ impl Outputs {
 
 impl TransactionRow {
     pub(super) fn output(&self, index: u32) -> Option<OutputRow> {
-        self.outputs.starting_at(index, self.asset).next()?.row(self.asset)
+        self.output_at(index)?.row(self.asset)
+    }
+
+    pub(super) fn output_at(&self, index: u32) -> Option<Output> {
+        self.outputs.starting_at(index, self.asset).next()
     }
 
     /// Its outputs with their references.

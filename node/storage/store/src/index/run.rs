@@ -242,7 +242,7 @@ impl RunWriter {
         Ok(Self { number, path, file, salt, sections, pages: 0, unwritten, page })
     }
 
-    /// Writes the next family, which has so many sorted entries.
+    /// Writes the next family from sorted entries. Its filter, if it has one, is made for `count` keys.
     pub(super) fn add_family(
         &mut self,
         count: u64,
@@ -250,8 +250,7 @@ impl RunWriter {
     ) -> Result<(), StoreError> {
         let is_hot = Family::ALL[self.sections.len()].is_hot();
         let filter = if is_hot { Filter::for_keys(count) } else { Filter::default() };
-        let mut section =
-            Section { entries: count, first_page: self.pages, fences: vec![], filter };
+        let mut section = Section { entries: 0, first_page: self.pages, fences: vec![], filter };
         for entry in entries {
             let entry = entry?;
             if PAGE_HEAD_BYTES + self.page.0.len() + ENTRY_BYTES_MAX > PAGE_BYTES {
@@ -265,6 +264,7 @@ impl RunWriter {
                 put(bytes, number);
             }
             (*count, *key) = (*count + 1, entry.key);
+            section.entries += 1;
             section.filter.add(mix(entry.key, self.salt));
         }
         section.fences.shrink_to_fit();

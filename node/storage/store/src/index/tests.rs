@@ -1,5 +1,7 @@
 //! The index against maps in memory. The contract tests of both stores check it with real blocks.
 
+mod unspent;
+
 use std::collections::HashMap;
 
 use cairn_base::pace::Pace;
@@ -59,6 +61,10 @@ impl Model {
         }
         rows.refused.push((self.id(), creates + transfers));
         rows.entries.push((OutputReference { transaction: self.id(), index: u32::MAX }, self.id()));
+        self.push(index, rows);
+    }
+
+    fn push(&mut self, index: &Index, rows: Rows) {
         let header = cairn_testing::chain::header_on(&Tip::genesis(ChainId([1; 32])), 0, 0);
         index.push(&Header { height: rows.height, ..header }, Encoded::of(&rows), None);
         self.blocks.push(rows);
@@ -105,6 +111,7 @@ impl Model {
             index.outputs_of(&owner, Spent::No, usize::MAX).unwrap(),
             Vec::from_iter(unspent)
         );
+        self.check_unspent(index, index.height());
     }
 }
 
@@ -227,17 +234,4 @@ fn a_transfer_takes_at_most_205_bytes_and_a_new_id_reads_almost_no_page() {
     // The cache has the last outputs.
     let last = model.blocks[4].created.last().unwrap().at;
     index.view(&Reads { transactions: vec![last.transaction], outputs: vec![last] }).unwrap();
-}
-
-#[test]
-fn the_spent_outputs_of_an_owner_are_passed_once() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
-    let (index, owner) = (Index::create(&home(&scratch)).unwrap(), PublicKey([1; 32]));
-    for _ in 0..3 {
-        model.add(&index, (2, 30), 2);
-        model.check(&index);
-    }
-    let unspent = index.outputs_of(&owner, Spent::No, 999).unwrap();
-    assert_eq!(index.outputs_of(&owner, Spent::No, 2).unwrap(), unspent[..2]);
-    assert_eq!(index.long_lists.lock().get(&owner), Some((Height(3), unspent)));
 }

@@ -7,7 +7,7 @@ use cairn_ledger::{block::Header, ids::Height, state::StateHash};
 
 use super::{
     Encoded, Index, Progress, ROWS,
-    entry::{Entry, Family, merged},
+    entry::{Entries, Entry, Family, merged},
     manifest::Manifest,
     memtable::Memtable,
     run::{Run, RunWriter},
@@ -25,7 +25,7 @@ const RUN_BYTES_MIN: u64 = 1024 * 1024;
 /// A merge asks whether to continue after so many entries.
 const STEP_ENTRIES: usize = 64 * 1024;
 
-fn replaced() -> StoreError {
+pub(super) fn replaced() -> StoreError {
     StoreError::Unreachable("the query index was replaced".to_owned())
 }
 
@@ -40,6 +40,7 @@ impl Index {
         (progress.header, progress.state) = (Some(header.clone()), state);
         rows.created.iter().for_each(|(key, row)| tables.unspent.insert(*key, offset + row));
         rows.spent().for_each(|key| tables.unspent.remove(key));
+        self.unspent.add_backlog(rows.len());
         tables.active.add(rows);
     }
 
@@ -122,11 +123,7 @@ impl Index {
 
     /// The smallest runs that are due to be merged; none if there are none.
     pub(super) fn runs_to_merge(&self) -> Vec<Arc<Run>> {
-        let mut runs = self.tables.read().runs.clone();
-        runs.sort_by_key(|run| run.name.bytes);
-        let size = |run: &Arc<Run>| run.name.bytes.max(RUN_BYTES_MIN);
-        let is_even = |it: &&[Arc<Run>]| size(&it[RUNS_TOGETHER - 1]) < 3 * size(&it[0]);
-        runs.windows(RUNS_TOGETHER).find(is_even).unwrap_or_default().to_vec()
+        due_for_merge(self.tables.read().runs.clone())
     }
 
     /// Merges runs into one. It calls `goes_on` from time to time, which may flush, and gives up if that returns false.
@@ -141,12 +138,7 @@ impl Index {
         let writer = self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced)?)?;
         let path = writer.path.clone();
         let run = write_run(writer, |family| {
-            let all = |run: &Arc<Run>| run.within(family, (0, 0)..=(u64::MAX, u64::MAX), false);
-            let entries = merged(runs.iter().map(all).collect(), false).enumerate();
-            let entries = entries.map(|(at, entry)| match at % STEP_ENTRIES != 0 || goes_on() {
-                true => entry,
-                false => Err(StoreError::Unreachable("the process is about to end".to_owned())),
-            });
+            let entries = entries_to_merge(runs, family, goes_on);
             (runs.iter().map(|run| run.count(family)).sum(), entries)
         });
         let mut saved = self.saved.lock();
@@ -180,9 +172,32 @@ impl Index {
     }
 }
 
-fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
+pub(super) fn due_for_merge(mut runs: Vec<Arc<Run>>) -> Vec<Arc<Run>> {
+    runs.sort_by_key(|run| run.name.bytes);
+    let size = |run: &Arc<Run>| run.name.bytes.max(RUN_BYTES_MIN);
+    let is_even = |it: &&[Arc<Run>]| size(&it[RUNS_TOGETHER - 1]) < 3 * size(&it[0]);
+    runs.windows(RUNS_TOGETHER).find(is_even).unwrap_or_default().to_vec()
+}
+
+/// All entries of a family in order. They end with an error once `goes_on` returns false.
+pub(super) fn entries_to_merge<'a>(
+    runs: &[Arc<Run>],
+    family: Family,
+    goes_on: &'a dyn Fn() -> bool,
+) -> Entries<'a> {
+    let all = |run: &Arc<Run>| -> Entries<'a> {
+        run.within(family, (0, 0)..=(u64::MAX, u64::MAX), false)
+    };
+    let entries = merged(runs.iter().map(all).collect(), false).enumerate();
+    Box::new(entries.map(move |(at, entry)| match at % STEP_ENTRIES != 0 || goes_on() {
+        true => entry,
+        false => Err(StoreError::Unreachable("the process is about to end".to_owned())),
+    }))
+}
+
+pub(super) fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
     mut writer: RunWriter,
-    entries: impl Fn(Family) -> (u64, E),
+    mut entries: impl FnMut(Family) -> (u64, E),
 ) -> Result<Arc<Run>, StoreError> {
     for family in Family::ALL {
         let (count, entries) = entries(family);
@@ -192,6 +207,6 @@ fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
 }
 
 /// The next start removes what is left.
-fn remove(run: &Path) {
+pub(super) fn remove(run: &Path) {
     let _ = fs::remove_file(run);
 }

@@ -10,7 +10,7 @@ use cairn_ledger::{
 };
 use cairn_store::{
     AssetRange, BlockTree, Located, Maintenance, Rows, Snapshots, Spent, Store, StoreError,
-    StoreReader, StoreStatus, StoreWriter,
+    StoreReader, StoreStatus, StoreWriter, UnspentList, UnspentPart, UnspentRange,
 };
 use tokio::sync::watch;
 
@@ -126,6 +126,8 @@ impl StoreReader for TieredStore {
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Vec<Place>;
         fn last_transaction_of(asset: &TransactionId) -> Option<Place>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Vec<OutputReference>;
+        fn unspent_outputs(range: &UnspentRange) -> UnspentPart;
+        fn unspent_count(list: UnspentList, as_of: Height) -> usize;
         fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
             -> Vec<(Height, OutputReference)>;
     }

@@ -11,7 +11,11 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use super::Indexer;
-use crate::{AssetRange, IdRange, Spent, StoreError, index::Index, pruned::Horizon};
+use crate::{
+    AssetRange, IdRange, Spent, StoreError, UnspentList, UnspentPart, UnspentRange,
+    index::{Index, entry::Family},
+    pruned::Horizon,
+};
 
 /// The methods of [`crate::StoreReader`] that both stores answer from their field `index`.
 macro_rules! read_from_index {
@@ -84,6 +88,21 @@ macro_rules! read_from_index {
             least: usize,
         ) -> Result<Vec<(Height, cairn_ledger::ids::OutputReference)>, StoreError> {
             self.index.outputs_between(owner, &heights, newest_first, least)
+        }
+
+        fn unspent_outputs(
+            &self,
+            range: &crate::UnspentRange,
+        ) -> Result<crate::UnspentPart, StoreError> {
+            self.index.unspent_outputs(range)
+        }
+
+        fn unspent_count(
+            &self,
+            list: crate::UnspentList,
+            as_of: Height,
+        ) -> Result<usize, StoreError> {
+            self.index.unspent_count(list, as_of)
         }
 
         fn incomplete_because(&self) -> Option<String> {
@@ -176,8 +195,42 @@ impl Indexer {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
+        if spent == Spent::No {
+            let all = UnspentRange::first(UnspentList::Owner(*owner), self.height(), most);
+            let outputs = all.read_all(|range| self.unspent_outputs(range))?;
+            return Ok(outputs.into_iter().map(|it| it.at).collect());
+        }
         self.list(|index, horizon| {
             horizon.spent(spent).and_then(|()| index.outputs_of(owner, spent, most))
+        })
+    }
+
+    pub(crate) fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
+        self.read_unspent(range.as_of, |index| index.unspent_outputs(range))
+    }
+
+    pub(crate) fn unspent_count(
+        &self,
+        list: UnspentList,
+        as_of: Height,
+    ) -> Result<usize, StoreError> {
+        self.read_unspent(as_of, |index| index.unspent_count(list, as_of))
+    }
+
+    fn read_unspent<T>(
+        &self,
+        as_of: Height,
+        read: impl FnOnce(&Index) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        self.list(|index, horizon| {
+            // A snapshot has no output that was spent before it.
+            horizon.require(as_of >= index.progress(|it| it.snapshot))?;
+            let found = read(index);
+            // The read may have found that the lists must be merged, or built again.
+            if index.unspent.has_work() {
+                self.wake();
+            }
+            found
         })
     }
 
@@ -197,7 +250,7 @@ impl Indexer {
     /// See [`crate::Snapshots::output_count`].
     pub(crate) fn output_count(&self) -> u64 {
         let head = self.head.read();
-        head.state.rows() + head.index.spent_count()
+        head.state.rows() + head.index.count(Family::Spenders)
     }
 
     /// See [`crate::Snapshots::chunk`].

@@ -36,16 +36,19 @@ pub(super) enum Task {
     /// Read the blocks that the index in use lacks below the tip.
     CatchUp,
     Merge,
+    /// Advance, save and merge the lists of unspent outputs.
+    ListUnspent,
 }
 
 impl Task {
-    const ALL: [Self; 4] = [Self::Flush, Self::Renew, Self::CatchUp, Self::Merge];
+    const ALL: [Self; 5] =
+        [Self::Flush, Self::Renew, Self::CatchUp, Self::Merge, Self::ListUnspent];
 
     /// The pause after it has failed.
     fn retry_after(self) -> Duration {
         match self {
             Self::Flush | Self::CatchUp => PAUSE,
-            Self::Renew | Self::Merge => 60 * PAUSE,
+            Self::Renew | Self::Merge | Self::ListUnspent => 60 * PAUSE,
         }
     }
 }
@@ -65,10 +68,11 @@ impl Indexer {
         while let Some(task) = self.next_task() {
             let index = self.index();
             let done = match task {
-                Task::Flush => self.flush(&index),
+                Task::Flush => self.flush_with_lists(&index),
                 Task::Renew => self.renew(&mut renewal),
                 Task::CatchUp => self.catch_up(STEP_BLOCKS),
                 Task::Merge => index.merge(&index.runs_to_merge(), &|| self.flush_if_due()),
+                Task::ListUnspent => self.list_unspent(&index),
             };
             let had_failed = self.work.lock().failed[task as usize].is_some();
             let error = done.err().filter(|_| Arc::ptr_eq(&index, &self.index()));
@@ -84,7 +88,7 @@ impl Indexer {
             let _ = self.home.renewal().remove();
         }
         if !self.work.lock().abandoned
-            && let Err(error) = self.flush(&self.index())
+            && let Err(error) = self.flush_with_lists(&self.index())
         {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index was not written: the next start reads more blocks");
             self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
@@ -120,6 +124,7 @@ impl Indexer {
             _ if work.renewal.is_some() => false,
             Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
             Task::Merge => !head.index.runs_to_merge().is_empty(),
+            Task::ListUnspent => next > head.tip.height && head.index.unspent.has_work(),
         }
     }
 
@@ -128,12 +133,39 @@ impl Indexer {
         !has_ended && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
     }
 
-    /// Keeps commits from waiting for a long merge. Returns whether that may continue.
+    /// Keeps commits and reads from waiting for a long merge. Returns whether that may continue.
     fn flush_if_due(&self) -> bool {
-        let [is_due, renews] =
-            [Task::Flush, Task::Renew].map(|it| self.is_due(it, &self.work.lock()));
-        // The flush is repeated, and its error reported, after the merge has ended.
-        (!is_due || self.flush(&self.index()).is_ok()) && !renews && self.check_running().is_ok()
+        let tasks = [Task::Flush, Task::Renew, Task::ListUnspent];
+        let [is_due, renews, lists] = tasks.map(|it| self.is_due(it, &self.work.lock()));
+        let index = self.index();
+        // Each of them is repeated, and its error reported, after the merge has ended.
+        if lists {
+            let _ = index.advance_lists();
+        }
+        (!is_due || self.flush_with_lists(&index).is_ok())
+            && !renews
+            && self.check_running().is_ok()
+    }
+
+    /// Flushes the index, and saves its lists of unspent outputs if that is due.
+    fn flush_with_lists(&self, index: &Index) -> Result<(), StoreError> {
+        let unsaved = index.unsaved_lists();
+        self.flush(index)?;
+        if let Some(unsaved) = unsaved {
+            // Ignore errors, which must not stop the commits: `list_unspent` reports them once memory runs short.
+            let _ = index.save_lists(&unsaved);
+        }
+        Ok(())
+    }
+
+    fn list_unspent(&self, index: &Index) -> Result<(), StoreError> {
+        index.advance_lists()?;
+        if index.lists_need_saving() {
+            let unsaved = index.copy_lists();
+            self.flush(index)?;
+            index.save_lists(&unsaved)?;
+        }
+        index.merge_lists(&|| self.flush_if_due())
     }
 
     fn report(
@@ -155,7 +187,7 @@ impl Indexer {
                 self.findings.add(Problem::IndexWithoutSpace, path, error);
             }
             (_, StoreError::Corrupt { .. }) => self.found_damaged(index, error),
-            (Task::CatchUp | Task::Merge, _) => {
+            (Task::CatchUp | Task::Merge | Task::ListUnspent, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
                 self.findings.add(Problem::IndexWriteFailed, path, error);
             }

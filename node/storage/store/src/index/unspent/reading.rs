@@ -1,0 +1,194 @@
+//! Reads a part of a list of unspent outputs. If the lists do not have its height, it passes the history.
+
+use std::ops::RangeInclusive;
+
+use cairn_ledger::ids::{Height, OutputReference};
+
+use super::{Lists, SECTION, list_key, without_pairs};
+use crate::{
+    OutputPlace, StoreError, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
+    index::{
+        Index,
+        entry::{Entries, Entry, Family, id_key, merged, owner_key, position, positions},
+        row::TransactionRow,
+    },
+};
+
+/// The most outputs of a part. Blocks are not added to the lists while its entries are read.
+const PART_MAX: usize = 2048;
+/// The same for a part that is only counted.
+const COUNTED_MAX: usize = if cfg!(test) { 5 } else { 32 * 1024 };
+/// A part that passes the history ends after so many transactions.
+const PASSED_MAX: usize = if cfg!(test) { 7 } else { 16 * 1024 };
+
+impl Index {
+    /// See [`crate::StoreReader::unspent_outputs`].
+    pub(in crate::index) fn unspent_outputs(
+        &self,
+        range: &UnspentRange,
+    ) -> Result<UnspentPart, StoreError> {
+        let as_of = range.as_of.min(self.height());
+        let range = UnspentRange { as_of, most: range.most.clamp(1, PART_MAX), ..*range };
+        match self.listed(&range, |entries| entries.collect::<Result<Vec<_>, _>>())? {
+            Some(entries) => self.outputs_of_entries(&range, &entries),
+            None => self.pass_history(&range),
+        }
+    }
+
+    /// See [`crate::StoreReader::unspent_count`].
+    pub(in crate::index) fn unspent_count(
+        &self,
+        list: UnspentList,
+        as_of: Height,
+    ) -> Result<usize, StoreError> {
+        let as_of = as_of.min(self.height());
+        let mut rest = Some(UnspentRange::first(list, as_of, COUNTED_MAX));
+        let mut count = 0;
+        while let Some(range) = rest {
+            let counted = self.listed(&range, |mut entries| {
+                entries.try_fold((0, None), |(count, _), it| Ok((count + 1, Some(place_of(&it?)))))
+            })?;
+            let (length, next) = match counted {
+                Some((length, last)) => (length, last.filter(|_| length == range.most)),
+                None => self.pass_history(&range).map(|it| (it.outputs.len(), it.next))?,
+            };
+            count += length;
+            rest = next.map(|_| UnspentRange { after: next, ..range });
+        }
+        Ok(count)
+    }
+
+    /// Passes the entries of a range to `read`. `None` if the lists do not have its height.
+    fn listed<T>(
+        &self,
+        range: &UnspentRange,
+        read: impl FnOnce(Entries<'_>) -> Result<T, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
+        if !self.prepare_lists(range.as_of)? {
+            return Ok(None);
+        }
+        let lists = self.unspent.lists.read();
+        if lists.unscanned.is_some() || !(lists.oldest..=lists.height).contains(&range.as_of) {
+            return Ok(None);
+        }
+        let found = read(self.entries_in(&lists, range));
+        if self.passes_too_much(&lists) {
+            self.unspent.request_work();
+        }
+        drop(lists);
+        self.unless_lists_are_damaged(found)
+    }
+
+    fn entries_in<'a>(&'a self, lists: &'a Lists, range: &'a UnspentRange) -> Entries<'a> {
+        let (key, backwards) = (list_key(&range.list), range.newest_first);
+        let (first, last) = positions_of(range).into_inner();
+        if first > last {
+            return Box::new(std::iter::empty());
+        }
+        let bounds = (key, first)..=(key, last);
+        // A third entry brings an output back that was spent after the height.
+        let later = lists.spent.iter().rev().take_while(|(height, _)| *height > range.as_of);
+        let mut later: Vec<_> = later.map(|it| it.1).filter(|it| it.is_in(&bounds)).collect();
+        later.sort_unstable();
+        let start = Entry { key, position: first, row: 0 };
+        let recent = lists.recent.range(start..=Entry { key, position: last, row: u64::MAX });
+        let mut sources = vec![in_order(later.into_iter(), backwards)];
+        sources.push(in_order(recent.copied(), backwards));
+        for run in &lists.runs {
+            sources.push(run.within(SECTION, bounds.clone(), backwards));
+        }
+        let entries = without_pairs(merged(sources, backwards), &self.unspent.passed);
+        let is_behind = move |it: &Result<Entry, StoreError>| {
+            it.as_ref().map_or(true, |entry| range.is_behind_start(place_of(entry)))
+        };
+        Box::new(entries.filter(is_behind).take(range.most))
+    }
+
+    fn outputs_of_entries(
+        &self,
+        range: &UnspentRange,
+        entries: &[Entry],
+    ) -> Result<UnspentPart, StoreError> {
+        let next = entries.last().filter(|_| entries.len() == range.most).map(place_of);
+        let mut outputs = Vec::with_capacity(entries.len());
+        for entries in entries.chunk_by(|a, b| a.position == b.position) {
+            let (key, place) = (entries[0].row >> 16, entries[0].place());
+            let Some(row) = self.look(|it| it.transaction_at(key, place))? else {
+                return self.pass_history(range);
+            };
+            outputs.extend(entries.iter().filter_map(|it| output_of(range, &row, place_of(it))));
+        }
+        Ok(UnspentPart { outputs, next, examined: entries.len() })
+    }
+
+    fn pass_history(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
+        let (positions, backwards) = (positions_of(range), range.newest_first);
+        let (key, creation) = match &range.list {
+            UnspentList::Owner(owner) | UnspentList::Holding(owner, _) => {
+                ((Family::Owners, owner_key(owner)), None)
+            }
+            UnspentList::Asset(asset) => {
+                ((Family::Assets, id_key(asset)), self.look(|it| it.transaction(asset))?)
+            }
+        };
+        let creation = creation.filter(|(place, _)| positions.contains(&position(*place))).map(Ok);
+        let (before, after) = if backwards { (None, creation) } else { (creation, None) };
+        let others = self.transactions(key, positions, backwards);
+        let mut part = UnspentPart::default();
+        for (passed, found) in (1..).zip(before.into_iter().chain(others).chain(after)) {
+            let (place, row) = found?;
+            let listed = row.outputs().filter(|(_, it)| range.list.has(&row.asset, it.owners()));
+            let mut listed: Vec<_> = listed.map(|(at, _)| at).collect();
+            if backwards {
+                listed.reverse();
+            }
+            for at in listed {
+                let output = OutputPlace { transaction: place, index: at.index };
+                part.examined += 1;
+                if range.is_behind_start(output) && !self.is_spent(&at, range.as_of)? {
+                    part.outputs.extend(output_of(range, &row, output));
+                }
+                if part.outputs.len() == range.most {
+                    return Ok(UnspentPart { next: Some(output), ..part });
+                }
+            }
+            if passed == PASSED_MAX {
+                let index = if backwards { 0 } else { u32::MAX };
+                let next = Some(OutputPlace { transaction: place, index });
+                return Ok(UnspentPart { next, examined: part.examined.max(passed), ..part });
+            }
+        }
+        Ok(part)
+    }
+}
+
+/// The positions of the transactions that may have outputs in a range.
+fn positions_of(range: &UnspentRange) -> RangeInclusive<u64> {
+    let last = *positions(range.as_of..=range.as_of).end();
+    match range.after.map(|it| position(it.transaction)) {
+        Some(after) if range.newest_first => 0..=last.min(after),
+        Some(after) => after..=last,
+        None => 0..=last,
+    }
+}
+
+fn place_of(entry: &Entry) -> OutputPlace {
+    OutputPlace { transaction: entry.place(), index: u32::from(entry.row as u16) }
+}
+
+fn in_order<'a>(
+    entries: impl DoubleEndedIterator<Item = Entry> + 'a,
+    backwards: bool,
+) -> Entries<'a> {
+    if backwards { Box::new(entries.rev().map(Ok)) } else { Box::new(entries.map(Ok)) }
+}
+
+/// An output of a row, if it belongs to the list.
+fn output_of(
+    range: &UnspentRange,
+    row: &TransactionRow,
+    OutputPlace { transaction: place, index }: OutputPlace,
+) -> Option<UnspentOutput> {
+    let output = row.output(index).filter(|it| range.list.has(&it.asset, &it.owners))?;
+    Some(UnspentOutput { place, at: OutputReference { transaction: row.id, index }, row: output })
+}
