@@ -7,6 +7,7 @@ use cairn_ledger::{
     block::Block,
     condition::Fingerprint,
     ids::{OutputReference, TransactionId},
+    json::{self, JSON_DEPTH_MAX},
     rules::OutputRow,
     transaction::{Parsed, parse_all_stored},
 };
@@ -16,6 +17,9 @@ use crate::{
     posting::Posting,
     rows::{Owners, Shares},
 };
+
+/// The terms that change no posting. The libraries add the first to each payment.
+const NEUTRAL_TERMS: [&str; 4] = ["idempotency", "salt", "chain", "until"];
 
 /// The postings of a block, each with the index of its transaction.
 pub(crate) fn postings(
@@ -48,7 +52,7 @@ pub(crate) struct Outline {
     asset: TransactionId,
     inputs: Vec<(OutputReference, Option<Shares>)>,
     outputs: Vec<(u32, Option<Shares>)>,
-    /// Whether it is a transfer without terms, all of whose inputs and outputs are simple.
+    /// Whether it is a transfer without terms that concern accounts, all of whose inputs and outputs are simple.
     pub(crate) is_plain: bool,
 }
 
@@ -119,10 +123,20 @@ fn simple_shares(row: &OutputRow) -> Option<Shares> {
     })
 }
 
-/// Whether a text has the reserved name, or an escape that may be a part of it.
+/// Whether a text may have terms that concern accounts: it has the reserved name with such terms, or an escape that may
+/// be a part of a name.
 fn may_have_terms(text: &[u8]) -> bool {
-    memchr::memchr2_iter(b'$', b'\\', text)
-        .any(|at| text[at..].starts_with(b"$cairn") || text[at..].starts_with(b"\\u00"))
+    memchr::memchr2_iter(b'$', b'\\', text).any(|at| match text[at..].strip_prefix(b"$cairn") {
+        Some(rest) => has_only_neutral_terms(rest) != Some(true),
+        None => text[at..].starts_with(b"\\u00"),
+    })
+}
+
+/// Takes the text after the reserved name. `None` unless an object follows at once.
+fn has_only_neutral_terms(text: &[u8]) -> Option<bool> {
+    let text = std::str::from_utf8(text.strip_prefix(b"\":")?).ok()?;
+    let (terms, _) = json::parse_prefix(text, JSON_DEPTH_MAX)?;
+    Some(terms.as_object()?.iter().all(|(name, _)| NEUTRAL_TERMS.contains(&name.as_ref())))
 }
 
 #[cfg(test)]
@@ -136,7 +150,10 @@ mod tests {
         let table = [
             (r#"{"metadata":null}"#, false),
             (r#"{"metadata":{"price":"$5\n"}}"#, false),
-            (r#"{"metadata":{"$cairn":{}}}"#, true),
+            (r#"{"metadata":{"$cairn":{"idempotency":{"key":"5d"},"salt":"0a"}}}"#, false),
+            (r#"{"metadata":{"$cairn":{"idempotency":{"key":"5d"},"retire":0}}}"#, true),
+            (r#"{"metadata":{"$cairn" :{"retire":0}}}"#, true),
+            (r#"{"metadata":{"a":{"$cairn":{"salt":"0a"}},"$cairn":{"retire":0}}}"#, true),
             (r#"{"metadata":{"\u0024cairn":{}}}"#, true),
             (r#"{"metadata":{"$cair\u006e":{}}}"#, true),
         ];

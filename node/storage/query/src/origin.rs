@@ -16,7 +16,13 @@ use crate::{Query, StoreError, unreadable};
 
 /// The terms in the metadata of a transaction. It has none if they are malformed, as a refused one's may be.
 pub fn terms_in(metadata: Option<&Value<'_>>) -> Terms {
-    let Some(reserved) = metadata.and_then(|it| it.get("$cairn")) else { return Terms::default() };
+    // Most payments have only terms that `Terms` lacks.
+    let has_others = |reserved: &&Value<'_>| {
+        let mut names = reserved.as_object().unwrap_or_default().iter().map(|(name, _)| name);
+        names.any(|name| name != "idempotency" && name != "salt")
+    };
+    let reserved = metadata.and_then(|it| it.get("$cairn")).filter(has_others);
+    let Some(reserved) = reserved else { return Terms::default() };
     serde_json::from_slice(&text_of(reserved)).unwrap_or_default()
 }
 
