@@ -56,12 +56,14 @@ fn a_list_from_the_state_is_certified_only_if_it_is_true_at_its_height() {
     });
     eprintln!("{refusals} reads were not certified");
 
-    // The payment spends an output of the first page, so the cursor is still valid without a certificate.
+    // A later page is true at the height of the first, also after a payment.
     let first = certified.outputs(from_state.clone()).next().unwrap().unwrap();
     let next = from_state.cursor(&first.next_cursor.unwrap());
-    assert_eq!(certified.outputs(next.clone()).next().unwrap().unwrap().items.len(), 1);
+    let second = certified.outputs(next.clone()).next().unwrap().unwrap();
+    assert_eq!(second.items.len(), 1);
     pay();
-    assert_eq!(plain.outputs(next.clone()).next().unwrap().unwrap().items.len(), 1);
-    let error = certified.outputs(next).next().unwrap().unwrap_err();
-    assert_eq!(error.code(), Some(&ErrorCode::NotCertified));
+    for client in [&plain, &certified] {
+        let again = client.outputs(next.clone()).next().unwrap().unwrap();
+        assert_eq!((again.as_of, rows(&again)), (first.as_of, rows(&second)));
+    }
 }

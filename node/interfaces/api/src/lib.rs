@@ -107,7 +107,6 @@ use admission::Admission;
 use body::BodyBudget;
 use error::ApiError;
 use pages::Pages;
-use reads::unspent::UnspentLimits;
 
 /// The height at which a response is valid.
 const HEIGHT: HeaderName = HeaderName::from_static("cairn-height");
@@ -135,8 +134,8 @@ pub struct ApiSettings {
     pub access: Arc<Access>,
     /// Limits of event streams.
     pub streams: StreamLimits,
-    /// Limits of the lists of holders.
-    pub unspent: UnspentLimits,
+    /// The most unspent outputs in a list without pages.
+    pub unspent_outputs_max: usize,
 }
 
 impl Default for ApiSettings {
@@ -152,7 +151,7 @@ impl Default for ApiSettings {
             outage_timeout: Duration::from_secs(5),
             access: Access::for_everyone(),
             streams: StreamLimits::default(),
-            unspent: UnspentLimits::default(),
+            unspent_outputs_max: reads::unspent::OUTPUTS_MAX,
         }
     }
 }

@@ -37,6 +37,7 @@ mod lookups;
 mod motions;
 mod moves;
 pub(crate) mod openapi;
+mod output_reader;
 mod page;
 pub(super) mod parameters;
 mod policy;

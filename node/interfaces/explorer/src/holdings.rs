@@ -50,8 +50,12 @@ pub(super) fn largest(
     asset: &Asset,
     from: usize,
 ) -> Result<Option<Markup>, ApiError> {
-    let (outputs, is_complete) =
-        unspent::of_asset(reader.query(), asset, reader.height, reader.api.settings.unspent)?;
+    let (outputs, is_complete) = unspent::of_asset(
+        reader.query(),
+        asset.id,
+        reader.height,
+        reader.api.settings.unspent_outputs_max,
+    )?;
     if !is_complete {
         return Ok(None);
     }
@@ -125,7 +129,12 @@ pub(super) fn of_key(
     balances: &Listed<Balance>,
 ) -> Result<Markup, ApiError> {
     let outputs = match balances.items.iter().any(|it| it.amounts.joint > 0) {
-        true => unspent::of_key(reader.query(), key, reader.height, reader.api.settings.unspent)?,
+        true => unspent::of_key(
+            reader.query(),
+            key,
+            reader.height,
+            reader.api.settings.unspent_outputs_max,
+        )?,
         false => None,
     };
     let mut shared = sums(&outputs.unwrap_or_default());
@@ -166,14 +175,18 @@ pub(super) fn more(reader: &Reader, parameter: &str, next: Option<u64>) -> Marku
 /// The holdings of a complete list of outputs, in the order of their first outputs.
 fn sums(outputs: &[Unspent]) -> Vec<Holding> {
     let (mut holdings, mut known) = (Vec::new(), BTreeMap::new());
-    for Unspent { asset, output, .. } in outputs {
-        let (owners, escrow) = (output.owners(), output.escrow);
+    for Unspent { asset, amount, owners, escrow, .. } in outputs {
         let lock = escrow.map(|it| (it.receiver, it.until_ms));
         let at = *known.entry((*asset, owners.sorted(), lock)).or_insert(holdings.len());
         if at == holdings.len() {
-            holdings.push(Holding { asset: *asset, owners, escrow, amount: 0 });
+            holdings.push(Holding {
+                asset: *asset,
+                owners: owners.clone(),
+                escrow: *escrow,
+                amount: 0,
+            });
         }
-        holdings[at].amount += output.amount();
+        holdings[at].amount += u128::from(*amount);
     }
     holdings
 }

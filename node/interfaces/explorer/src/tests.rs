@@ -9,7 +9,6 @@ use axum::{
 use cairn_api::{
     ApiSettings,
     access::{Access, AccessSettings},
-    reads::unspent::UnspentLimits,
     testing::{KeyFile, Reply, World, ask, asset, given, text},
 };
 use cairn_api_types::address::address_of;
@@ -24,8 +23,8 @@ mod registers;
 
 const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 
-/// Limits that few transactions reach.
-const UNSPENT: UnspentLimits = UnspentLimits { read_bytes: 256 * 1024, received: 500 };
+/// A limit that few transactions reach.
+const UNSPENT_OUTPUTS_MAX: usize = 500;
 
 fn world() -> World {
     world_with(AccessSettings::default())
@@ -35,8 +34,12 @@ fn world_with(access: AccessSettings) -> World {
     let access = Access::open(access).unwrap();
     // The index of accounts has a low priority, and needs more than the usual seconds on a busy machine.
     let height_timeout = std::time::Duration::from_secs(120);
-    let settings =
-        ApiSettings { access, unspent: UNSPENT, height_timeout, ..ApiSettings::default() };
+    let settings = ApiSettings {
+        access,
+        unspent_outputs_max: UNSPENT_OUTPUTS_MAX,
+        height_timeout,
+        ..ApiSettings::default()
+    };
     World::with_pages(&Explorer, settings)
 }
 

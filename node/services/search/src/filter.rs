@@ -61,7 +61,7 @@ const _: () = assert!(ORDER_BYTES_MAX + 4 <= super::order::KEY_BYTES_MAX);
 pub struct Path {
     pub(super) root: Root,
     pub(super) keys: Vec<String>,
-    /// Whether its strings are decimal numbers. The index has them as texts, so their documents are read.
+    /// Whether its strings are decimal numbers.
     pub(super) is_decimal: bool,
 }
 
@@ -88,8 +88,8 @@ pub(super) enum Test {
     Begins(String),
     /// `=`, or a range, with a whole number that a double may not hold.
     Long(Option<Side>, LongNumber),
-    /// `=`, or a range, at a path with decimal strings.
-    Decimal(Option<Side>, Number),
+    /// `=`, or a range, at a path with decimal strings. The double is the one nearest to the number.
+    Decimal(Option<Side>, Number, f64),
 }
 
 /// A whole number from 2^53 on.
@@ -261,12 +261,12 @@ impl Test {
             Self::Long(side, long) => (*side, long.digits.clone()),
             Self::Equals(_) | Self::Begins(_) | Self::Decimal(..) => return None,
         };
-        Some(Self::Decimal(side, Number::parse(&text)?))
+        Some(Self::Decimal(side, Number::parse(&text)?, decimal(&text)?))
     }
 
     fn holds(&self, value: &Value<'_>) -> bool {
         match self {
-            Self::Decimal(side, edge) => {
+            Self::Decimal(side, edge, _) => {
                 let own = match value {
                     Value::Number(digits) => Some(Number::of_json(digits)),
                     other => other.as_str().and_then(Number::parse),
@@ -318,6 +318,13 @@ pub(super) fn number(value: &Value<'_>) -> Option<f64> {
     let Value::Number(digits) = value else { return None };
     let number: f64 = digits.parse().ok()?;
     (!number.is_nan()).then_some(if number == 0.0 { 0.0 } else { number })
+}
+
+/// The double that is nearest to a decimal string. Rounding keeps the order, but may make two numbers equal.
+pub(super) fn decimal(text: &str) -> Option<f64> {
+    // Most strings fail here, before anything is allocated.
+    let may_be = text.bytes().all(|it| it.is_ascii_digit() || matches!(it, b'.' | b'-' | b'+'));
+    (may_be && Number::parse(text).is_some()).then(|| number(&Value::Number(text)))?
 }
 
 /// Collects the values at a path, and searches arrays along it.

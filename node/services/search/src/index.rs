@@ -6,7 +6,8 @@
 //! * [`feed`]: the thread that indexes blocks; [`watermark`]: the position and the checksums of the
 //!   index on disk; [`scrub`]: the thread that compares them; [`merges`]: compares them before a merge.
 //! * [`conditions`]: translates filters to queries; [`first`]: finds the first documents in an
-//!   order; [`places`]: finds the documents that an erasure replaces.
+//!   order; [`places`]: finds the documents that an erasure replaces; [`replaced`]: those of earlier
+//!   revisions.
 //!
 //! The index contains only copies. If it is missing, damaged, ahead of the store, or of another
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
@@ -19,6 +20,7 @@ mod first;
 mod merges;
 mod paths;
 mod places;
+mod replaced;
 mod schema;
 mod scrub;
 #[cfg(test)]
@@ -30,7 +32,10 @@ use std::{
     ops::RangeInclusive,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -55,6 +60,7 @@ use self::{
     conditions::{Clauses, Lookup, Within, all_of},
     feed::{Feed, PurgeRequests},
     first::{First, Firsts},
+    replaced::Revisions,
     schema::{Fields, MAKES, WORD_BYTES_HASHED, pack, search_terms, unpack},
     scrub::Scrub,
 };
@@ -82,6 +88,7 @@ const IDS_MAX: usize = 64;
 pub(super) struct Index {
     store: Arc<dyn StoreReader>,
     state: Arc<IndexState>,
+    revisions: Revisions,
     workers: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -100,6 +107,8 @@ struct IndexState {
     stalled_because: RwLock<Option<String>>,
     /// The number of callers that wait.
     waiting: watch::Sender<usize>,
+    /// Whether searches read so many new blocks themselves that these should soon be searchable.
+    needs_commit: AtomicBool,
     asked: watch::Sender<Asked>,
     purges: PurgeRequests,
     findings: Findings<IndexProblem>,
@@ -184,11 +193,13 @@ impl Index {
             read: RwLock::new(None),
             stalled_because: RwLock::new(None),
             waiting: watch::Sender::new(0),
+            needs_commit: AtomicBool::new(false),
             asked: watch::Sender::new(Asked::Follow),
             purges: PurgeRequests::default(),
             findings,
         });
-        let index = Self { store, state, workers: Mutex::default() };
+        let index =
+            Self { store, state, revisions: Revisions::default(), workers: Mutex::default() };
         let (state, store) = (Arc::clone(&index.state), Arc::clone(&index.store));
         let feed = Feed::new(state, store, metrics, options);
         index.run("search", feed.map_err(|source| index.not_started(source))?, Feed::run)?;
@@ -230,6 +241,11 @@ impl Index {
     pub(super) fn wait(&self) -> Waiting {
         self.state.waiting.send_modify(|waiting| *waiting += 1);
         Waiting(self.state.waiting.clone())
+    }
+
+    /// Has new blocks made searchable as soon as for a caller that waits.
+    pub(super) fn request_commit(&self) {
+        self.state.needs_commit.store(true, Ordering::Relaxed);
     }
 
     /// The snapshot for a search.
@@ -383,12 +399,12 @@ impl Index {
     ) -> Result<Found, StoreError> {
         self.ask(|| {
             let lookup = self.lookup(snapshot);
-            let (mut clauses, within) = self.clauses(&lookup, selection)?;
+            let (mut clauses, within) = self.clauses(snapshot, selection)?;
             let mut column = None;
             if let SortBy::Field(path) = &selection.sort {
-                column = snapshot.columns.column(&schema::path_name(path));
+                column = snapshot.columns.column(path);
                 if let Some(odd) = lookup.odd(path)? {
-                    clauses.push((Occur::MustNot, lookup.term(odd)));
+                    clauses.push((Occur::MustNot, odd));
                 }
             }
             let by_field = selection.sort != SortBy::Chain;
@@ -417,7 +433,7 @@ impl Index {
         self.ask(|| {
             let lookup = self.lookup(snapshot);
             let Some(odd) = lookup.odd(path)? else { return Ok(none) };
-            self.narrowed(snapshot, selection, (Occur::Must, lookup.term(odd)), most)
+            self.narrowed(snapshot, selection, (Occur::Must, odd), most)
         })
     }
 
@@ -452,7 +468,7 @@ impl Index {
         clause: (Occur, Box<dyn Query>),
         most: usize,
     ) -> tantivy::Result<Found> {
-        let (mut clauses, within) = self.clauses(&self.lookup(snapshot), selection)?;
+        let (mut clauses, within) = self.clauses(snapshot, selection)?;
         clauses.push(clause);
         let places = self.places(snapshot, selection);
         let first = First {
@@ -480,7 +496,7 @@ impl Index {
                 None => Vec::new(),
             };
             if let SortBy::Field(path) = &selection.sort {
-                let column = snapshot.columns.column(&schema::path_name(path));
+                let column = snapshot.columns.column(path);
                 let how = if column.is_some() { "by its column" } else { "by reading" };
                 lines.push(format!("sorted by {path}: {how}"));
             }
@@ -501,9 +517,10 @@ impl Index {
 
     fn clauses(
         &self,
-        lookup: &Lookup<'_>,
+        snapshot: &Snapshot,
         selection: &Selection,
     ) -> tantivy::Result<(Clauses, Vec<Within>)> {
+        let lookup = self.lookup(snapshot);
         let (mut clauses, mut looked_at) = (Vec::new(), Vec::new());
         let follows_records = selection.follows_records() && lookup.count(schema::REPLACES)? > 0;
         match selection.rows {
@@ -518,12 +535,9 @@ impl Index {
             Rows::Outputs | Rows::Classes | Rows::Transactions => {}
         }
         if follows_records {
-            let of_class = selection.labels.iter().filter(|it| matches!(it, Label::Class(_)));
-            let mut later: Clauses = of_class.flat_map(|it| lookup.labelled(it)).collect();
-            later.push((Occur::Must, lookup.term(schema::REPLACES)));
-            let last = pack(Place { height: selection.as_of, index: u32::MAX });
-            let replaced = places::replaced_by(lookup.searcher, &*all_of(later), last)?;
-            clauses.push((Occur::MustNot, Box::new(places::AtPlaces(Arc::new(replaced)))));
+            let height = selection.as_of.min(snapshot.height);
+            let last = pack(Place { height, index: u32::MAX });
+            clauses.push((Occur::MustNot, Box::new(self.revisions.replaced(&lookup, last)?)));
             clauses.push((Occur::MustNot, lookup.term(schema::DELETES)));
         }
         clauses.extend(selection.labels.iter().flat_map(|label| lookup.labelled(label)));

@@ -16,7 +16,7 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use cairn_query::At;
-use cairn_store::{Findings, StoreError, StoreReader};
+use cairn_store::{Findings, OutputPlace, StoreError, StoreReader, UnspentList};
 use cairn_telemetry::metrics::Metrics;
 
 mod document;
@@ -24,6 +24,7 @@ mod filter;
 mod index;
 mod label;
 mod naive;
+mod newest;
 mod order;
 mod records;
 mod select;
@@ -101,7 +102,7 @@ pub struct Selection {
     pub descending: bool,
     /// Starts after this row.
     pub after: Option<PageToken>,
-    /// The state at this height. The index must have reached it.
+    /// The state at this height. The index must have reached it, unless [`Search::can_select_at`] holds.
     pub as_of: Height,
     /// Maximum number of rows.
     pub most: usize,
@@ -142,6 +143,12 @@ impl Selection {
         }
     }
 
+    /// The list of the store that has all rows, if they are the unspent outputs of an owner or an asset.
+    pub fn unspent_list(&self) -> Option<UnspentList> {
+        let is_unspent = self.rows == Rows::Outputs && self.spent == Some(false);
+        UnspentList::of(self.owner, self.asset).filter(|_| is_unspent)
+    }
+
     /// Whether the rows are found with the search index, and not by their owner or asset.
     pub fn needs_index(&self) -> bool {
         self.rows != Rows::Outputs || (self.owner.is_none() && self.asset.is_none())
@@ -151,6 +158,22 @@ impl Selection {
 /// The end of a page, as opaque bytes. They have the same meaning on every validator of the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageToken(pub Vec<u8>);
+
+impl PageToken {
+    /// The end of a page of outputs in the order of the chain.
+    pub fn of_output(place: OutputPlace) -> Self {
+        order::Position::of_output(place).page_token()
+    }
+
+    /// The output with which such a page has ended.
+    ///
+    /// # Errors
+    /// When it is the token of another order.
+    pub fn output_place(&self) -> Result<OutputPlace, SearchError> {
+        let order = order::Order { sort: &SortBy::Chain, descending: false };
+        Ok(order::Position::read(self, &order)?.output_place())
+    }
+}
 
 /// The released name of [`PageToken`].
 pub use PageToken as Mark;
@@ -316,6 +339,15 @@ impl Search {
             Some(index) => index.has_read(),
             None => self.height().ok(),
         }
+    }
+
+    /// Whether [`Search::select`] answers at a stored height now. It reads a few blocks itself that the index lacks.
+    /// Blocks the thread.
+    pub fn can_select_at(&self, height: Height) -> bool {
+        let is_near = |indexed| {
+            matches!(newest::NewestBlocks::read(&*self.store, indexed, height), Ok(Some(_)))
+        };
+        self.stalled_because().is_none() && self.height().is_ok_and(is_near)
     }
 
     /// Why the index takes no blocks, while the store or the backup that has an old asset is unreachable.

@@ -4,11 +4,11 @@ use std::cmp::Ordering;
 
 use cairn_ledger::{
     block::Place,
-    class::Number,
     encoding::{DecodeError, Reader, Writer},
     ids::Height,
     json::Value,
 };
+use cairn_store::OutputPlace;
 
 use super::{
     PageToken, SearchError, SortBy,
@@ -33,12 +33,10 @@ pub(super) enum Key {
 impl Key {
     /// The key of a document: the first value at the path.
     pub(super) fn of(path: &Path, document: &Document<'_>) -> Self {
-        match path.values(document).first() {
-            Some(Value::String(digits)) if path.is_decimal && Number::parse(digits).is_some() => {
-                Self::of_value(&Value::Number(digits))
-            }
-            first => first.map_or(Self::None, |value| Self::of_value(value)),
-        }
+        let values = path.values(document);
+        let Some(first) = values.first() else { return Self::None };
+        let decimal = first.as_str().filter(|_| path.is_decimal).and_then(filter::decimal);
+        decimal.map_or_else(|| Self::of_value(first), Self::Number)
     }
 
     pub(super) fn of_value(value: &Value<'_>) -> Self {
@@ -111,6 +109,14 @@ const NUMBER: u8 = 1;
 const TEXT: u8 = 2;
 
 impl Position {
+    pub(super) fn of_output(OutputPlace { transaction, index }: OutputPlace) -> Self {
+        Self { key: Key::None, place: transaction, output: index }
+    }
+
+    pub(super) fn output_place(&self) -> OutputPlace {
+        OutputPlace { transaction: self.place, index: self.output }
+    }
+
     /// The token of a page that ends with this row: sort key, place and output.
     pub(super) fn page_token(&self) -> PageToken {
         let mut writer = Writer::default();

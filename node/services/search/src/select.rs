@@ -16,11 +16,12 @@ use super::{
     Explained, Page, Row, Rows, SearchError, Selection,
     document::{Document, Transaction},
     index::Index,
+    newest::NewestBlocks,
     order::{Order, Position},
     records,
 };
 use cairn_query::{At, origin::first_transaction};
-use cairn_store::{Located, Spent, StoreError, StoreReader};
+use cairn_store::{Located, Spent, StoreError, StoreReader, UnspentRange};
 
 /// Maximum number of transactions that are read for one page.
 pub(super) const EXAMINED_MAX: usize = 20_000;
@@ -45,7 +46,16 @@ pub(super) fn page(
         .map(|page_token| Position::read(page_token, &order))
         .transpose()?;
     let snapshot = index.map(Index::snapshot).transpose()?;
-    let height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
+    let mut height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
+    let mut unindexed = Vec::new();
+    if let Some(index) = index
+        && let Some(newest) = NewestBlocks::read(store, height, selection.as_of)?
+    {
+        if newest.deserve_commit() {
+            index.request_commit();
+        }
+        (height, unindexed) = (height.max(selection.as_of), newest.places(selection.rows));
+    }
     let mut reading = Reading { after, ..Reading::new(store, selection, height) };
     let mut rows = match index.zip(snapshot) {
         _ if selection.most == 0 => Vec::new(),
@@ -55,7 +65,9 @@ pub(super) fn page(
             let filtered = selection.filter.is_some() || selection.sort != super::SortBy::Chain;
             reading.explained.index = if filtered { "fields" } else { "chain" };
             reading.explained.steps = index.explain(&snapshot, selection)?;
-            reading.indexed(index, &snapshot)?
+            let mut rows = reading.unindexed(&unindexed)?;
+            rows.extend(reading.indexed(index, &snapshot)?);
+            rows
         }
     };
     rows.sort_by(|(a, _), (b, _)| order.compare(a, b));
@@ -133,17 +145,24 @@ impl<'s> Reading<'s> {
     fn named(&mut self) -> Result<Vec<Placed>, SearchError> {
         let mut rows = Vec::new();
         let of_owner = |owner| self.store.outputs_of(owner, Spent::Either, EXAMINED_MAX + 1);
-        let outputs = self.selection.owner.as_ref().map(of_owner).transpose()?;
+        let outputs = match self.selection.unspent_list() {
+            Some(list) => {
+                let range = UnspentRange::first(list, self.as_of, EXAMINED_MAX + 1);
+                let unspent = range.read_all(|range| self.store.unspent_outputs(range))?;
+                Some(unspent.into_iter().map(|it| it.at).collect())
+            }
+            None => self.selection.owner.as_ref().map(of_owner).transpose()?,
+        };
         // The asset may have few transactions, although its owner has many outputs.
         let outputs =
             outputs.filter(|it| it.len() <= EXAMINED_MAX || self.selection.asset.is_none());
         if let Some(outputs) = outputs {
-            self.explained.index = "owners";
+            self.explained.index = if self.selection.owner.is_some() { "owners" } else { "assets" };
             self.few(
                 outputs.len(),
                 "the owner has too many outputs to sort them by a field: leave out `sort`",
             )?;
-            self.explained.steps.push(format!("the owner was given {} outputs", outputs.len()));
+            self.explained.steps.push(format!("{} outputs are sorted", outputs.len()));
             let mut by_transaction: BTreeMap<TransactionId, Vec<u32>> = BTreeMap::new();
             for OutputReference { transaction, index } in outputs {
                 by_transaction.entry(transaction).or_default().push(index);
@@ -173,6 +192,18 @@ impl<'s> Reading<'s> {
 
     fn few(&self, count: usize, advice: &str) -> Result<(), SearchError> {
         if count > EXAMINED_MAX { Err(SearchError::TooMuch(advice.to_owned())) } else { Ok(()) }
+    }
+
+    /// The rows of the transactions that the index does not have yet.
+    fn unindexed(&mut self, places: &[Place]) -> Result<Vec<Placed>, StoreError> {
+        let mut rows = Vec::new();
+        for place in places {
+            rows.extend(self.rows_of(*place, None)?);
+        }
+        if !places.is_empty() {
+            self.explained.steps.push(format!("{} transactions are not indexed yet", places.len()));
+        }
+        self.settled(rows)
     }
 
     /// Rows that the index finds, until there are more than the page needs.
@@ -253,7 +284,7 @@ impl<'s> Reading<'s> {
         }
     }
 
-    fn is_selected(&self, height: Height) -> bool {
+    pub(super) fn is_selected(&self, height: Height) -> bool {
         height <= self.as_of && self.selection.heights.contains(&height)
     }
 

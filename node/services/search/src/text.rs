@@ -183,7 +183,16 @@ pub(super) fn collect<'v>(
             let language = named.unwrap_or(language);
             // The name of the language is not searched.
             let members = members.iter().filter(|(key, _)| named.is_none() || key != "language");
-            members.for_each(|(_, member)| collect(member, language, found));
+            for (key, member) in members {
+                match member.as_object().filter(|_| key == "$cairn") {
+                    // An idempotency key is random, and each payment of a library has one.
+                    Some(terms) => {
+                        let others = terms.iter().filter(|(name, _)| name != "idempotency");
+                        others.for_each(|(_, term)| collect(term, language, found));
+                    }
+                    None => collect(member, language, found),
+                }
+            }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }

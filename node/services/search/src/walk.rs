@@ -8,10 +8,12 @@ use cairn_ledger::{
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputState, Reads},
 };
-use cairn_store::{AssetRange, Located, Spent, StoreError};
+use cairn_store::{
+    AssetRange, Located, Spent, StoreError, UnspentList, UnspentOutput, UnspentRange,
+};
 
 use super::{
-    SearchError,
+    Row, SearchError,
     order::{Key, Position},
     select::{EXAMINED_MAX, Placed, Reading},
 };
@@ -31,6 +33,9 @@ impl Reading<'_> {
     /// others, but finding them takes long, `ended_at` is the position that was reached.
     pub(super) fn walk(&mut self) -> Result<Vec<Placed>, SearchError> {
         let selection = self.selection;
+        if let Some(list) = selection.unspent_list() {
+            return self.along_unspent(list);
+        }
         match (selection.owner, selection.asset) {
             (None, None) => Ok(Vec::new()),
             (None, Some(asset)) => self.along_asset(asset),
@@ -39,6 +44,46 @@ impl Reading<'_> {
             }
             (Some(owner), _) => self.along_owner(owner),
         }
+    }
+
+    fn along_unspent(&mut self, list: UnspentList) -> Result<Vec<Placed>, SearchError> {
+        let selection = self.selection;
+        self.explained.index = if selection.owner.is_some() { "owners" } else { "assets" };
+        let needs_text = selection.filter.is_some() || !selection.labels.is_empty();
+        let mut range = UnspentRange {
+            list,
+            as_of: self.as_of,
+            newest_first: self.order.descending,
+            after: self.after.as_ref().map(Position::output_place),
+            most: selection.most.saturating_add(1).min(OUTPUTS_MAX),
+        };
+        let (mut rows, mut seen) = (Vec::new(), 0);
+        loop {
+            let part = self.store.unspent_outputs(&range)?;
+            seen += part.examined;
+            if needs_text {
+                let transactions = part.outputs.chunk_by(|a, b| a.place == b.place);
+                let indexes =
+                    |outputs: &[UnspentOutput]| outputs.iter().map(|it| it.at.index).collect();
+                self.take(
+                    transactions.map(|it| (it[0].place, Some(indexes(it)))).collect(),
+                    &mut rows,
+                )?;
+            } else {
+                let selected = part.outputs.iter().filter(|it| self.is_selected(it.place.height));
+                rows.extend(selected.map(placed));
+            }
+            let Some(end) = part.next.filter(|_| rows.len() <= selection.most) else { break };
+            if self.is_long(seen, end.transaction) {
+                self.ended_at = Some(Position::of_output(end));
+                break;
+            }
+            (range.after, range.most) = (Some(end), range.most.max(PART));
+        }
+        self.explained
+            .steps
+            .push(format!("{seen} outputs were looked at to find the unspent ones"));
+        Ok(rows)
     }
 
     fn is_shorter(&self, asset: &TransactionId, owner: &PublicKey) -> Result<bool, StoreError> {
@@ -165,6 +210,12 @@ impl Reading<'_> {
         }
         long
     }
+}
+
+fn placed(output: &UnspentOutput) -> Placed {
+    let UnspentOutput { place, at: OutputReference { transaction, index }, .. } = *output;
+    let row = Row { place, transaction, output: Some(index), spent_by: None, body: None };
+    (Position { key: Key::None, place, output: index }, row)
 }
 
 /// The place before this one in the order.

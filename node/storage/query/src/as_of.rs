@@ -5,13 +5,15 @@ use std::{ops::RangeInclusive, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header, Place},
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{Height, OutputReference, TransactionId},
     rules::{OutputState, Reads},
     validator_set::ValidatorSet,
 };
 
 use super::{Query, missing_at};
-use cairn_store::{Located, StoreError, Stretch};
+use cairn_store::{
+    Located, StoreError, Stretch, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
+};
 
 impl Query {
     /// The header of a block.
@@ -29,7 +31,14 @@ impl Query {
     /// # Errors
     /// When the store cannot be read or has no such block.
     pub fn time_of(&self, height: Height) -> Result<u64, StoreError> {
-        self.store.time_of(height)?.ok_or_else(|| missing_at(Place { height, index: 0 }))
+        let last = *self.last_time.lock();
+        if let Some((_, time_ms)) = last.filter(|it| it.0 == height && height > self.pruned_to()) {
+            return Ok(time_ms);
+        }
+        let time_ms = self.store.time_of(height)?;
+        let time_ms = time_ms.ok_or_else(|| missing_at(Place { height, index: 0 }))?;
+        *self.last_time.lock() = Some((height, time_ms));
+        Ok(time_ms)
     }
 
     /// The blocks up to `as_of` with a time from `since_ms` to `until_ms`, both included. Times rise with heights.
@@ -77,15 +86,19 @@ impl Query {
         self.store.transactions_along(asset, stretch)
     }
 
-    /// The outputs that list a key, spent or not, up to `as_of`: all of them, or at least `enough`.
-    pub fn received(
-        &self,
-        owner: &PublicKey,
-        as_of: Height,
-        enough: usize,
-    ) -> Result<Vec<OutputReference>, StoreError> {
-        let found = self.store.outputs_between(owner, Height(0)..=as_of, false, enough)?;
-        Ok(found.into_iter().map(|(_, output)| output).collect())
+    /// A part of a list of unspent outputs. It needs no block.
+    pub fn unspent_part(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
+        self.store.unspent_outputs(range)
+    }
+
+    /// The length of such a list.
+    pub fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+        self.store.unspent_count(list, as_of)
+    }
+
+    /// As many outputs as a range allows, or all that it has.
+    pub fn unspent_outputs(&self, range: UnspentRange) -> Result<Vec<UnspentOutput>, StoreError> {
+        range.read_all(|range| self.unspent_part(range))
     }
 
     /// The transaction that had spent each output at `as_of`, in the order of `outputs`.

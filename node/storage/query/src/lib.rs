@@ -45,7 +45,9 @@ pub use checks::Checks;
 use cairn_history::History;
 use cairn_store::{Located, StoreReader};
 // Types of the store that callers of this module need.
-pub use cairn_store::{Spent, StoreError, Stretch};
+pub use cairn_store::{
+    OutputPlace, Spent, StoreError, Stretch, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
+};
 
 /// Maximum number of results of a search. API v2 returns longer lists in pages.
 pub const ROWS_MAX: usize = 10_000;
@@ -93,6 +95,8 @@ pub struct Query {
     /// Who votes, as of the last change of the validators.
     history: RwLock<Arc<History>>,
     recent: Mutex<VecDeque<Arc<Block>>>,
+    /// The last time of a block that was read. The rows of a page are often of one block.
+    last_time: Mutex<Option<(Height, u64)>>,
     proofs: Mutex<proofs::ProofCache>,
     erased: erased::ErasedReads,
     list_max: usize,
@@ -113,6 +117,7 @@ impl Query {
             genesis,
             history,
             recent: Mutex::default(),
+            last_time: Mutex::default(),
             proofs: Mutex::default(),
             erased: erased::ErasedReads::default(),
             list_max: LIST_MAX,

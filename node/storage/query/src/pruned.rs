@@ -6,24 +6,13 @@ use cairn_api_types::{DecisionTime, Output, OutputEscrow, Reference};
 use cairn_ledger::{
     block::Place,
     condition::Condition,
-    execution::Outcome,
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{Height, PublicKey, TransactionId},
     registry::Kind,
-    rules::{OutputRow, OutputState, Reads},
-    transaction::parse_all_stored,
+    rules::OutputRow,
 };
 use serde_json::{Value, json, value::to_raw_value};
 
-use crate::{At, Query, Spent, StoreError, missing_at};
-
-/// How often the outputs of a key are read while blocks keep spending them.
-const ATTEMPTS: usize = 16;
-
-/// So many blocks are searched for the inputs of a key.
-const SEARCHED_BLOCKS_MAX: u64 = 16;
-
-/// Unspent outputs with their rows of the state, in chain order.
-pub type StateOutputs = Vec<(OutputReference, OutputRow)>;
+use crate::{Query, StoreError, UnspentOutput, missing_at};
 
 impl Query {
     /// The height up to which the blocks are gone; 0 if none is.
@@ -36,67 +25,12 @@ impl Query {
         self.store.dropped_to()
     }
 
-    /// The unspent outputs of a key, and perhaps some of later blocks at the end. `None` if there are more than
-    /// [`Query::list_max`].
-    pub fn unspent_rows(&self, owner: &PublicKey) -> Result<At<Option<StateOutputs>>, StoreError> {
-        let list = || self.store.outputs_of(owner, Spent::No, self.list_max + 1);
-        for _ in 0..ATTEMPTS {
-            // The list is true at the height between the two reads, if no output was spent meanwhile.
-            let (earlier, height, outputs) = (list()?, self.height(), list()?);
-            if outputs.len() > self.list_max {
-                return Ok(At { height, found: None });
-            }
-            let reads = Reads { transactions: Vec::new(), outputs };
-            let mut view = self.store.view(&reads)?;
-            let rows = reads.outputs.iter().map(|output| match view.outputs.remove(output)? {
-                OutputState::Unspent(row) => Some((*output, row)),
-                OutputState::Spent(_) | OutputState::Unknown => None,
-            });
-            let found: Option<StateOutputs> = rows.collect();
-            if found.is_some() && reads.outputs.starts_with(&earlier) {
-                return Ok(At { height, found });
-            }
-        }
-        Err(StoreError::Unreachable("the outputs of this key changed during every read".to_owned()))
-    }
-
-    /// Whether a block after one height and up to another may have spent an output of a key. An input names all owners
-    /// of its output, but of an escrow only one. If an authority signs it, the term `authority` names them.
-    pub fn may_have_spent(
-        &self,
-        owner: &PublicKey,
-        after: Height,
-        to: Height,
-    ) -> Result<bool, StoreError> {
-        if to.0.saturating_sub(after.0) > SEARCHED_BLOCKS_MAX {
-            return Ok(true);
-        }
-        for height in (after.0 + 1..=to.0).map(Height) {
-            let block = self.block_to_copy(height)?;
-            let entries = block.body.iter().zip(&block.outcomes);
-            let committed = entries.filter(|(_, outcome)| **outcome == Outcome::Committed);
-            for parsed in parse_all_stored(&Vec::from_iter(committed.map(|it| Arc::clone(it.0)))) {
-                let Ok(parsed) = parsed else { return Ok(true) };
-                let act = parsed.register_terms().and_then(|it| it.authority.as_ref());
-                for input in parsed.inputs() {
-                    let Some(output) = input.spends else { continue };
-                    if act.map_or(&input.owners_before[..], |it| &it.from).contains(owner)
-                        || self.in_registry(|registry, view| registry.lock(view, output))?.is_some()
-                    {
-                        return Ok(true);
-                    }
-                }
-            }
-        }
-        Ok(false)
-    }
-
     /// The statements and declarations among the assets of some outputs.
     pub fn without_shares(
         &self,
-        outputs: &StateOutputs,
+        outputs: &[UnspentOutput],
     ) -> Result<HashSet<TransactionId>, StoreError> {
-        let mut assets: HashSet<_> = outputs.iter().map(|(_, row)| row.asset).collect();
+        let mut assets: HashSet<_> = outputs.iter().map(|it| it.row.asset).collect();
         self.in_registry(|registry, view| {
             assets.retain(|it| {
                 matches!(registry.kind(view, *it), Kind::Statement | Kind::Declaration)
@@ -105,18 +39,23 @@ impl Query {
         Ok(assets)
     }
 
-    /// An unspent output of a pruned transaction, as far as the state describes it.
-    pub fn pruned_output(
-        &self,
-        (at, row): &(OutputReference, OutputRow),
-        place: Place,
-    ) -> Result<Output, StoreError> {
-        let lock = self.in_registry(|registry, view| registry.lock(view, *at))?;
-        let escrow = lock.and_then(|lock| {
-            let (receiver, sender) =
-                (row.owners.get(lock.receiver)?, row.owners.get(1 - lock.receiver)?);
+    /// The escrow that an unspent output is in.
+    pub fn escrow_of(&self, output: &UnspentOutput) -> Result<Option<OutputEscrow>, StoreError> {
+        let owners = &output.row.owners;
+        if owners.len() < 2 {
+            return Ok(None);
+        }
+        let lock = self.in_registry(|registry, view| registry.lock(view, output.at))?;
+        Ok(lock.and_then(|lock| {
+            let (receiver, sender) = (owners.get(lock.receiver)?, owners.get(1 - lock.receiver)?);
             Some(OutputEscrow { receiver: *receiver, sender: *sender, until_ms: lock.until })
-        });
+        }))
+    }
+
+    /// An unspent output of a pruned transaction, as far as the state describes it.
+    pub fn pruned_output(&self, output: &UnspentOutput) -> Result<Output, StoreError> {
+        let UnspentOutput { place, at, row } = output;
+        let escrow = self.escrow_of(output)?;
         let condition = json!({ "details": details(row), "uri": row.condition.uri() });
         Ok(Output {
             output: Reference { transaction_id: at.transaction, output_index: at.index },
@@ -155,8 +94,9 @@ impl Query {
     }
 }
 
-/// The state has only the fingerprint of a condition. It identifies one key, or a threshold of the owners.
-fn details(row: &OutputRow) -> Option<Value> {
+/// The `details` of an output's condition. The state has only its fingerprint, which identifies one key, or a threshold
+/// of the owners.
+pub fn details(row: &OutputRow) -> Option<Value> {
     let key = |key: &PublicKey| json!({ "public_key": key, "type": "ed25519-sha-256" });
     let is_it = |condition: Condition| {
         condition.check().is_ok() && condition.fingerprint() == row.condition

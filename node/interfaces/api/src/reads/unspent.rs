@@ -1,31 +1,13 @@
-//! The unspent outputs of an asset or a key at one height, with bounded work.
+//! The unspent outputs of an asset or a key at one height, from the state.
 
-use std::collections::{BTreeMap, HashSet};
-
-use cairn_api_types::Asset;
+use cairn_api_types::OutputEscrow;
 use cairn_ledger::ids::{Height, OutputReference, PublicKey, TransactionId};
+use cairn_query::{Query, StoreError, UnspentList, UnspentOutput, UnspentRange, pruned::details};
 
-use super::stored::{Output, StoredTransaction};
-use cairn_query::{Query, StoreError, Stretch};
+use super::{owners::Owners, stored::StoredTransaction};
 
-/// The work after which a list is given up.
-#[derive(Clone, Copy, Debug)]
-pub struct UnspentLimits {
-    /// Maximum bytes of transactions that are read for one list.
-    pub read_bytes: usize,
-    /// The outputs of a key are listed if it has received fewer than this many.
-    pub received: usize,
-}
-
-impl Default for UnspentLimits {
-    fn default() -> Self {
-        // The bytes are those of about 14,000 usual transfers.
-        Self { read_bytes: 16 * 1024 * 1024, received: 50_000 }
-    }
-}
-
-/// Number of places of transactions that are fetched at once.
-const PLACES: usize = 128;
+/// So many outputs are listed without pages. As holders of an asset they have 3 MB.
+pub const OUTPUTS_MAX: usize = 20_000;
 
 /// An unspent output.
 pub struct Unspent {
@@ -33,84 +15,80 @@ pub struct Unspent {
     pub asset: TransactionId,
     /// Its transaction and index.
     pub reference: OutputReference,
-    /// Its amount and owners.
-    pub output: Output,
+    /// The number of shares.
+    pub amount: u64,
+    /// The public keys in its condition.
+    pub public_keys: Vec<String>,
+    /// Whose signatures it needs.
+    pub owners: Owners,
+    /// Its escrow.
+    pub escrow: Option<OutputEscrow>,
 }
 
-/// The unspent outputs of an asset, newest first, and whether these are all.
+/// Up to `most` unspent outputs of an asset, newest first, and whether these are all.
 pub fn of_asset(
     query: &Query,
-    asset: &Asset,
+    asset: TransactionId,
     as_of: Height,
-    limits: UnspentLimits,
+    most: usize,
 ) -> Result<(Vec<Unspent>, bool), StoreError> {
-    // With a fixed supply, the list is complete once all shares are found to be held or retired.
-    let is_fixed =
-        asset.home.is_none() && (asset.class.is_none() || !query.is_reissuable(asset.id)?);
-    let (mut missing, mut bytes) = (asset.amount.parse::<u128>().unwrap_or_default(), 0);
-    // The transaction that spends an output is newer than the output, and so is read first.
-    let (mut found, mut spent) = (Vec::new(), HashSet::new());
-    let mut stretch = Stretch { to: as_of, newest_first: true, after: None, most: PLACES };
-    loop {
-        let places = query.transactions_along(&asset.id, &stretch)?;
-        for place in &places {
-            let (stored, body) = StoredTransaction::at(query, *place, None)?;
-            let is_first =
-                (place.height, place.index) == (asset.created.height, asset.created.index);
-            let inputs = stored.inputs.iter().filter_map(|input| input.fulfills.as_ref());
-            spent.extend(inputs.map(|input| (input.transaction_id, input.output_index)));
-            // Locked shares may have come back in a later output, and must not count twice.
-            for unspent in outputs_of(stored).filter(|it| it.output.moved_to.is_none()) {
-                if !spent.remove(&(unspent.reference.transaction, unspent.reference.index)) {
-                    missing = missing.saturating_sub(unspent.output.amount());
-                    found.extend(Some(unspent).filter(|it| !it.output.retired));
-                }
-            }
-            bytes += body.len();
-            let is_complete = is_first || is_fixed && missing == 0;
-            if is_complete || bytes > limits.read_bytes {
-                return Ok((found, is_complete));
-            }
-        }
-        let Some(last) = places.last() else { return Ok((found, false)) };
-        stretch.after = Some(*last);
-    }
+    let mut outputs = newest(query, UnspentList::Asset(asset), as_of, most + 1)?;
+    let is_complete = outputs.len() <= most;
+    outputs.truncate(most);
+    Ok((described(query, outputs)?, is_complete))
 }
 
-/// All unspent outputs with shares that list a key, newest first. `None` if finding them takes too much work.
+/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `most` outputs.
 pub fn of_key(
     query: &Query,
     key: &PublicKey,
     as_of: Height,
-    limits: UnspentLimits,
+    most: usize,
 ) -> Result<Option<Vec<Unspent>>, StoreError> {
-    let received = query.received(key, as_of, limits.received)?;
-    if received.len() >= limits.received {
+    let mut outputs = newest(query, UnspentList::Owner(*key), as_of, most + 1)?;
+    if outputs.len() > most {
         return Ok(None);
     }
-    let spenders = query.spenders(received.clone(), as_of)?;
-    let unspent = received.into_iter().zip(spenders).filter(|(_, spender)| spender.is_none());
-    let unspent: HashSet<_> = unspent.map(|(output, _)| output).collect();
-    let transactions: HashSet<_> = unspent.iter().map(|output| output.transaction).collect();
-    let (mut found, mut bytes) = (BTreeMap::new(), 0);
-    for id in transactions {
-        let Some(place) = query.committed_at(&id, as_of)? else { return Ok(None) };
-        let (stored, body) = StoredTransaction::at(query, place, None)?;
-        bytes += body.len();
-        if bytes > limits.read_bytes {
-            return Ok(None);
-        }
-        if !stored.terms.has_shares() {
-            continue;
-        }
-        let outputs = outputs_of(stored).filter(|output| unspent.contains(&output.reference));
-        found.insert((place.height, place.index), outputs.collect::<Vec<_>>());
-    }
-    Ok(Some(found.into_values().rev().flatten().collect()))
+    let without_shares = query.without_shares(&outputs)?;
+    outputs.retain(|it| !without_shares.contains(&it.row.asset));
+    described(query, outputs).map(Some)
 }
 
-fn outputs_of(stored: StoredTransaction) -> impl Iterator<Item = Unspent> {
-    let asset = stored.asset();
-    let outputs = stored.references().into_iter().zip(stored.outputs);
-    outputs.map(move |(reference, output)| Unspent { asset, reference, output })
+fn newest(
+    query: &Query,
+    list: UnspentList,
+    as_of: Height,
+    most: usize,
+) -> Result<Vec<UnspentOutput>, StoreError> {
+    query.unspent_outputs(UnspentRange { list, as_of, newest_first: true, after: None, most })
+}
+
+/// The outputs of one transaction keep their own order.
+fn described(query: &Query, mut outputs: Vec<UnspentOutput>) -> Result<Vec<Unspent>, StoreError> {
+    outputs.chunk_by_mut(|a, b| a.place == b.place).for_each(<[_]>::reverse);
+    let describe = |output: &UnspentOutput| {
+        let public_keys: Vec<_> = output.row.owners.iter().map(ToString::to_string).collect();
+        Ok(Unspent {
+            asset: output.row.asset,
+            reference: output.at,
+            amount: output.row.amount,
+            owners: owners_of(query, output, &public_keys)?,
+            public_keys,
+            escrow: query.escrow_of(output)?,
+        })
+    };
+    outputs.iter().map(describe).collect()
+}
+
+/// Only a nested condition needs its transaction.
+fn owners_of(query: &Query, output: &UnspentOutput, keys: &[String]) -> Result<Owners, StoreError> {
+    if keys.len() == 1 {
+        return Ok(Owners::all_of(keys));
+    }
+    if let Some(owners) = details(&output.row).and_then(|it| serde_json::from_value(it).ok()) {
+        return Ok(Owners::simplified(owners));
+    }
+    let (stored, _) = StoredTransaction::at(query, output.place, None)?;
+    let written = stored.outputs.get(output.at.index as usize);
+    Ok(written.map_or_else(|| Owners::all_of(keys), |it| it.owners()))
 }

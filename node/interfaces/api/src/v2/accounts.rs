@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, MovementRange};
 use cairn_api_types::{
+    AssetOrigin,
     accounts::{
         AccountPage, AccountStatement, Amounts, BalanceEntry, Cutoff, Holding, OpenEscrow,
         StatementEntry, Supply, SupplyAt,
@@ -12,8 +13,8 @@ use cairn_api_types::{
     schema,
 };
 use cairn_base::text::bare;
-use cairn_ledger::ids::{Height, TransactionId};
-use cairn_query::At;
+use cairn_ledger::ids::{Height, PublicKey, TransactionId};
+use cairn_query::{At, Query, StoreError, UnspentList};
 use serde::Serialize;
 use utoipa::IntoParams;
 
@@ -70,6 +71,8 @@ struct PageParameters {
         ("key" = schema::KeyOrAddress, Path, description = "The owner"),
         ("asset_id" = Option<schema::Id>, Query, description = "Only the row of this asset, also if it is zero"),
         ("class" = Option<String>, Query, description = "Only the rows of assets of this class. A page can then be empty and have a `next_cursor`"),
+        ("include" = Option<String>, Query, pattern = "^holding$", description = "`holding` adds to each row `asset`, with \
+            the asset's kind, class and issuers, and `outputs`, the number of its unspent outputs that list the key"),
         CutoffParameters,
         PageParameters,
     ),
@@ -82,7 +85,9 @@ pub(super) async fn balances(
 ) -> Response {
     let answer = async {
         let request =
-            AccountRequest::parse(&api, &uri, &["asset_id", "class", "limit", "cursor"]).await?;
+            AccountRequest::parse(&api, &uri, &["asset_id", "class", "include", "limit", "cursor"])
+                .await?;
+        let with_holding = request.parameters.word("include", &[("holding", ())])?.is_some();
         let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
         let class = request.class(&api).await?;
         let (from, most) = (request.from.unwrap_or(0), request.most);
@@ -97,7 +102,10 @@ pub(super) async fn balances(
                 if class.is_none()
                     || query.class_reference(row.asset_id)?.map(|it| it.name) == class
                 {
-                    found.push(entries::of_balance(query, owner, row, height)?);
+                    let entry = entries::of_balance(query, owner, row, height)?;
+                    let holding = with_holding
+                        .then(|| HoldingDetails::of(query, owner, row.asset_id, height));
+                    found.push(BalanceRow { entry, holding: holding.transpose()? });
                 }
             }
             Ok(At { height, found })
@@ -105,6 +113,33 @@ pub(super) async fn balances(
         Ok(request.page(Listed { items: entries.await?.found, next }))
     };
     respond(answer.await)
+}
+
+#[derive(Serialize)]
+struct BalanceRow {
+    #[serde(flatten)]
+    entry: BalanceEntry,
+    #[serde(flatten)]
+    holding: Option<HoldingDetails>,
+}
+
+/// What `include=holding` adds to a balance.
+#[derive(Serialize)]
+struct HoldingDetails {
+    asset: Option<AssetOrigin>,
+    outputs: usize,
+}
+
+impl HoldingDetails {
+    fn of(
+        query: &Query,
+        owner: PublicKey,
+        asset: TransactionId,
+        as_of: Height,
+    ) -> Result<Self, StoreError> {
+        let outputs = query.unspent_count(UnspentList::Holding(owner, asset), as_of)?;
+        Ok(Self { asset: query.origin(&asset)?, outputs })
+    }
 }
 
 /// An [`AccountStatement`] with whole entries. The items of that released type cannot get further fields.

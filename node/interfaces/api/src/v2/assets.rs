@@ -19,7 +19,7 @@ use super::{
     cursor::{Cursor, CursorScope},
     json,
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, number},
     respond,
 };
 use crate::{
@@ -32,7 +32,7 @@ use crate::{
         assets::{as_of, made, transactions_along},
         records::present_asset,
         stored::{StoredTransaction, decision_time},
-        unspent::{self, Unspent, UnspentLimits},
+        unspent::{self, Unspent},
     },
 };
 
@@ -46,6 +46,8 @@ use crate::{
     tag = "assets",
     params(
         ("id" = schema::Id, Path, description = "The asset's id, which is the id of the transaction that created it"),
+        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`, by default 20,000. With 0 the \
+            response costs the same for any number of them", maximum = 20000),
         ("as_of" = Option<u64>, Query, description = "The height of the response; by default the latest"),
     ),
     responses((status = 200, description = "The asset", body = AssetNow), NotFound, CommonFailures),
@@ -55,24 +57,26 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["as_of"]).await?;
+    let parameters = QueryParameters::ask(api, uri, &["holders", "as_of"]).await?;
+    let most = api.settings.unspent_outputs_max;
+    let wanted = parameters.read("holders", "a whole number from 0", number)?;
+    let holders = wanted.map_or(most, |it| most.min(it.try_into().unwrap_or(most)));
     let as_of = as_of(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let limits = api.settings.unspent;
     let answer = api.read(move |query| {
-        let found = now(query, &id, as_of, limits)?.ok_or_else(|| missing(query, id, as_of));
+        let found = now(query, &id, as_of, holders)?.ok_or_else(|| missing(query, id, as_of));
         Ok(At { height: as_of, found })
     });
     let asset = answer.await?.found?;
     Ok(at(as_of, axum::Json(asset)))
 }
 
-/// An asset and its holders at a height. `None` if there is no such asset.
+/// An asset at a height, with up to `holders` unspent outputs. `None` if there is no such asset.
 fn now(
     query: &Query,
     id: &TransactionId,
     as_of: Height,
-    limits: UnspentLimits,
+    holders: usize,
 ) -> Result<Option<AssetNow>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
     let (asset, _) = present_asset(query, create, None, as_of)?;
@@ -86,12 +90,12 @@ fn now(
         erased: last.erased,
         decided: decision_time(query, place)?,
     };
-    let (outputs, holders_complete) = unspent::of_asset(query, &asset, as_of, limits)?;
-    let holder = |Unspent { reference, output, .. }| Holder {
+    let (outputs, holders_complete) = unspent::of_asset(query, *id, as_of, holders)?;
+    let holder = |Unspent { reference, public_keys, amount, escrow, .. }| Holder {
         output: Reference { transaction_id: reference.transaction, output_index: reference.index },
-        public_keys: output.public_keys,
-        amount: output.amount,
-        escrow: output.escrow,
+        public_keys,
+        amount: amount.to_string(),
+        escrow,
     };
     let holders = outputs.into_iter().map(holder).collect();
     Ok(Some(AssetNow { asset, last_transaction, holders, holders_complete, as_of }))

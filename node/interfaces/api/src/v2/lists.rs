@@ -40,9 +40,6 @@ pub(super) struct Size {
 /// The item of a row, unless the row is left out.
 pub(super) type Shown<T> = Result<(Option<T>, Size), StoreError>;
 
-/// Reads the item for a row of the index, as it was at a height.
-pub(super) type Show<T> = fn(&Query, &Row, Height) -> Shown<T>;
-
 /// An item that is the only one of its transaction.
 pub(super) fn whole<T>(item: T, bytes: usize) -> (Option<T>, Size) {
     (Some(item), Size { read: bytes, shown: bytes })
@@ -53,11 +50,12 @@ impl List {
         Self { all, filters, narrow: |_, _| Ok(()) }
     }
 
+    /// `show` reads the item for a row of the index, as it was at a height.
     pub(super) async fn page<T: Serialize + 'static>(
         self,
         api: &Arc<Api>,
         uri: &Uri,
-        show: Show<T>,
+        show: impl FnMut(&Query, &Row, Height) -> Shown<T> + Send + 'static,
     ) -> Result<Response, ApiError> {
         let parameters = self.parameters(uri, PAGING)?;
         let wanted = parameters.height("as_of")?;
@@ -67,9 +65,10 @@ impl List {
         let explain = parameters.boolean("explain")?.unwrap_or(false);
         let (as_of, after) = cursor.map(|it| (it.as_of, PageToken(it.mark))).unzip();
         let read = move |api: &Api, selection: Selection| {
-            PageReader { api, scope, explain, show }.page(Selection { after, ..selection })
+            PageReader { api, scope, explain }.page(Selection { after, ..selection }, show)
         };
-        let (as_of, text) = self.search(api, &parameters, as_of.or(wanted), read).await?;
+        let (as_of, text) =
+            self.search(api, &parameters, as_of.or(wanted), Reach::NewestBlocks, read).await?;
         Ok(at(as_of, json_text(StatusCode::OK, text)))
     }
 
@@ -77,7 +76,7 @@ impl List {
         let parameters = self.parameters(uri, &[])?;
         let read = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
         let (as_of, count) =
-            self.search(api, &parameters, parameters.height("as_of")?, read).await?;
+            self.search(api, &parameters, parameters.height("as_of")?, Reach::Index, read).await?;
         Ok(at(as_of, Json(Count { count, as_of })))
     }
 
@@ -96,20 +95,30 @@ impl List {
         api: &Arc<Api>,
         parameters: &QueryParameters,
         as_of: Option<Height>,
+        reach: Reach,
         read: impl FnOnce(&Api, Selection) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<(Height, T), ApiError> {
         let criteria = Criteria::of(parameters, self.all)?;
         let needs_index = criteria.selection.needs_index();
         let as_of = as_of.or_else(certified::pinned);
         as_of.map_or(Ok(()), certified::select)?;
-        if let Some(least) = as_of.max(parameters.min_height()?) {
-            if needs_index { searchable(api, least).await? } else { stored(api, least).await? }
+        let least = as_of.max(parameters.min_height()?);
+        if needs_index {
+            api.require_search()?;
         }
-        let as_of = match as_of {
-            Some(height) => height,
-            None if needs_index => newest(api).await?,
-            None => api.query.height(),
-        };
+        if let Some(least) = least {
+            stored(api, least).await?;
+        }
+        let mut height = as_of.unwrap_or_else(|| api.query.height());
+        if needs_index && !(reach == Reach::NewestBlocks && can_select_at(api, height).await) {
+            if let Some(least) = least {
+                searchable(api, least).await?;
+            }
+            if as_of.is_none() {
+                height = newest(api).await?;
+            }
+        }
+        let as_of = height;
         let (api, narrow) = (Arc::clone(api), self.narrow);
         let found = tokio::task::spawn_blocking(move || {
             let mut selection = criteria.at(&api.query, as_of)?;
@@ -121,6 +130,23 @@ impl List {
             found.await.map_err(|_| ApiError::Internal("a search was given up".to_owned()))??,
         ))
     }
+}
+
+/// The blocks that a search can read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    /// Only those that the index has.
+    Index,
+    /// Also a few later ones.
+    NewestBlocks,
+}
+
+async fn can_select_at(api: &Arc<Api>, height: Height) -> bool {
+    if api.search.height().is_ok_and(|indexed| indexed >= height) {
+        return true;
+    }
+    let api = Arc::clone(api);
+    tokio::task::spawn_blocking(move || api.search.can_select_at(height)).await.unwrap_or(false)
 }
 
 /// A query waits for the index only if it is at most this many blocks behind, and for at most this
@@ -151,15 +177,18 @@ impl From<SearchError> for ApiError {
 }
 
 /// Reads the items of a page.
-struct PageReader<'a, T> {
+struct PageReader<'a> {
     api: &'a Api,
     scope: CursorScope,
     explain: bool,
-    show: Show<T>,
 }
 
-impl<T: Serialize> PageReader<'_, T> {
-    fn page(&self, mut selection: Selection) -> Result<String, ApiError> {
+impl PageReader<'_> {
+    fn page<T: Serialize>(
+        &self,
+        mut selection: Selection,
+        mut show: impl FnMut(&Query, &Row, Height) -> Shown<T>,
+    ) -> Result<String, ApiError> {
         let mut page = self.api.search.select(&selection)?.found;
         let (mut items, mut bytes) = (Vec::with_capacity(page.rows.len()), 0);
         let (mut last, mut rows) = (None, 0);
@@ -167,7 +196,7 @@ impl<T: Serialize> PageReader<'_, T> {
             if bytes > PAGE_BYTES_MAX {
                 break;
             }
-            let (item, size) = (self.show)(&self.api.query, row, selection.as_of)?;
+            let (item, size) = show(&self.api.query, row, selection.as_of)?;
             // The outputs of one transaction are beside each other.
             let is_known = last.replace(row.place) == Some(row.place);
             bytes += if is_known { size.shown } else { size.read };

@@ -182,12 +182,16 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
                 query.last_numbered(Series::Revisions(id), height)?.map_or(0, |it| it.number),
             )
         };
-        if count_at(height)? == 0 {
+        let count = count_at(height)?;
+        if count == 0 {
             return Ok(At { height, found: Err(missing(query, id, height)) });
         }
         let heights = query.heights_between(since_ms, until_ms, height)?;
-        let (first, last) =
-            (count_at(Height(heights.start().0 - 1))? + 1, count_at(*heights.end())?);
+        let first = match heights.start().0 - 1 {
+            0 => 1,
+            before => count_at(Height(before))? + 1,
+        };
+        let last = if *heights.end() == height { count } else { count_at(*heights.end())? };
         let mut numbers = match next {
             Some(next) if newest_first => first..=last.min(next),
             Some(next) => first.max(next)..=last,

@@ -1,7 +1,7 @@
 //! Routes that find and count assets, outputs, transactions and statements.
 
 use axum::{extract::State, http::Uri, response::Response};
-use cairn_api_types::{Asset, Attestation, Count, Output, Page, Reference, Step};
+use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step};
 use cairn_ledger::ids::Height;
 use cairn_query::Query;
 use cairn_search::{Row, Rows, Selection};
@@ -12,8 +12,9 @@ use super::{
         AsOf, BY_CONTENT, BY_KIND, BY_OUTPUT, BY_PERIOD, BY_STATEMENT, BY_TRANSACTION, ByContent,
         ByKind, ByOutput, ByPeriod, ByStatement, ByTransaction, PAGING, Paging,
     },
-    lists::{List, Show, Shown, Size, whole},
+    lists::{List, Shown, whole},
     openapi::CommonFailures,
+    output_reader::OutputReader,
     respond,
 };
 use crate::{
@@ -22,7 +23,6 @@ use crate::{
         assets::{is_circulating, measured_at},
         catalog,
         records::present_asset,
-        stored::{StoredTransaction, decision_time},
     },
 };
 
@@ -140,16 +140,13 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
     let list =
         List::new(Selection::all(Rows::Outputs, Height(0)), &[BY_OUTPUT, BY_CONTENT, BY_KIND]);
     let answer = async {
-        let details: [(_, Show<Output>); 1] = [("asset", output_with_asset)];
         let parameters = list.parameters(&uri, PAGING)?;
-        let show = parameters.word("include", &details)?;
-        if let Some(page) = super::state_outputs::page(&api, &parameters).await? {
+        let with_asset = parameters.word("include", &[("asset", ())])?.is_some();
+        if let Some(page) = super::state_outputs::page(&api, &uri, &parameters).await? {
             return Ok(page);
         }
-        match list.page(&api, &uri, show.unwrap_or(output_at)).await {
-            Ok(page) => Ok(page),
-            Err(error) => super::state_outputs::page_after(error, &api, &parameters).await,
-        }
+        let mut reader = OutputReader::new(with_asset);
+        list.page(&api, &uri, move |query: &Query, row: &Row, _| reader.show(query, row)).await
     };
     respond(answer.await)
 }
@@ -185,43 +182,4 @@ fn statement_at(query: &Query, row: &Row, _: Height) -> Shown<Attestation> {
     let statement = catalog::statement_at(query, row)?;
     let bytes = statement.data.as_ref().map_or(0, |data| data.get().len());
     Ok(whole(statement, bytes))
-}
-
-fn output_with_asset(query: &Query, row: &Row, as_of: Height) -> Shown<Output> {
-    let (mut output, size) = output_at(query, row, as_of)?;
-    if let Some(output) = &mut output {
-        output.asset = query.origin(&output.asset_id)?;
-    }
-    Ok((output, size))
-}
-
-pub(super) fn output_at(query: &Query, row: &Row, _: Height) -> Shown<Output> {
-    let (stored, bytes) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
-    let created = decision_time(query, row.place)?;
-    let output_index = row.output.unwrap_or_default();
-    let (asset_id, metadata) = (stored.asset(), stored.metadata);
-    let output = stored.outputs.into_iter().nth(output_index as usize);
-    let output = output.ok_or_else(|| {
-        cairn_query::unreadable(row.place, format!("it has no output {output_index}"))
-    })?;
-    let shown = Output {
-        output: Reference { transaction_id: row.transaction, output_index },
-        asset_id,
-        home: query.home_of(asset_id)?,
-        amount: output.amount,
-        public_keys: output.public_keys,
-        condition: output.condition,
-        metadata,
-        created,
-        spent_by: row.spent_by,
-        retired: output.retired,
-        moved_to: output.moved_to,
-        escrow: output.escrow,
-        asset: None,
-        pruned: false,
-        erased: stored.erased,
-    };
-    let texts =
-        shown.metadata.as_ref().map_or(0, |it| it.get().len()) + shown.condition.get().len();
-    Ok((Some(shown), Size { read: bytes.len(), shown: texts }))
 }

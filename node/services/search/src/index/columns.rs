@@ -7,7 +7,8 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use super::schema::Name;
+use super::schema::{Name, path_name};
+use crate::Path;
 
 /// Maximum number of columns.
 pub(super) const COLUMNS_MAX: usize = 256;
@@ -22,6 +23,10 @@ pub(super) struct Columns {
     numbers: HashMap<Name, usize>,
     waiting: HashMap<Name, u8>,
 }
+
+/// The number of a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Column(usize);
 
 /// The columns at a commit, for searches.
 #[derive(Clone, Debug, Default)]
@@ -51,9 +56,9 @@ impl Columns {
     }
 
     /// Counts one more document with this path. Returns the path's column, if it has one.
-    pub(super) fn seen(&mut self, path: &Name) -> Option<&'static str> {
+    pub(super) fn seen(&mut self, path: &Name) -> Option<Column> {
         if let Some(number) = self.numbers.get(path) {
-            return Some(column_name(*number));
+            return Some(Column(*number));
         }
         if self.numbers.len() >= COLUMNS_MAX {
             return None;
@@ -69,21 +74,33 @@ impl Columns {
         self.waiting.remove(path);
         let number = self.numbers.len();
         self.numbers.insert(*path, number);
-        Some(column_name(number))
+        Some(Column(number))
     }
 }
 
 impl Known {
-    /// The column of a path.
-    pub(super) fn column(&self, path: &Name) -> Option<String> {
-        self.0.get(path).map(|number| column_name(*number).to_owned())
+    /// The column of a path; that of its decimals if it is compared as such.
+    pub(super) fn column(&self, path: &Path) -> Option<String> {
+        let column = Column(*self.0.get(&path_name(path))?);
+        Some(if path.is_decimal { column.decimal_name() } else { column.name() }.to_owned())
     }
 }
 
-fn column_name(number: usize) -> &'static str {
-    static NAMES: LazyLock<[String; COLUMNS_MAX]> =
-        LazyLock::new(|| std::array::from_fn(|number| format!("c{number}")));
-    &NAMES[number]
+impl Column {
+    pub(super) fn name(self) -> &'static str {
+        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names('c'));
+        &NAMES[self.0]
+    }
+
+    /// The name under which it has its decimal strings as numbers.
+    pub(super) fn decimal_name(self) -> &'static str {
+        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names('d'));
+        &NAMES[self.0]
+    }
+}
+
+fn names(letter: char) -> [String; COLUMNS_MAX] {
+    std::array::from_fn(|number| format!("{letter}{number}"))
 }
 
 #[cfg(test)]
@@ -101,7 +118,7 @@ mod tests {
         for _ in 1..SEEN_MIN {
             assert_eq!(columns.seen(&name(0)), None);
         }
-        assert_eq!(columns.seen(&name(0)), Some("c0"));
+        assert_eq!(columns.seen(&name(0)).map(Column::name), Some("c0"));
         for path in 1..10 * WAITING_MAX {
             let _ = columns.seen(&name(path));
         }
@@ -114,7 +131,7 @@ mod tests {
         assert_eq!(columns.numbers.len(), COLUMNS_MAX);
         let again = Columns::read(&columns.write()).unwrap();
         assert_eq!(again.numbers, columns.numbers);
-        assert_eq!(again.known().column(&name(0)), Some("c0".to_owned()));
+        assert_eq!(again.known().0.get(&name(0)), Some(&0));
         assert!(Columns::read(&["xy".to_owned()]).is_none());
     }
 }

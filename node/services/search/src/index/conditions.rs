@@ -16,7 +16,9 @@ use tantivy::{
 
 use super::{
     columns::Known,
-    schema::{Fact, Fields, equals_term, exists_term, label_term, odd_term, path_name},
+    schema::{
+        Fact, Fields, decimal_term, equals_term, exists_term, label_term, odd_term, path_name,
+    },
 };
 use crate::{
     Label,
@@ -104,7 +106,7 @@ impl Lookup<'_> {
 
     /// The range, if it is one of numbers and the column has the only value of every document.
     fn look_at(&self, path: &Path, bounds: &Bounds) -> tantivy::Result<Option<Within>> {
-        let Some(column) = self.columns.column(&path_name(path)) else { return Ok(None) };
+        let Some(column) = self.columns.column(path) else { return Ok(None) };
         if !is_number(bounds) || self.odd(path)?.is_some() || !self.has_one_value(path, true)? {
             return Ok(None);
         }
@@ -182,7 +184,7 @@ impl Lookup<'_> {
     /// Whether no document has more than one number, or more than one string, in the column of a
     /// path.
     fn has_one_value(&self, path: &Path, numbers: bool) -> tantivy::Result<bool> {
-        let Some(column) = self.columns.column(&path_name(path)) else { return Ok(true) };
+        let Some(column) = self.columns.column(path) else { return Ok(true) };
         let column = format!("columns.{column}");
         for segment in self.searcher.segment_readers() {
             let fast = segment.fast_fields();
@@ -211,12 +213,13 @@ impl Lookup<'_> {
                 Ok(self.exact(equals_term(&path_name(path), scalar)))
             }
             Condition::Compare(path, Test::Long(side, long)) => {
-                self.long(path, *side, long.nearest)
+                let same = self.term(equals_term(&path_name(path), &Scalar::Number(long.nearest)));
+                self.rounded(path, *side, long.nearest, same)
             }
-            Condition::Compare(path, Test::Decimal(..)) => Ok(Leaf {
-                holds: Box::new(EmptyQuery),
-                doubtful: self.odd(path)?.map(|it| self.term(it)),
-            }),
+            Condition::Compare(path, Test::Decimal(side, _, nearest)) => {
+                let at = Bound::Included(Edge::Number(*nearest));
+                self.rounded(path, *side, *nearest, self.in_column(path, (at.clone(), at)))
+            }
             Condition::Exists(path) => Ok(self.exact(exists_term(&path_name(path)))),
             other => {
                 let (path, bounds) = bounds_of(other).expect("only comparisons are leaves");
@@ -225,42 +228,60 @@ impl Lookup<'_> {
         }
     }
 
-    /// A comparison with a long number. Documents with the same nearest double must be read.
-    fn long(&self, path: &Path, side: Option<Side>, nearest: f64) -> tantivy::Result<Leaf> {
-        let same = self.term(equals_term(&path_name(path), &Scalar::Number(nearest)));
-        let side = match side {
-            None => return Ok(Leaf { holds: Box::new(EmptyQuery), doubtful: Some(same) }),
-            Some(Side::Below | Side::BelowOrAt) => Side::Below,
-            Some(Side::Above | Side::AboveOrAt) => Side::Above,
+    /// A comparison with a number of which the index has only the nearest double. The documents with the `same` double
+    /// must be read.
+    fn rounded(
+        &self,
+        path: &Path,
+        side: Option<Side>,
+        nearest: f64,
+        same: Box<dyn Query>,
+    ) -> tantivy::Result<Leaf> {
+        let beyond = |side| self.in_column(path, range(side, &Edge::Number(nearest)));
+        let holds: Box<dyn Query> = match side {
+            None => Box::new(EmptyQuery),
+            Some(Side::Below | Side::BelowOrAt) => beyond(Side::Below),
+            Some(Side::Above | Side::AboveOrAt) => beyond(Side::Above),
         };
-        let Leaf { holds, doubtful } = self.within(path, range(side, &Edge::Number(nearest)))?;
-        let doubtful = BooleanQuery::union(doubtful.into_iter().chain([same]).collect());
+        // Every number has a term, and only decimal strings need their column for `=`.
+        let odd = if side.is_some() || path.is_decimal { self.odd(path)? } else { None };
+        let doubtful = BooleanQuery::union(odd.into_iter().chain([same]).collect());
         Ok(Leaf { holds, doubtful: Some(Box::new(doubtful)) })
     }
 
     /// The documents with a value within the bounds.
     fn within(&self, path: &Path, bounds: Bounds) -> tantivy::Result<Leaf> {
-        let name = path_name(path);
-        let holds: Box<dyn Query> = match self.columns.column(&name) {
-            Some(column) => {
-                let term = |edge: Edge| self.column_term(&column, &edge);
-                Box::new(RangeQuery::new(bounds.0.map(term), bounds.1.map(term)))
-            }
-            None => Box::new(EmptyQuery),
-        };
-        let doubtful = self.odd(path)?;
-        Ok(Leaf { holds, doubtful: doubtful.map(|term| self.term(term)) })
+        Ok(Leaf { holds: self.in_column(path, bounds), doubtful: self.odd(path)? })
+    }
+
+    fn in_column(&self, path: &Path, bounds: Bounds) -> Box<dyn Query> {
+        let Some(column) = self.columns.column(path) else { return Box::new(EmptyQuery) };
+        let term = |edge: Edge| self.column_term(&column, &edge);
+        Box::new(RangeQuery::new(bounds.0.map(term), bounds.1.map(term)))
     }
 
     fn exact(&self, term: Fact) -> Leaf {
         Leaf { holds: self.term(term), doubtful: None }
     }
 
-    /// The term of documents with values at this path that are not in its column, if there are any.
-    pub(super) fn odd(&self, path: &Path) -> tantivy::Result<Option<Fact>> {
+    /// The documents with values at this path that are not in its column, if there are any.
+    pub(super) fn odd(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
         let name = path_name(path);
-        let term = if path.is_decimal { exists_term(&name) } else { odd_term(&name) };
-        Ok((self.count(term)? > 0).then_some(term))
+        Ok((self.odd_count(path)? > 0).then(|| match path.is_decimal {
+            true => all_of(vec![
+                (Occur::Must, self.term(exists_term(&name))),
+                (Occur::MustNot, self.term(decimal_term(&name))),
+            ]),
+            false => self.term(odd_term(&name)),
+        }))
+    }
+
+    fn odd_count(&self, path: &Path) -> tantivy::Result<u64> {
+        let name = path_name(path);
+        if !path.is_decimal {
+            return self.count(odd_term(&name));
+        }
+        Ok(self.count(exists_term(&name))?.saturating_sub(self.count(decimal_term(&name))?))
     }
 
     /// The number of documents with a term.
@@ -298,18 +319,14 @@ impl Lookup<'_> {
                 let count = self.count(equals_term(&path_name(path), scalar))?;
                 Ok(vec![format!("{path} equals: {count} documents, by terms")])
             }
-            Condition::Compare(path, Test::Decimal(..)) => {
-                let count = self.count(exists_term(&path_name(path)))?;
-                Ok(vec![format!("{path} against a decimal: up to {count} documents must be read")])
-            }
             Condition::Compare(path, Test::Long(_, long)) => {
                 let same =
                     self.count(equals_term(&path_name(path), &Scalar::Number(long.nearest)))?;
                 Ok(vec![format!("{path} against a long number: {same} documents must be read")])
             }
-            Condition::Compare(path, Test::Range(..) | Test::Begins(_)) => {
-                let odd = self.count(odd_term(&path_name(path)))?;
-                let how = match self.columns.column(&path_name(path)) {
+            Condition::Compare(path, Test::Range(..) | Test::Begins(_) | Test::Decimal(..)) => {
+                let odd = self.odd_count(path)?;
+                let how = match self.columns.column(path) {
                     Some(_) => "by its column",
                     None => "it has no column",
                 };

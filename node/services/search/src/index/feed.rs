@@ -9,7 +9,7 @@ use std::{
     io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -342,7 +342,8 @@ impl Feed {
                 }
             }
             let new = opened.watermark.height > self.committed;
-            let is_awaited = *waiting.borrow_and_update() > 0;
+            let is_awaited =
+                *waiting.borrow_and_update() > 0 || self.state.needs_commit.load(Relaxed);
             let pause = match self.state.is_shown() {
                 false => Duration::ZERO,
                 true if is_awaited => self.pause,
@@ -453,6 +454,7 @@ impl Feed {
         (self.committed, self.documents, self.bytes) = (opened.watermark.height, 0, 0);
         self.failures = 0;
         self.show(opened);
+        self.state.needs_commit.store(false, Relaxed);
         if self.state.is_shown() && !self.logged.is_empty() {
             tracing::info!(
                 target: LOG_TARGET, height = self.committed.0, "the search index is in order again"

@@ -6,9 +6,10 @@ use std::collections::HashMap;
 use cairn_ledger::json::Value;
 
 use super::{
-    columns::Columns,
+    columns::{Column, Columns},
     schema::{
-        Fact, Name, child_name, equals_term, equals_text_term, exists_term, odd_term, root_name,
+        Fact, Name, child_name, decimal_term, equals_term, equals_text_term, exists_term, odd_term,
+        root_name,
     },
     writer::FieldValue,
 };
@@ -30,14 +31,22 @@ pub(super) struct Paths {
     visited: Vec<usize>,
     /// Its numbers and strings, with their nodes.
     values: Vec<(usize, FieldValue)>,
+    /// Those of its strings that are decimal numbers.
+    decimals: Vec<(usize, f64)>,
+    /// The path of the term `idempotency`.
+    idempotency: Name,
 }
 
 struct PathNode {
     name: Name,
     exists: Fact,
+    odd: Fact,
+    decimal: Fact,
+    /// False within the term `idempotency`, whose random values nobody sorts by.
+    takes_column: bool,
     children: HashMap<Box<str>, usize>,
     found: Found,
-    column: Option<&'static str>,
+    column: Option<Column>,
 }
 
 /// The kinds of values that the current document has at a path.
@@ -47,12 +56,17 @@ struct Found {
     texts: bool,
     /// Whether another value precedes the first number or string.
     other_first: bool,
+    /// Whether any value is no decimal string.
+    not_decimal: bool,
 }
 
 impl Paths {
     pub(super) fn new() -> Self {
         let nodes = [Root::Asset, Root::Metadata].map(|root| PathNode::new(root_name(root))).into();
-        Self { nodes, cache_bytes: 0, visited: Vec::new(), values: Vec::new() }
+        let idempotency =
+            child_name(&child_name(&root_name(Root::Metadata), "$cairn"), "idempotency");
+        let (visited, values, decimals) = Default::default();
+        Self { nodes, cache_bytes: 0, visited, values, decimals, idempotency }
     }
 
     /// Adds a part of the document. `add_term` may get a term several times.
@@ -70,17 +84,23 @@ impl Paths {
         self.visited.sort_unstable_by_key(|at| self.nodes[*at].name);
         for at in self.visited.drain(..) {
             let node = &mut self.nodes[at];
-            let Found { numbers, texts, other_first } = std::mem::take(&mut node.found);
+            let Found { numbers, texts, other_first, not_decimal } =
+                std::mem::take(&mut node.found);
             if numbers || texts {
-                node.column = columns.seen(&node.name);
+                node.column = node.takes_column.then(|| columns.seen(&node.name)).flatten();
                 if (numbers && texts) || other_first || node.column.is_none() {
-                    add_term(odd_term(&node.name));
+                    add_term(node.odd);
+                } else if !not_decimal {
+                    add_term(node.decimal);
                 }
             }
         }
         let values = self.values.drain(..);
-        let values =
-            values.filter_map(|(at, value)| Some((self.nodes[at].column?, value))).collect();
+        let values = values.filter_map(|(at, value)| Some((self.nodes[at].column?.name(), value)));
+        let decimals = self.decimals.drain(..).filter_map(|(at, number)| {
+            Some((self.nodes[at].column?.decimal_name(), FieldValue::Number(number)))
+        });
+        let values = values.chain(decimals).collect();
         if self.cache_bytes > CACHE_BYTES_MAX {
             *self = Self::new();
         }
@@ -93,7 +113,7 @@ impl Paths {
             elements.iter().for_each(|element| self.visit(at, element, add_term));
             return;
         }
-        let PathNode { name, exists, found, .. } = &mut self.nodes[at];
+        let PathNode { name, exists, found, takes_column, .. } = &mut self.nodes[at];
         if *found == Found::default() {
             self.visited.push(at);
         }
@@ -112,10 +132,16 @@ impl Paths {
             }
             Value::String(text) => {
                 found.texts = true;
-                self.values.push((at, FieldValue::Text(cut(text).to_owned())));
+                if *takes_column {
+                    self.values.push((at, FieldValue::Text(cut(text).to_owned())));
+                }
                 add_term(equals_text_term(name, text));
             }
             Value::Array(_) | Value::Object(_) => {}
+        }
+        match value.as_str().and_then(filter::decimal) {
+            Some(number) => self.decimals.push((at, number)),
+            None => found.not_decimal = true,
         }
         found.other_first |= !found.numbers && !found.texts;
         for (key, member) in value.as_object().unwrap_or_default() {
@@ -129,7 +155,9 @@ impl Paths {
             return *known;
         }
         let child = self.nodes.len();
-        self.nodes.push(PathNode::new(child_name(&self.nodes[parent].name, key)));
+        let name = child_name(&self.nodes[parent].name, key);
+        let takes_column = self.nodes[parent].takes_column && name != self.idempotency;
+        self.nodes.push(PathNode { takes_column, ..PathNode::new(name) });
         self.nodes[parent].children.insert(key.into(), child);
         self.cache_bytes += size_of::<PathNode>() + key.len();
         child
@@ -139,7 +167,8 @@ impl Paths {
 impl PathNode {
     fn new(name: Name) -> Self {
         let (children, found, column) = Default::default();
-        Self { name, exists: exists_term(&name), children, found, column }
+        let (exists, odd, decimal) = (exists_term(&name), odd_term(&name), decimal_term(&name));
+        Self { name, exists, odd, decimal, takes_column: true, children, found, column }
     }
 }
 

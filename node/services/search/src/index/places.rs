@@ -11,7 +11,7 @@ use tantivy::{
 
 use super::{
     conditions::all_of,
-    schema::{ERASED, Fields, REPLACED},
+    schema::{ERASED, Fields},
 };
 
 /// Matches the documents at these packed places.
@@ -40,30 +40,6 @@ pub(super) fn places_of(searcher: &Searcher, query: &dyn Query) -> tantivy::Resu
     let columns = columns.collect::<tantivy::Result<Vec<_>>>()?;
     let found = searcher.search(query, &DocSetCollector)?.into_iter();
     Ok(found.filter_map(|at| columns[at.segment_ord as usize].first(at.doc_id)).collect())
-}
-
-/// The packed places of the revisions that those which match, up to the packed place `last`, have replaced.
-pub(super) fn replaced_by(
-    searcher: &Searcher,
-    query: &dyn Query,
-    last: u64,
-) -> tantivy::Result<BTreeSet<u64>> {
-    let (weight, mut replaced) =
-        (query.weight(EnableScoring::disabled_from_searcher(searcher))?, BTreeSet::new());
-    for segment in searcher.segment_readers() {
-        let (places, ids) =
-            (segment.fast_fields().u64("place")?, segment.fast_fields().u64("short_id")?);
-        weight.for_each_no_score(segment, &mut |documents| {
-            let early =
-                documents.iter().filter(|it| places.first(**it).is_some_and(|place| place <= last));
-            replaced.extend(
-                early
-                    .flat_map(|it| ids.values_for_doc(*it))
-                    .filter_map(|it| it.checked_sub(REPLACED)),
-            );
-        })?;
-    }
-    Ok(replaced)
 }
 
 impl Query for AtPlaces {

@@ -5,7 +5,8 @@
 //!   of a record has a second value there: the place of the revision that it replaces, with the bit [`REPLACED`].
 //! * `terms`: hashes of its labels, of each path, and of each path with its value. A transfer also has
 //!   the terms of its asset, so that conditions on outputs need no join.
-//! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting.
+//! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting. Strings that are
+//!   decimal numbers are also in a second column, as the nearest doubles.
 //! * `asset_words`, `metadata_words`: the words for text search.
 //!
 //! Terms are hashes of 8 bytes, and words longer than 9 bytes are hashed. Most documents have
@@ -213,6 +214,11 @@ pub(super) fn exists_term(path: &Name) -> Fact {
 /// The term of documents with values at a path that are not in its column.
 pub(super) fn odd_term(path: &Name) -> Fact {
     hash(b'o', &[path])
+}
+
+/// The term of documents whose values at a path are all decimal strings, and are in its column of decimals.
+pub(super) fn decimal_term(path: &Name) -> Fact {
+    hash(b'd', &[path])
 }
 
 /// The term of documents that have this value at a path.

@@ -1,6 +1,7 @@
 //! Compares the index with a scan of the blocks, over random ledgers. Also tests an index that is
 //! lost, damaged, or belongs to another chain.
 
+mod costs;
 mod erasure;
 mod figures;
 mod labels;

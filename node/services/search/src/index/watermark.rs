@@ -20,7 +20,7 @@ use super::{columns::Columns, schema::Fields};
 use cairn_store::{StoreError, StoreReader};
 
 /// The version of the layout. An index with another version is rebuilt.
-const LAYOUT: u32 = 9;
+const LAYOUT: u32 = 10;
 /// The size of the pieces in which files are read for their checksums.
 pub(super) const CHECKED_BYTES: usize = 256 * 1024;
 /// The last eight bytes of a file are the length of its footer, and this number.

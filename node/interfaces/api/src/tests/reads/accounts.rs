@@ -39,6 +39,20 @@ async fn a_balance_names_its_height_and_whether_that_is_final() {
 }
 
 #[tokio::test]
+async fn a_balance_can_name_its_asset_and_count_its_outputs() {
+    let story = story().await;
+    let made = create(&key(7), "two", &[(&[public(7)], 1), (&[public(7)], 2)]);
+    story.world.commit(&made).await;
+    let path = format!("/accounts/{}/balances", public(7));
+    let row = &story.json(&format!("{path}?include=holding")).await["items"][0];
+    assert_eq!(
+        json!([row["own"], row["outputs"], row["asset"]["issuers"]]),
+        json!(["3", 2, [public(7)]])
+    );
+    assert_eq!(story.json(&path).await["items"][0].get("outputs"), None);
+}
+
+#[tokio::test]
 async fn a_statement_has_its_balances_and_its_pages_keep_their_height() {
     let story = story().await;
     let path = format!("/accounts/{}/statement?asset_id={}", public(2), story.made.id);

@@ -28,6 +28,13 @@ async fn an_asset_has_its_data_and_holders() {
     ];
     let now = story.json(&path).await;
     assert_eq!(now, whole(held.to_vec(), moved, "TRANSFER", made_at(3, 0), 3));
+    for (most, is_complete) in [(0, false), (2, false), (3, true)] {
+        let some = story.json(&format!("{path}?holders={most}")).await;
+        assert_eq!(
+            json!([some["holders"], some["holders_complete"]]),
+            json!([&held[..most], is_complete])
+        );
+    }
     let before = story.get(&format!("{path}?as_of=1")).await;
     let first = vec![holder(made, 0, &[public(1)], "10")];
     assert_eq!(before.json(), whole(first, made, "CREATE", made_at(1, 0), 1));
@@ -270,4 +277,27 @@ async fn pages_with_large_rows_are_shorter() {
     let all = story.pages("/assets", 1000).await;
     let ids: BTreeSet<_> = all.iter().map(|row| row["id"].to_string()).collect();
     assert_eq!((all.len(), ids.len()), (before + 80, before + 80), "none twice, none left out");
+}
+
+#[tokio::test]
+async fn pages_of_unspent_outputs_keep_their_height_on_a_node_that_prunes() {
+    use cairn_store::Maintenance;
+
+    let story = Story::tell().await;
+    let made = create(&key(7), "three", &[(&[public(7)], 1), (&[public(7)], 2), (&[public(7)], 3)]);
+    story.world.commit(&made).await;
+    let list = format!("/outputs?public_key={}&spent=false&limit=1", public(7));
+    let first = story.json(&list).await;
+    let spent = transfer(made.id, &[(&key(7), made.output(1))], &[(&[public(7)], 2)]);
+    story.world.commit(&spent).await;
+    story.world.store.prune(Height(4)).unwrap();
+    let second =
+        story.json(&format!("{list}&cursor={}", first["next_cursor"].as_str().unwrap())).await;
+    let row = &second["items"][0];
+    assert_eq!(json!([second["as_of"], row["amount"], row["pruned"]]), json!([4, "2", true]));
+    let list = list.replace("&limit=1", "");
+    for (sort, amounts) in [("height", ["1", "3", "2"]), ("-height", ["2", "3", "1"])] {
+        let rows = story.pages(&format!("{list}&sort={sort}"), 1).await;
+        assert_eq!(Vec::from_iter(rows.iter().map(|it| it["amount"].as_str().unwrap())), amounts);
+    }
 }

@@ -115,6 +115,8 @@ async fn lists_and_filters_have_the_revision_of_their_height() {
         ("/v2/revisions?class=car&since=0000000004000",  "/items/*/id", json!([one, two, two])),
         (plate,                                          "/assets", json!([null])),
     ];
+    // First the newest blocks may be read directly, and then the index has them all.
+    expect(&register.world, &table).await;
     expect(&register.world, &table).await;
     let first =
         register.world.get(&format!("/api/v2/records/{two}/revisions?limit=2")).await.json();
