@@ -107,7 +107,8 @@ pub(super) fn balance(
     sheet.add(pages, |sheet, entry: &BalanceEntry| {
         let balance = &entry.balance;
         note_stop(entry, &balance.asset_id, when);
-        let (name, id) = (sheet.asset_name(&balance.asset_id)?, balance.asset_id.to_string());
+        let (name, id) =
+            (sheet.asset_name(&balance.asset_id, balance.home)?, balance.asset_id.to_string());
         let cells = [&[name][..], &amount_cells(balance.amounts, entry.decimals), &[id]].concat();
         Ok((cells, merged([json!({ "owner": owner }), json!(entry), json!(cutoff)])))
     })?;

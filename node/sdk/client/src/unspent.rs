@@ -12,6 +12,9 @@ use crate::{
     terms::terms_in,
 };
 
+/// A balance with fewer outputs is their sum, so that no validator builds its index of accounts for it.
+const SUMMED_MAX: usize = 1000;
+
 /// An output, with the data to spend it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unspent {
@@ -52,15 +55,25 @@ impl Client {
         })
     }
 
-    /// The amount of an asset that a key owns alone.
+    /// The amount of an asset that a key owns alone. With 1,000 outputs or more, it is read from the validator's index
+    /// of accounts if that has one.
     ///
     /// # Errors
     /// [`Error::NotFound`] if there is no such asset.
     pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<u64> {
-        let balance = self.unspent(owner, Some(asset)).try_fold(0_u128, |sum, output| {
-            let Unspent { amount, spend, .. } = output?;
-            Result::<_>::Ok(if spend.owners.len() == 1 { sum + u128::from(amount) } else { sum })
-        })?;
+        let mut balance = 0_u128;
+        for (number, page) in self.unspent_pages(owner, Some(asset), Height(0)).enumerate() {
+            let page = page?;
+            if number == 0
+                && page.len() >= SUMMED_MAX
+                && let Ok(amounts) = self.account_balance(owner, asset)
+            {
+                balance = amounts.own.unsigned_abs();
+                break;
+            }
+            let own = page.iter().filter(|it| it.output.spend.owners.len() == 1);
+            balance += own.map(|it| u128::from(it.output.amount)).sum::<u128>();
+        }
         if balance == 0 {
             self.check_asset(asset)?;
         }

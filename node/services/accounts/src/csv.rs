@@ -31,6 +31,9 @@ pub struct Style<'a> {
     pub ledger: &'a dyn Fn(ChainId) -> String,
 }
 
+/// The name of every asset without a class.
+pub const NO_CLASS: &str = "(no class)";
+
 /// The name of the asset of a committed CREATE: its class, with its value in the unique field that is first in the
 /// alphabet, because a class has them as a set. Other data could imitate those. A record has only the name of its class,
 /// because the values of its CREATE may be those of another record by now.
@@ -38,7 +41,7 @@ pub fn asset_name(create: &[u8]) -> String {
     let create = json::parse(create, Strictness::Lenient).unwrap_or(Value::Null);
     let term = |name, member| create.get("metadata")?.get("$cairn")?.get(name)?.get(member);
     let Some(name) = term("class", "name").and_then(Value::as_str) else {
-        return "(no class)".to_owned();
+        return NO_CLASS.to_owned();
     };
     let data = create.get("asset").and_then(|it| it.get("data"));
     let data = data.filter(|_| !matches!(term("register", "records"), Some(Value::Bool(true))));

@@ -1,10 +1,14 @@
 //! Prints lists about accounts as a table, as JSON or as CSV.
 
-use std::collections::HashMap;
+use std::{cell::OnceCell, collections::HashMap};
 
 use cairn_accounts::csv;
 use cairn_base::exit::Failure;
-use cairn_client::{Error, Origin, Pages, TransactionId};
+use cairn_client::{
+    Error, ErrorCode, Origin, Pages, TransactionId,
+    api::{AssetHome, ClassVersion},
+    ledger::transaction::Parsed,
+};
 use serde::de::DeserializeOwned;
 
 use super::when_indexed;
@@ -32,6 +36,8 @@ pub(super) struct Sheet<'a> {
     rows: Rows,
     held: Vec<Line<String>>,
     asset_names: HashMap<TransactionId, String>,
+    /// Whether the node may have dropped old blocks.
+    drops_blocks: OnceCell<bool>,
     /// Whether stdout still has a reader.
     is_read: bool,
 }
@@ -41,7 +47,15 @@ impl<'a> Sheet<'a> {
         let rows = Rows::new(context.output, head);
         let head = (head.iter().map(|it| (*it).to_owned()).collect(), String::new());
         let held = if context.is_csv { vec![head] } else { Vec::new() };
-        Self { client, context, rows, held, asset_names: HashMap::new(), is_read: true }
+        Self {
+            client,
+            context,
+            rows,
+            held,
+            asset_names: HashMap::new(),
+            drops_blocks: OnceCell::new(),
+            is_read: true,
+        }
     }
 
     /// Adds a row for each item of all pages.
@@ -80,8 +94,12 @@ impl<'a> Sheet<'a> {
         Ok(())
     }
 
-    /// The name of an asset. JSON has no names.
-    pub(super) fn asset_name(&mut self, id: &TransactionId) -> Result<String, Failure> {
+    /// The name of an asset, which has a `voucher` home if it is from another ledger. JSON has no names.
+    pub(super) fn asset_name(
+        &mut self,
+        id: &TransactionId,
+        voucher: Option<AssetHome>,
+    ) -> Result<String, Failure> {
         if self.context.output == Output::Json {
             return Ok(String::new());
         }
@@ -90,10 +108,34 @@ impl<'a> Sheet<'a> {
         }
         let (home, at_home) = self.client.find_home(*id)?;
         // The home of a voucher can be down.
-        let name = name_on(&home, &at_home)
+        let name_at_home =
+            if voucher.is_none() && self.drops_blocks() { name_from_state } else { name_on };
+        let name = name_at_home(&home, &at_home)
             .or_else(|error| if at_home == *id { Err(error) } else { name_on(self.client, id) })?;
         self.asset_names.insert(*id, name.clone());
         Ok(name)
+    }
+
+    fn drops_blocks(&self) -> bool {
+        let ask = || self.client.library().status().is_ok_and(|it| it.pruning.is_some());
+        *self.drops_blocks.get_or_init(ask)
+    }
+}
+
+/// The name of an asset whose CREATE may be in a backup. Only a unique value needs that, and is left out while the
+/// backup is away.
+fn name_from_state(client: &Client, id: &TransactionId) -> Result<String, Failure> {
+    let Some(answer) = client.find(&format!("/api/v2/classes/{id}"))? else {
+        return Ok(csv::NO_CLASS.to_owned());
+    };
+    let class = answer.typed::<ClassVersion>()?;
+    let is_of_records = class.register_rules().is_ok_and(|it| it.records);
+    if is_of_records || class.parse().is_ok_and(|it| it.unique.is_empty()) {
+        return Ok(class.name);
+    }
+    match client.library().transaction(id) {
+        Err(error) if error.code() == Some(&ErrorCode::StoreUnavailable) => Ok(class.name),
+        creation => name_of(creation),
     }
 }
 
@@ -106,7 +148,13 @@ pub(super) fn name_on(client: &Client, id: &TransactionId) -> Result<String, Fai
             csv::voucher_name(class.as_ref().map(|it| it.name.as_str()))
                 + &link.map(|name| format!(" from {name}")).unwrap_or_default()
         }
-        Err(error) if error.is_unconfirmed_erasure() => "(erased)".to_owned(),
-        creation => csv::asset_name(creation.map_err(failure)?.bytes()),
+        creation => name_of(creation)?,
     })
+}
+
+fn name_of(creation: cairn_client::Result<Parsed>) -> Result<String, Failure> {
+    match creation {
+        Err(error) if error.is_unconfirmed_erasure() => Ok("(erased)".to_owned()),
+        creation => Ok(csv::asset_name(creation.map_err(failure)?.bytes())),
+    }
 }

@@ -87,7 +87,7 @@ pub(crate) fn run(
         let pages = || balances(&client, &owner, query.clone().as_of(height));
         sheet.add(pages, |sheet, &BalanceEntry { balance, decimals, .. }| {
             let Balance { asset_id, amounts, .. } = &balance;
-            let name = sheet.asset_name(asset_id)?;
+            let name = sheet.asset_name(asset_id, balance.home)?;
             let cells = match context.is_csv {
                 true => csv::balance_cells(kind, height, &balance, &name, decimals),
                 false => {
@@ -117,7 +117,8 @@ pub(crate) fn run(
             let entry: StatementEntry = serde_json::from_str(item.get()).map_err(|why| {
                 Failure::general(format!("{} lists an invalid movement: {why}", client.url()))
             })?;
-            let (name, json) = (sheet.asset_name(&entry.movement.asset_id)?, json_of(item));
+            let (name, json) =
+                (sheet.asset_name(&entry.movement.asset_id, entry.movement.home)?, json_of(item));
             let cells = match context.is_csv {
                 true => csv::movement_cells(&entry, &name, &style),
                 false => table_cells(&entry, &json, &name, &style),

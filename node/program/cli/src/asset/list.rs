@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use cairn_base::exit::Failure;
 use cairn_client::{
     Condition, Decimals, ErrorCode, PublicKey, Query, TransactionId,
-    api::{AssetKind, AssetOrigin, Output, OutputEscrow},
+    api::{
+        AssetKind, AssetOrigin, Output, OutputEscrow,
+        accounts::{Amounts, Balance, BalanceEntry},
+    },
     output_condition,
 };
 use cairn_tables::json::Json;
 use clap::Args;
+use serde::Deserialize;
 use serde_json::json;
 
 use super::{cells, show::signers_of, signers};
@@ -25,6 +29,9 @@ use crate::{
         scales::{Scales, marked},
     },
 };
+
+/// The rows of a page. A key with so many outputs is listed from its balances.
+const PAGE_ROWS: usize = 1000;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -90,29 +97,112 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     })
 }
 
+type Holdings = BTreeMap<TransactionId, Holding>;
+
 fn holdings(
     client: &Client,
     owner: &PublicKey,
     arguments: &Arguments,
-) -> Result<BTreeMap<TransactionId, Holding>, Failure> {
-    let query = Query::new().owner(owner).spent(false).page_size(1000);
-    let query = arguments.class.as_deref().into_iter().fold(query, Query::class);
-    let read = |query| client.library().outputs(query).items().peekable();
-    let mut outputs = read(query.clone().parameter("include", "asset"));
-    let is_earlier_version = matches!(outputs.peek(), Some(Err(error)) if error.code() == Some(&ErrorCode::ParamUnknown));
-    let is_pruned = matches!(outputs.peek(), Some(Err(error)) if error.needs_blocks());
-    if (is_earlier_version || is_pruned) && arguments.issuer.is_none() {
-        let is_from_state = is_pruned && client.library().is_certified();
-        let mut plain =
-            read(if is_from_state { query.parameter("source", "state") } else { query });
-        if !is_from_state || !matches!(plain.peek(), Some(Err(_))) {
-            if is_pruned {
-                note!("old blocks are pruned, so classes and issuers are not shown");
-            }
-            outputs = plain;
+) -> Result<Holdings, Failure> {
+    let of_class = arguments.class.as_deref().into_iter().fold(Query::new(), Query::class);
+    let of_class = of_class.page_size(PAGE_ROWS as u64);
+    let (mut held, scales) = (Holdings::new(), Scales::on(client)?);
+    let mut outputs = unspent(client, of_class.clone().owner(owner), arguments);
+    let first: Vec<_> =
+        outputs.by_ref().take(PAGE_ROWS).collect::<Result<_, _>>().map_err(failure)?;
+    // A node that prunes, or one of an earlier version, has no such balances.
+    let has_origins = first.get(PAGE_ROWS - 1).is_some_and(|it| it.asset.is_some());
+    match has_origins.then(|| from_balances(client, owner, of_class, &scales)) {
+        Some(Ok(all)) => held = all,
+        Some(Err(_)) | None => {
+            add_outputs(&mut held, client, first.into_iter().map(Ok).chain(outputs), &scales)?
         }
     }
-    let (mut held, scales) = (BTreeMap::<_, Holding>::new(), Scales::on(client)?);
+    // Only the home of an asset knows its issuers.
+    if let Some(shards) = client.library().shards() {
+        let origins = held.iter_mut().filter_map(|(id, it)| Some((id, it.origin.as_mut()?)));
+        for (id, origin) in origins.filter(|(_, origin)| origin.home.is_some()) {
+            match shards.home(id).and_then(|home| home.origin(id)) {
+                Ok(found) => origin.issuers = found.issuers,
+                Err(error) if arguments.issuer.is_some() => return Err(failure(error)),
+                Err(_) => {}
+            }
+        }
+    }
+    Ok(held)
+}
+
+/// The unspent outputs of a query, with the origins of their assets if the node can read those.
+fn unspent(
+    client: &Client,
+    query: Query,
+    arguments: &Arguments,
+) -> impl Iterator<Item = cairn_client::Result<Output>> + use<> {
+    let query = query.spent(false);
+    let read = |query| client.library().outputs(query).items().peekable();
+    let mut outputs = read(query.clone().parameter("include", "asset"));
+    let Some(Err(error)) = outputs.peek().filter(|_| arguments.issuer.is_none()) else {
+        return outputs;
+    };
+    let is_pruned = error.needs_blocks();
+    let is_backup_away = error.code() == Some(&ErrorCode::StoreUnavailable);
+    if !is_pruned && !is_backup_away && error.code() != Some(&ErrorCode::ParamUnknown) {
+        return outputs;
+    }
+    let is_from_state = is_pruned && client.library().is_certified();
+    let mut plain = read(if is_from_state { query.parameter("source", "state") } else { query });
+    if (is_from_state || is_backup_away) && matches!(plain.peek(), Some(Err(_))) {
+        return outputs;
+    }
+    if is_pruned {
+        note!("old blocks are pruned, so classes and issuers are not shown");
+    } else if is_backup_away {
+        note!("old blocks cannot be read now, so classes and issuers are not shown");
+    }
+    plain
+}
+
+/// The holdings of a key with many outputs. Only those that it shares with others need their outputs.
+fn from_balances(
+    client: &Client,
+    owner: &PublicKey,
+    query: Query,
+    scales: &Scales<'_>,
+) -> Result<Holdings, Failure> {
+    #[derive(Deserialize)]
+    struct Listed {
+        #[serde(flatten)]
+        entry: BalanceEntry,
+        asset: Option<AssetOrigin>,
+        outputs: u64,
+    }
+    let (mut held, library) = (Holdings::new(), client.library());
+    let path = format!("/api/v2/accounts/{owner}/balances");
+    for page in library.pages::<Listed>(&path, query.parameter("include", "holding")) {
+        let page = page.map_err(failure)?;
+        for Listed { entry, asset: origin, outputs } in page.items {
+            let Balance { asset_id, home, amounts } = entry.balance;
+            if amounts == (Amounts { own: amounts.own, ..Amounts::default() }) {
+                let own = Total { amount: amounts.own.unsigned_abs(), outputs };
+                let holding =
+                    Holding { own, origin, decimals: entry.decimals, ..Holding::default() };
+                held.insert(client.home_id(asset_id, home), holding);
+                continue;
+            }
+            let query = Query::new().owner(owner).asset(&asset_id).spent(false).as_of(page.as_of);
+            let query = query.parameter("include", "asset").page_size(PAGE_ROWS as u64);
+            add_outputs(&mut held, client, library.outputs(query).items(), scales)?;
+        }
+    }
+    Ok(held)
+}
+
+fn add_outputs(
+    held: &mut Holdings,
+    client: &Client,
+    outputs: impl Iterator<Item = cairn_client::Result<Output>>,
+    scales: &Scales<'_>,
+) -> Result<(), Failure> {
     for output in outputs {
         let mut output = output.map_err(failure)?;
         let decimals = match &output.asset {
@@ -128,18 +218,7 @@ fn holdings(
             .or_insert_with(|| Holding { decimals, ..Holding::default() });
         holding.add(output).ok_or_else(invalid)?;
     }
-    // Only the home of an asset knows its issuers.
-    if let Some(shards) = client.library().shards() {
-        let origins = held.iter_mut().filter_map(|(id, it)| Some((id, it.origin.as_mut()?)));
-        for (id, origin) in origins.filter(|(_, origin)| origin.home.is_some()) {
-            match shards.home(id).and_then(|home| home.origin(id)) {
-                Ok(found) => origin.issuers = found.issuers,
-                Err(error) if arguments.issuer.is_some() => return Err(failure(error)),
-                Err(_) => {}
-            }
-        }
-    }
-    Ok(held)
+    Ok(())
 }
 
 impl Holding {

@@ -62,14 +62,23 @@ impl Shards {
         let answers = self.each(|shard| {
             let query = Query::new().owner(owner).asset(&self.id_on(shard, asset)?);
             let mut held = shard.answered(0_u64);
-            for page in shard.outputs(query.spent(false).page_size(1000)) {
-                let Page { as_of, items, .. } = page?;
+            for (number, page) in shard.outputs(query.spent(false).page_size(1000)).enumerate() {
+                let Page { as_of, items, next_cursor, .. } = page?;
+                held.height = as_of;
+                let from_index = || {
+                    let query = Query::new().asset(&items.first()?.asset_id).as_of(as_of);
+                    shard.balances(owner, query).items().next()?.ok()?.amounts.own.try_into().ok()
+                };
+                if let Some(own) = (number == 0 && next_cursor.is_some()).then(from_index).flatten()
+                {
+                    held.value = own;
+                    break;
+                }
                 let mut own = items.iter().filter(|it| it.public_keys.len() == 1);
                 let sum =
                     own.try_fold(held.value, |sum, it| sum.checked_add(it.amount.parse().ok()?));
                 held.value =
                     sum.ok_or_else(|| Error::invalid(shard.url(), Fault::InvalidOutput))?;
-                held.height = as_of;
             }
             Ok(held)
         })?;
