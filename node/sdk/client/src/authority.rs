@@ -180,7 +180,8 @@ impl Client {
         self.current_height()?;
         let last = self.freezes(class, subject)?;
         if last.frozen == frozen
-            && self.agreed("the freeze", |it| Ok(it.freezes(class, subject)?.frozen))? == frozen
+            && self.agreed_or_proven("the freeze", |it| Ok(it.freezes(class, subject)?.frozen))?
+                == frozen
         {
             return Ok(None);
         }

@@ -32,14 +32,7 @@ impl Client {
         batch: &[impl AsRef<[u8]>],
         wait: Wait,
     ) -> Result<Vec<R>> {
-        let mut body = Vec::new();
-        for transaction in batch {
-            // JSON has line breaks only as white space, which the id does not cover.
-            let in_line = |byte: &u8| if *byte == b'\n' { b' ' } else { *byte };
-            body.extend(transaction.as_ref().trim_ascii_end().iter().map(in_line));
-            body.push(b'\n');
-        }
-        let answer = self.post(wait.path(), BodyKind::Lines, &body)?.success()?;
+        let answer = self.post(wait.path(), BodyKind::Lines, &lines(batch))?.success()?;
         let reports: Vec<R> = answer.json()?;
         if reports.len() != batch.len() {
             let fault = Fault::ReportCount { sent: batch.len(), reports: reports.len() };
@@ -67,6 +60,18 @@ pub fn batches<T: AsRef<[u8]>>(transactions: &[T]) -> Vec<&[T]> {
         batches.push(&transactions[from..]);
     }
     batches
+}
+
+/// The body of a request with one transaction a line.
+pub(crate) fn lines(transactions: &[impl AsRef<[u8]>]) -> Vec<u8> {
+    let mut body = Vec::new();
+    for transaction in transactions {
+        // JSON has line breaks only as white space, which the id does not cover.
+        let in_line = |byte: &u8| if *byte == b'\n' { b' ' } else { *byte };
+        body.extend(transaction.as_ref().trim_ascii_end().iter().map(in_line));
+        body.push(b'\n');
+    }
+    body
 }
 
 /// The position of a signed transaction in its group.

@@ -103,7 +103,7 @@ impl Builder {
         Self { idle_connections, ..self }
     }
 
-    /// Calls `observer` with each [`Notice`], on the thread that uses the client.
+    /// Calls `observer` with each [`Notice`], on a thread that uses the client. It must not pay with this client.
     pub fn on_notice(self, observer: impl Fn(&Notice<'_>) + Send + Sync + 'static) -> Self {
         Self { observer: Some(Arc::new(observer)), ..self }
     }

@@ -212,7 +212,11 @@ impl Client {
         &self,
         ask: impl Fn(&Self) -> Result<RegisterRules>,
     ) -> Result<RegisterRules> {
-        if self.is_certified() { ask(self) } else { self.agreed("the rules of the class", ask) }
+        if self.is_certified() {
+            ask(self)
+        } else {
+            self.agreed_or_proven("the rules of the class", ask)
+        }
     }
 
     fn defined_rules(&self, name: &str, version: Option<u32>) -> Result<RegisterRules> {
@@ -270,7 +274,12 @@ impl Client {
     /// # Errors
     /// [`TermsError::UnknownClass`], or [`TermsError::Protocol`].
     pub fn current_class(&self, name: &str) -> Result<Class> {
-        Ok(self.declared(name, None)?.0)
+        let found = self.listed_class(name, None)?;
+        let remembered = self.remembered_class(name, found.version);
+        match remembered.filter(|it| found.parse().is_ok_and(|listed| listed == *it)) {
+            Some(class) => Ok(class),
+            None => Ok(self.declaration_of(&found, name, None)?.0),
+        }
     }
 
     /// A version of a class, by default the current one, and its declaration or the delivery that brought it to this shard.
@@ -353,7 +362,12 @@ impl Client {
         path: &str,
         agrees: impl Fn(ClassVersion) -> bool,
     ) -> Result<()> {
-        match self.is_confirmed(path, |answer: &Response| answer.json().is_ok_and(&agrees)) {
+        let agrees = |answer: &Response| answer.json().is_ok_and(&agrees);
+        let is_proven = || {
+            !self.is_certified()
+                && self.proven(|node| node.fetch(path)).is_some_and(|it| agrees(&it))
+        };
+        match self.is_confirmed(path, agrees) || is_proven() {
             true => Ok(()),
             false => Err(TermsError::Unconfirmed(name.to_owned()).into()),
         }
@@ -375,10 +389,19 @@ impl Client {
         name: &str,
         version: Option<u32>,
     ) -> Result<(Class, Result<Parsed>)> {
-        let found @ ClassVersion { id, .. } = self.listed_class(name, version)?;
+        self.declaration_of(&self.listed_class(name, version)?, name, version)
+    }
+
+    fn declaration_of(
+        &self,
+        found: &ClassVersion,
+        name: &str,
+        version: Option<u32>,
+    ) -> Result<(Class, Result<Parsed>)> {
+        let id = found.id;
         let declaration = match self.transaction(&id) {
             Err(error) if error.is_pruned() || error.is_store_unavailable() => {
-                return Ok((self.confirmed_class(&found, name, version)?, Err(error)));
+                return Ok((self.confirmed_class(found, name, version)?, Err(error)));
             }
             declaration => declaration?,
         };
@@ -389,7 +412,7 @@ impl Client {
                 Ok((Class::clone(class), Ok(declaration)))
             }
             Some(Declaration::Delivery(_)) => {
-                Ok((self.confirmed_class(&found, name, version)?, Ok(declaration)))
+                Ok((self.confirmed_class(found, name, version)?, Ok(declaration)))
             }
             _ => Err(Error::invalid(self.url(), Fault::OtherName(id))),
         }
@@ -452,7 +475,7 @@ mod tests {
         let (status, (_, first)) = (status_of(4, true), version(&rules));
         let (status, absent) =
             ((200, status.as_str()), (404, r#"{"status":404,"code":"NOT_FOUND"}"#));
-        let stub = Stub::start(vec![status, absent, status, status, absent, status, (200, &first)]);
+        let stub = Stub::start(vec![status, absent, status, status, absent, (200, &first)]);
         assert_eq!(client_of(&[&stub]).rules_before("a", 3).unwrap(), rules);
     }
 

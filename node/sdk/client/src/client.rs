@@ -12,12 +12,18 @@ use std::{
 use ureq::Agent;
 
 use crate::{
-    Builder, Height, Notice, Result, SettingsError, Trust, builder::Limits,
-    classes::ConfirmedClasses, shards::Membership,
+    Builder, Height, Notice, Result, SettingsError, Trust,
+    builder::Limits,
+    classes::ConfirmedClasses,
+    proofs::SeenChains,
+    reads::RecentStatus,
+    sender::Sender,
+    shards::Membership,
+    transfer::{Queues, TakenOutputs},
 };
 
-/// A client of one federation. Clones share the connections, the current validator and the highest
-/// height that was seen, and any thread may use them.
+/// A client of one federation. Clones share the connections, the current validator, the highest height that was seen
+/// and the queues of payments, and any thread may use them.
 #[derive(Clone)]
 pub struct Client(pub(crate) Arc<Shared>, pub(crate) Option<Membership>);
 
@@ -49,6 +55,11 @@ pub(crate) struct State {
     pub(crate) classes: Mutex<ConfirmedClasses>,
     /// The indexes of the URLs that are known to be the root of an API.
     pub(crate) roots: Mutex<Vec<usize>>,
+    pub(crate) status: Mutex<Option<RecentStatus>>,
+    pub(crate) chains: Mutex<SeenChains>,
+    pub(crate) queues: Queues,
+    pub(crate) taken: TakenOutputs,
+    pub(crate) sender: Sender,
 }
 
 impl Client {
@@ -111,6 +122,15 @@ impl Client {
 
     /// A client for one attempt at one validator, whose answers change nothing in this one.
     pub(crate) fn only(&self, at: usize, timeout: Duration) -> Self {
+        self.alone(at, timeout, None)
+    }
+
+    /// The same with certified reads.
+    pub(crate) fn only_certified(&self, at: usize, trust: (Trust, Duration)) -> Self {
+        self.alone(at, self.0.limits.request_timeout, Some(trust))
+    }
+
+    fn alone(&self, at: usize, timeout: Duration, certified: Option<(Trust, Duration)>) -> Self {
         let (request_timeout, decision_timeout) = (timeout, timeout);
         Self(
             Arc::new(Shared {
@@ -119,7 +139,7 @@ impl Client {
                 credential: self.0.credential.clone(),
                 observer: self.0.observer.clone(),
                 limits: Limits { request_timeout, decision_timeout, retries: 0, ..self.0.limits },
-                certified: None,
+                certified,
                 state: State::default(),
             }),
             None,

@@ -156,7 +156,9 @@ impl Client {
     /// The asset can exist only after [`crate::Error::OutcomeUnknown`].
     pub fn create(&self, asset: &Create, issuer: &SigningKey) -> Result<Sent> {
         let creation = Creation::of(self, asset, issuer)?;
-        if let Some(earlier) = creation.earlier(self)? {
+        // A random key, or none, names no earlier call.
+        let is_repeatable = asset.has_idempotency_key() || asset.is_deterministic;
+        if is_repeatable && let Some(earlier) = creation.earlier(self)? {
             let is_record = earlier
                 .transaction
                 .register_terms()
@@ -179,6 +181,7 @@ impl Client {
         }
         // Another call with the same key may be faster.
         self.send(&creation.sign(issuer)?, asset.wait)
+            .inspect(|sent| creation.remember(self, sent))
             .or_else(|error| creation.earlier(self).ok().flatten().map(|it| it.sent).ok_or(error))
     }
 
@@ -278,6 +281,7 @@ pub(crate) struct Creation<'a> {
     shares: Vec<Share>,
     key: Option<IdempotencyKey>,
     protection: Protection,
+    class: Option<Class>,
     /// A deterministic asset with salt.
     derived: Option<Repeatable>,
 }
@@ -296,7 +300,17 @@ impl<'a> Creation<'a> {
             false => asset.shares.clone(),
         };
         let protection = Protection::default();
-        Ok(Self { asset, issuer, secret, metadata, shares, key: None, protection, derived: None })
+        Ok(Self {
+            asset,
+            issuer,
+            secret,
+            metadata,
+            shares,
+            key: None,
+            protection,
+            class: None,
+            derived: None,
+        })
     }
 
     /// Adds terms, protection and the idempotency key.
@@ -345,7 +359,7 @@ impl<'a> Creation<'a> {
             named => named,
         };
         let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
-        let mut made = Self { metadata, key, protection, ..self };
+        let mut made = Self { metadata, key, protection, class, ..self };
         if derives {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
             let mut derived = made.protection.repeatable(&made.draft()?, &[secret], 0)?;
@@ -360,6 +374,13 @@ impl<'a> Creation<'a> {
             made.derived = Some(derived);
         }
         Ok(made)
+    }
+
+    /// Saves a later write the read of this CREATE.
+    fn remember(&self, client: &Client, sent: &Sent) {
+        if sent.is_committed && self.asset.terms.issue.is_none() && self.class.is_some() {
+            client.remember_asset(sent.id, self.class.as_ref());
+        }
     }
 
     /// The key of an asset without salt. It is the same with another deadline or version of the class.

@@ -1,6 +1,8 @@
 //! Transactions whose data was erased. Their id and signatures cannot be checked, so a validator could invent
 //! one. A second validator or a certified read has to confirm it.
 
+use std::time::Duration;
+
 use cairn_api_types::Report;
 use cairn_ledger::{
     erasure::mark_of,
@@ -33,11 +35,21 @@ impl Client {
         subject: &'static str,
         ask: impl Fn(&Self) -> Result<T>,
     ) -> Result<T> {
+        self.agreed_within(self.0.limits.request_timeout, subject, ask)
+    }
+
+    /// The same with a timeout for each request to one of several validators.
+    pub(crate) fn agreed_within<T: PartialEq>(
+        &self,
+        timeout: Duration,
+        subject: &'static str,
+        ask: impl Fn(&Self) -> Result<T>,
+    ) -> Result<T> {
         if self.urls().len() == 1 {
             return ask(self);
         }
         let (mut seen, mut errors) = (Vec::new(), Vec::new());
-        for alone in self.each_alone() {
+        for alone in self.in_turn().map(|at| self.only(at, timeout)) {
             alone.advance_to(self.seen_height());
             match ask(&alone) {
                 Ok(answer) if seen.contains(&answer) => return Ok(answer),

@@ -121,6 +121,26 @@ impl Error {
         PaymentError::Invalid(refusal, code).into()
     }
 
+    /// A copy for other calls, if no validator serves this client, whatever it asks.
+    pub(crate) fn for_other_calls(&self) -> Option<Self> {
+        let copy = |ConnectionError { url, cause }: &ConnectionError| ConnectionError {
+            url: url.clone(),
+            cause: cause.to_string().into(),
+        };
+        match self {
+            Self::Transient(Transient::NoAnswer(errors)) => {
+                Some(Transient::NoAnswer(errors.iter().map(copy).collect()).into())
+            }
+            Self::Transient(Transient::Unavailable(answer)) => {
+                Some(Transient::Unavailable(answer.clone()).into())
+            }
+            Self::Rejected(answer) if matches!(answer.status, 401 | 403) => {
+                Some(Self::Rejected(answer.clone()))
+            }
+            _ => None,
+        }
+    }
+
     /// This error as the reason why a transaction has no outcome.
     pub(crate) fn leaves_unknown(self, id: TransactionId) -> Self {
         match self {
@@ -188,6 +208,9 @@ pub enum Transient {
     /// The search index of this validator lacks blocks that the client has seen.
     #[error("the search index of {0} lags: try again")]
     IndexLags(String),
+    /// This payment, which was earlier in the same request, has no outcome.
+    #[error("transaction {0} of the same request has no outcome")]
+    EarlierUndecided(TransactionId),
 }
 
 /// A failed connection to one validator.

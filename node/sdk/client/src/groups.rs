@@ -27,6 +27,7 @@ impl Client {
             PaymentError::Invalid(refusal, code)
         })?;
         let id = members[0].id();
+        members.iter().for_each(|member| self.note_inputs(member));
         self.notify(&Notice::Sending(id));
         let sent = self.post_group(&members, wait);
         self.notify(&Notice::SendingEnded(id));

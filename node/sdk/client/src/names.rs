@@ -189,6 +189,7 @@ impl Client {
             Error::NotFound(_) => self.missing_asset(id),
             error => error,
         })?;
+        creation.terms().and_then(|it| it.chain).into_iter().for_each(|it| self.note_chain(it));
         if creation.asset() != *id {
             return Err(NotFound::IsTransfer { id: *id, asset: creation.asset() }.into());
         }

@@ -130,7 +130,10 @@ impl Client {
             }
             seen.push(class);
         }
-        Err(SealingError::ClassUnconfirmed(*asset).into())
+        let prove = |node: &Self| node.current_height().and_then(|_| listed(node));
+        let proven = (!seen.is_empty()).then(|| self.proven(prove)).flatten();
+        let class = proven.ok_or(SealingError::ClassUnconfirmed(*asset))?;
+        Ok(class.inspect(|it| self.remember_class(it)))
     }
 
     pub(crate) fn each_alone(&self) -> impl Iterator<Item = Self> {

@@ -1,10 +1,14 @@
 //! Reads of single objects. Each sees at least the height that the client has seen before.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    sync::{Arc, PoisonError, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use cairn_api_types::{
     AssetNow, Elections, Report, Status, TransactionStatus, Validators, WholeBlock,
 };
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::{json::Strictness, transaction};
 use serde::de::DeserializeOwned;
 
@@ -15,15 +19,40 @@ use crate::{
 
 pub(crate) const STATUS: &str = "/api/v2/status";
 
+/// For so long a client takes the chain and the protocol from the last status of its current validator.
+const STATUS_KEPT_FOR: Duration = Duration::from_secs(60);
+
+/// A status of protocol 3 or later. A chain never returns to an earlier protocol.
+pub(crate) struct RecentStatus {
+    status: Arc<Status>,
+    /// The index of its URL. Another validator is asked anew, because this one may have named a false chain.
+    at: usize,
+    age: Stopwatch,
+}
+
 impl Client {
     /// The status of the first validator that answers, also if it is behind.
     pub fn status(&self) -> Result<Status> {
-        self.get(STATUS)?.json()
+        let answer = self.get(STATUS)?;
+        let status: Status = answer.json()?;
+        self.note_chain_of(&status.chain_id);
+        if status.rules().has_terms() {
+            let recent = RecentStatus {
+                status: Arc::new(status.clone()),
+                at: answer.at,
+                age: Stopwatch::start(),
+            };
+            *self.0.state.status.lock().unwrap_or_else(PoisonError::into_inner) = Some(recent);
+        }
+        Ok(status)
     }
 
-    /// The status, for the protocol in it. A validator that has not caught up yet may not know of an upgrade.
-    pub(crate) fn status_with_protocol(&self) -> Result<Status> {
-        let status = self.status()?;
+    /// The status, for the chain and the protocol in it. A validator that has not caught up yet may not know of an upgrade.
+    pub(crate) fn status_with_protocol(&self) -> Result<Arc<Status>> {
+        if let Some(recent) = self.recent_status() {
+            return Ok(recent);
+        }
+        let status = Arc::new(self.status()?);
         let is_current = status.ready && status.quorum && status.lag == 0;
         if is_current || status.rules().has_terms() {
             return Ok(status);
@@ -31,7 +60,13 @@ impl Client {
         let path = format!("{STATUS}?current=true");
         let answer = self.request(self.current(), &Request { path: &path, body: None })?;
         // A program that does not know the parameter has no later protocol either.
-        if answer.status == 400 { Ok(status) } else { answer.success()?.json() }
+        if answer.status == 400 { Ok(status) } else { answer.success()?.json().map(Arc::new) }
+    }
+
+    pub(crate) fn recent_status(&self) -> Option<Arc<Status>> {
+        let recent = self.0.state.status.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = recent.as_ref().filter(|it| it.at == self.current())?;
+        (recent.age.elapsed() < STATUS_KEPT_FOR).then(|| Arc::clone(&recent.status))
     }
 
     /// A height with every block that was decided before this call. Later reads see it. It is 0 if

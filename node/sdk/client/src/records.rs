@@ -45,6 +45,15 @@ pub struct Update {
     unchanged: Vec<Unchanged>,
 }
 
+/// The revision that an update replaces.
+struct Replaced {
+    class: Class,
+    rules: RegisterRules,
+    owned: Unspent,
+    /// Its data, if that was read already.
+    data: Option<String>,
+}
+
 impl Update {
     /// Replaces the revision with this number by the whole new data: a JSON object, as a `serde_json::Value` or as text.
     pub fn new(record: TransactionId, revision: u32, data: impl Display) -> Self {
@@ -122,8 +131,17 @@ impl Client {
     /// # Errors
     /// The code `REVISION_CONFLICT` if the revision that it replaces is not the last one.
     pub fn update_record(&self, update: &Update, keys: &[&SigningKey]) -> Result<Sent> {
-        let attempt =
-            || self.send_until_decided(self.prepare_update(update, &public_keys(keys)?)?, keys);
+        let owners = public_keys(keys)?;
+        // A validator that lags only gets this attempt refused, so it does not wait for the current height.
+        match self.prepare_usual_update(update, &owners) {
+            Ok(Some(prepared)) => match self.send_until_decided(prepared, keys) {
+                Err(error) if is_overtaken(&error) => {}
+                outcome => return outcome,
+            },
+            Err(error) if is_down(&error) => return Err(error),
+            Ok(None) | Err(_) => {}
+        }
+        let attempt = || self.send_until_decided(self.prepare_update(update, &owners)?, keys);
         match attempt() {
             // A rival has spent the output. The next attempt finds its revision, or only another owner.
             Err(error) if is_overtaken(&error) => attempt(),
@@ -133,14 +151,14 @@ impl Client {
 
     /// The same without signatures, for [`Client::bind`] or [`Prepared::sign`].
     pub fn prepare_update(&self, update: &Update, owners: &[PublicKey]) -> Result<Prepared> {
-        let Update { record, replaces, data, seals, unchanged, .. } = update;
-        let chain = Some(self.chain_for_registers()?);
+        let Update { record, replaces, .. } = update;
+        self.chain_for_registers()?;
         self.current_height()?;
         let owned = self.owned_share(record, owners)?;
         let standing = self.standing(record)?;
         // The confirmed class says which values are unique, and so are sent in clear for their claims.
-        let rules = self.confirmed_class_of_asset(record)?.filter(|_| standing.rules.records);
-        let class = rules.as_ref().map(Class::reference).ok_or(TermsError::NoRecord(*record))?;
+        let class = self.confirmed_class_of_asset(record)?.filter(|_| standing.rules.records);
+        let class = class.ok_or(TermsError::NoRecord(*record))?;
         if standing.revision != *replaces {
             let why = format_args!(
                 "is {replaces}, and the last revision of the record is {}: read it again",
@@ -153,20 +171,51 @@ impl Client {
         } else {
             TermsError::NotOwner(*record)
         })?;
+        self.next_revision(update, Replaced { class, rules: standing.rules, owned, data: None })
+    }
 
+    /// The same by two reads. `None` unless the owners replace the last revision, and that can be read.
+    fn prepare_usual_update(
+        &self,
+        update: &Update,
+        owners: &[PublicKey],
+    ) -> Result<Option<Prepared>> {
+        let id = &update.record;
+        let Some(answer) = self.read_found(&format!("/api/v2/records/{id}"), Height(0))? else {
+            return Ok(None);
+        };
+        let last: Record = answer.json()?;
+        let data = last.data.filter(|_| last.revision == update.replaces);
+        let Some(data) = data.map(|it| it.get().to_owned()) else { return Ok(None) };
+        let Some(owned) = self.owned_share(id, owners)? else { return Ok(None) };
+        let Some(class) = self.confirmed_class_of_asset(id)? else { return Ok(None) };
+        let rules = self.listed_rules(&class)?;
+        self.next_revision(update, Replaced { class, rules, owned, data: Some(data) }).map(Some)
+    }
+
+    fn next_revision(&self, update: &Update, replaced: Replaced) -> Result<Prepared> {
+        let Update { record, replaces, data, seals, unchanged, .. } = update;
+        let Replaced { class, rules, owned, data: earlier } = replaced;
+        let chain = Some(self.chain_for_terms()?);
         let given = checked_metadata(&update.metadata)?;
         let protection =
-            self.protection_of((data.as_deref(), given), rules.as_ref(), seals)?.of_revision();
+            self.protection_of((data.as_deref(), given), Some(&class), seals)?.of_revision();
+        let class = class.reference();
         let mut own = RegisterTerms::default();
         if let Some(data) = data {
             // A record that was read and edited still has the envelopes of its last revision.
             if let Some(path) = envelope_path(&value_of("data", data)?) {
                 return Err(SealError::SealedAlready(path.join(".")).into());
             }
-            own.claims = self.claims((&class, &standing.rules), Some(*record), data)?;
+            own.claims = match &earlier {
+                Some(earlier) if keeps_values((&class, &rules), earlier, data) => {
+                    vec![0; class.unique.len()]
+                }
+                _ => self.seen_claims((&class, &rules), Some(*record), data)?,
+            };
         }
         own.revision = Some(Revision { number: replaces + 1, class });
-        (own.register, own.unchanged) = (standing.rules.repeated(), unchanged.clone());
+        (own.register, own.unchanged) = (rules.repeated(), unchanged.clone());
         let terms = Terms { chain, retire: data.is_none().then_some(0), ..Terms::default() };
         let metadata =
             own.add_to(&self.with_terms(&with_document(given, data.as_deref())?, &terms)?);
@@ -174,25 +223,12 @@ impl Client {
         let metadata = metadata.and_then(|it| add_salt(&it, clock::random()));
         let draft = metadata.and_then(|it| build::prepare(*record, &it, &[owned.spend], &output));
         let prepared = protection.apply(draft.map_err(PaymentError::Build)?, None)?;
-        if data.is_some() {
-            self.check_stays_sealed(update, &prepared)?;
-        }
+        let earlier = match earlier {
+            None if data.is_some() => self.replaced_data(update)?,
+            known => known,
+        };
+        earlier.map_or(Ok(()), |earlier| check_stays_sealed(&earlier, *replaces, &prepared))?;
         Ok(prepared)
-    }
-
-    /// Fails if a revision has a field in clear that the revision before it has sealed.
-    fn check_stays_sealed(&self, update: &Update, prepared: &Prepared) -> Result<()> {
-        let revision = update.replaces;
-        let Some(earlier) = self.replaced_data(update)? else { return Ok(()) };
-        let text = String::from_utf8_lossy(&prepared.to_json()).into_owned();
-        let (earlier, transaction) = (value_of("data", &earlier)?, value_of("data", &text)?);
-        let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
-        let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
-        let why = format!(
-            "it was sealed in revision {revision}, and this update would publish it: seal it again, or remove \
-             the field in one revision before you write it in clear"
-        );
-        Err(TermsError::ClassField(path.join("."), why).into())
     }
 
     /// The data of the revision that an update replaces, unless it is erased, or each node that answers has pruned it.
@@ -234,6 +270,19 @@ impl Client {
         record: Option<TransactionId>,
         data: &str,
     ) -> Result<Vec<u32>> {
+        if !class.unique.is_empty() {
+            self.current_height()?;
+        }
+        self.seen_claims((class, rules), record, data)
+    }
+
+    /// The same at the height that the client has seen.
+    fn seen_claims(
+        &self,
+        (class, rules): (&ClassReference, &RegisterRules),
+        record: Option<TransactionId>,
+        data: &str,
+    ) -> Result<Vec<u32>> {
         if class.unique.is_empty() {
             return Ok(Vec::new());
         }
@@ -245,9 +294,36 @@ impl Client {
         let data = RawValue::from_string(text_of(&values)).expect("the text was written as JSON");
         let body = serde_json::to_vec(&WantedValues { class: class.name.clone(), record, data })
             .expect("all names are texts");
-        let path = format!("/api/v2/claims?min_height={}", self.current_height()?);
+        let path = format!("/api/v2/claims?min_height={}", self.seen_height());
         Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
     }
+}
+
+/// Fails if a revision has a field in clear that is sealed in `earlier`, the data of the revision with this number.
+fn check_stays_sealed(earlier: &str, revision: u32, prepared: &Prepared) -> Result<()> {
+    let text = String::from_utf8_lossy(&prepared.to_json()).into_owned();
+    let (earlier, transaction) = (value_of("data", earlier)?, value_of("data", &text)?);
+    let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
+    let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
+    let why = format!(
+        "it was sealed in revision {revision}, and this update would publish it: seal it again, or remove \
+         the field in one revision before you write it in clear"
+    );
+    Err(TermsError::ClassField(path.join("."), why).into())
+}
+
+/// Whether two revisions have the same unique values. The later one then claims none.
+fn keeps_values(
+    (class, rules): (&ClassReference, &RegisterRules),
+    earlier: &str,
+    later: &str,
+) -> bool {
+    let forms = |data: &str| {
+        let values = value_of("data", data).ok()?;
+        let form = |name: &String| UniqueField::new(name, rules.compare).form(&values).ok();
+        class.unique.iter().map(form).collect::<Option<Vec<_>>>()
+    };
+    forms(later).is_some_and(|it| Some(it) == forms(earlier))
 }
 
 /// Whether no node answered, or only a proxy in front of it.

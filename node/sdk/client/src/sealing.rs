@@ -156,6 +156,11 @@ impl Protection {
         Ok(cairn_seal::protect(&draft, salt, &self.fields, signer.filter(|it| !it.is_external()))?)
     }
 
+    /// Whether it adds no more than salt.
+    pub(crate) fn seals_nothing(&self) -> bool {
+        self.fields.is_empty()
+    }
+
     /// An upper bound for the bytes that envelopes add to metadata.
     pub(crate) fn growth(&self, metadata: &str) -> usize {
         let metadata = value_of("metadata", metadata).unwrap_or(Value::Null);
@@ -308,6 +313,11 @@ impl Client {
             Salting::Off => self.can_confirm(),
             Salting::Unknown => self.is_certified() || !self.is_confirmed(STATUS, denies),
         })
+    }
+
+    /// False if no validator tells the protocol. Salt and idempotency keys came with the same one.
+    pub(crate) fn takes_idempotency_keys(&self) -> Result<bool> {
+        Ok(self.salting()? == Salting::On)
     }
 
     /// A chain that takes salt always will, so that answer is kept.

@@ -20,6 +20,7 @@ use crate::{
     idempotency::Earlier,
     reads::transferred_asset,
     second_opinions::SecondOpinions,
+    sender::{Departure, ListOutcome, fits_any_list},
 };
 
 /// For so long a pending transaction may hold the inputs, or a conflict may lack its confirmation.
@@ -42,6 +43,22 @@ impl Wait {
             Self::Accepted => "/api/v2/transactions?wait=accepted",
             Self::Committed => "/api/v2/transactions?wait=committed",
         }
+    }
+}
+
+/// How a transaction is posted.
+#[derive(Clone, Copy)]
+pub(crate) struct Submission {
+    pub(crate) wait: Wait,
+    /// Whether an earlier request may have left it with a validator.
+    pub(crate) may_be_taken: bool,
+    /// Whether a conflict needs no second opinion. That is safe with an idempotency key.
+    pub(crate) believes_conflict: bool,
+}
+
+impl From<Wait> for Submission {
+    fn from(wait: Wait) -> Self {
+        Self { wait, may_be_taken: false, believes_conflict: false }
     }
 }
 
@@ -104,13 +121,43 @@ impl Client {
     }
 
     /// Posts a transaction. A refusal is returned as a response.
-    pub(crate) fn submit(&self, transaction: &[u8], wait: Wait) -> Result<Response> {
-        let (id, mut is_lost) = (claimed_id(transaction).unwrap_or_default(), false);
+    pub(crate) fn submit(
+        &self,
+        transaction: &[u8],
+        how: impl Into<Submission>,
+    ) -> Result<Response> {
+        let Submission { wait, may_be_taken: mut is_lost, believes_conflict } = how.into();
+        let id = claimed_id(transaction).unwrap_or_default();
         self.notify(&Notice::Sending(id));
-        let answer = self.post_transaction(transaction, wait, &mut is_lost);
-        let answer = answer.and_then(|it| self.cross_check(it, transaction, &mut is_lost));
+        let answer = self.post_in_company(transaction, wait, &mut is_lost).and_then(|answer| {
+            let is_conflict = || answer.error_answer().code == Some(ErrorCode::DoubleSpend);
+            match believes_conflict && !answer.is_success() && is_conflict() {
+                true => Ok(answer),
+                false => self.cross_check(answer, transaction, &mut is_lost),
+            }
+        });
         self.notify(&Notice::SendingEnded(id));
         answer.map_err(|error| if is_lost { error.leaves_unknown(id) } else { error })
+    }
+
+    /// The same as [`Self::post_transaction`], but first in a list if many threads write.
+    fn post_in_company(
+        &self,
+        transaction: &[u8],
+        wait: Wait,
+        is_lost: &mut bool,
+    ) -> Result<Response> {
+        let may_share = wait == Wait::Committed && !*is_lost && fits_any_list(transaction);
+        let _place = match may_share.then(|| self.depart(transaction)) {
+            Some(Departure::Alone(place)) => Some(place),
+            Some(Departure::Listed(ListOutcome::Committed(answer))) => return Ok(answer),
+            Some(Departure::Listed(ListOutcome::Unknown)) => {
+                *is_lost = true;
+                None
+            }
+            Some(Departure::Listed(ListOutcome::NotTaken)) | None => None,
+        };
+        self.post_transaction(transaction, wait, is_lost)
     }
 
     /// The first response with a status below 500.
@@ -185,6 +232,12 @@ impl Client {
 }
 
 impl Sent {
+    /// For a report that says `committed`.
+    pub(crate) fn committed(id: TransactionId, asset: TransactionId, report: &Report) -> Self {
+        let Report { height, index, resubmitted, .. } = *report;
+        Self { id, asset, is_committed: true, height, index, resubmitted }
+    }
+
     pub(crate) fn of(report: &Report, answer: &Response, transaction: &[u8]) -> Result<Self> {
         let id = claimed_id(transaction).unwrap_or_default();
         let is_committed = report.status == TransactionStatus::Committed;

@@ -19,6 +19,9 @@ impl Client {
     /// Whether the chain has protocol 4, and so the rules of registers. A node that lags first catches up, because it may not
     /// know of the upgrade. One without a quorum answers with what it has, so that reads go on.
     pub fn has_registers(&self) -> Result<bool> {
+        if self.recent_status().is_some_and(|it| it.rules().has_registers()) {
+            return Ok(true);
+        }
         let status = self.status()?;
         if status.rules().has_registers() || !status.quorum || status.ready && status.lag == 0 {
             return Ok(status.rules().has_registers());
@@ -51,13 +54,19 @@ impl Client {
     }
 
     /// The decimal places of an asset's amounts. A false scale would multiply a payment, so two of several validators
-    /// must have any but 0.
+    /// must have any but 0, or one must prove them.
     pub fn decimals(&self, asset: &TransactionId) -> Result<Decimals> {
         match self.standing(asset)?.rules.decimals {
             listed if listed.is_zero() || self.is_certified() => Ok(listed),
-            _ => self.agreed("the decimal places of the asset", |it| {
-                Ok(it.standing(asset)?.rules.decimals)
-            }),
+            listed if !self.can_confirm() => Ok(listed),
+            _ => {
+                // The CREATE names the chain that a proof must be of.
+                drop(self.origin(asset));
+                self.agreed_or_proven("the decimal places of the asset", |node| {
+                    node.chain_for_registers()?;
+                    Ok(node.standing(asset)?.rules.decimals)
+                })
+            }
         }
     }
 
@@ -75,7 +84,9 @@ impl Client {
         has_members("data", data)?;
         let (standing, signers) = (self.standing(asset)?, public_keys(keys)?);
         let is_custodian = |node: &Self| Ok(node.standing(asset)?.custodian == Some(custodian));
-        if standing.custodian == Some(custodian) && self.agreed("the custodian", is_custodian)? {
+        if standing.custodian == Some(custodian)
+            && self.agreed_or_proven("the custodian", is_custodian)?
+        {
             return Ok(None);
         }
         let mut owned_in = None;

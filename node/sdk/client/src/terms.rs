@@ -65,7 +65,7 @@ impl Client {
         if !status.rules().has_terms() {
             return Err(TermsError::Protocol(status.rules()).into());
         }
-        let chain = serde_json::from_value(status.chain_id.into());
+        let chain = serde_json::from_value(status.chain_id.clone().into());
         chain.map_err(|error| Error::invalid(self.url(), Fault::Json(error)))
     }
 

@@ -1,18 +1,26 @@
 //! Transfers: each call pays once. It chooses unspent outputs, and chooses again if another payment has
 //! spent them first.
+//!
+//! `calls` puts a payment into the `queue` of its keys and asset, whose `round`s send chains of payments. `payer` makes
+//! a payment that no chain can, and `attempt` finds the outcome of one transaction for both.
 
 mod attempt;
+mod calls;
+mod order;
 mod payer;
 mod payment;
 mod prepare;
+mod queue;
+mod round;
 mod selection;
+mod taken;
 mod wallet;
 
 use std::fmt::Display;
 
 use cairn_ledger::terms::{Escrow, File, Terms};
 
-pub(crate) use self::{payment::total, wallet::output_of};
+pub(crate) use self::{payment::total, queue::Queues, taken::TakenOutputs, wallet::output_of};
 use crate::{Condition, OutputReference, PublicKey, Seals, Share, TransactionId, Wait};
 
 /// A payment, for [`crate::Client::transfer`]: who gets what, whichever outputs pay for it.

@@ -1,5 +1,6 @@
 //! The classes by which writes with data are sealed. One validator alone could hide a demand to seal, and so get
-//! the value in clear. So a class comes from a certified read, or else from two of several nodes.
+//! the value in clear. So a class comes from a certified read, or else from two of several nodes. If only one
+//! of them answers, it has to prove its answer.
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +12,7 @@ use cairn_api_types::ClassVersion;
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::class::{Class, RegisterRules};
 
-use crate::{Client, Error, Fault, Result, TermsError, TransactionId};
+use crate::{Client, Error, Fault, Origin, Result, TermsError, TransactionId};
 
 /// How long a confirmed version counts as the current one, unless a validator names a later one.
 const CURRENT_FOR: Duration = Duration::from_secs(60);
@@ -24,6 +25,8 @@ const REMEMBERED_MAX: usize = 10_000;
 pub(crate) struct ConfirmedClasses {
     /// By name and version. A version never changes.
     versions: BTreeMap<(String, u32), Class>,
+    /// By asset: the name and the version of its class, which never change.
+    of_assets: BTreeMap<TransactionId, Option<(String, u32)>>,
     /// By name: the current version, and the time since its confirmation.
     current: BTreeMap<String, (u32, Stopwatch)>,
     /// By name: the version that a validator has listed last, with its rules. Nothing has confirmed them.
@@ -36,7 +39,7 @@ impl Client {
     /// the version that two nodes have named as the current one within the last minute.
     ///
     /// # Errors
-    /// [`crate::Transient::Unconfirmed`] if no two nodes agree.
+    /// [`crate::Transient::Unconfirmed`] if no two nodes agree, and none proves its answer.
     pub fn confirmed_current_class(&self, name: &str, listed: Class) -> Result<Class> {
         if !self.compares_nodes() {
             return Ok(listed);
@@ -56,15 +59,50 @@ impl Client {
 
     /// The version of its class that an asset has, for a write with data.
     pub(crate) fn confirmed_class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
-        if !self.compares_nodes() {
-            return self.class_of_asset(asset);
+        let known = self.confirmed_classes().of_assets.get(asset).cloned();
+        if let Some(known) = known {
+            return known.map(|(name, version)| self.version_of(asset, &name, version)).transpose();
         }
         // The id of an asset proves the name and the version in its CREATE.
-        let reference = match self.origin(asset) {
-            Err(error) if error.allows_state() => return self.class_from_state(asset),
-            origin => origin?.class,
+        let (class, has_create) = match self.origin(asset) {
+            Err(error) if error.allows_state() => {
+                (self.class_from_state(asset)?, error.is_pruned())
+            }
+            origin => {
+                let Origin { class, home, .. } = origin?;
+                let class = class.map(|it| self.version_of(asset, &it.name, it.version));
+                (class.transpose()?, home.is_none())
+            }
         };
-        reference.map(|it| self.agreed_version(&it.name, it.version)).transpose()
+        // A node may not know the class of a voucher yet.
+        if class.is_some() || has_create {
+            self.remember_asset(*asset, class.as_ref());
+        }
+        Ok(class)
+    }
+
+    pub(crate) fn remember_asset(&self, asset: TransactionId, class: Option<&Class>) {
+        let mut known = self.confirmed_classes();
+        if known.of_assets.len() >= REMEMBERED_MAX {
+            known.of_assets.clear();
+        }
+        known.of_assets.insert(asset, class.map(|it| (it.name.clone(), it.version)));
+    }
+
+    /// The confirmed rules of a version that an asset has.
+    fn version_of(&self, asset: &TransactionId, name: &str, version: u32) -> Result<Class> {
+        if self.compares_nodes() {
+            return self.agreed_version(name, version);
+        }
+        if let Some(class) = self.remembered_class(name, version) {
+            return Ok(class);
+        }
+        let class = match self.declared(name, Some(version)) {
+            Err(error) if error.allows_state() => self.class_from_state(asset)?.ok_or(error)?,
+            declared => declared?.0,
+        };
+        self.remember_class(&class);
+        Ok(class)
     }
 
     /// Fails unless the ledger has exactly this version of a class.
@@ -128,7 +166,7 @@ impl Client {
         name: &str,
         ask: impl Fn(&Self) -> Result<Option<Class>>,
     ) -> Result<Class> {
-        let class = self.agreed("whether the class demands a seal", ask)?;
+        let class = self.agreed_or_proven("whether the class demands a seal", ask)?;
         let class = class.ok_or_else(|| TermsError::UnknownClass(name.to_owned()))?;
         self.remember_class(&class);
         Ok(class)
@@ -140,7 +178,7 @@ impl Client {
         known.versions.get(&(name.to_owned(), *version)).cloned()
     }
 
-    fn remembered_class(&self, name: &str, version: u32) -> Option<Class> {
+    pub(super) fn remembered_class(&self, name: &str, version: u32) -> Option<Class> {
         self.confirmed_classes().versions.get(&(name.to_owned(), version)).cloned()
     }
 

@@ -135,7 +135,7 @@ impl Client {
             return Ok(members);
         }
         let send = || {
-            let first = self.prepare_transfer(&retire, &[owner.public()]);
+            let first = self.prepare_member(&retire, owner.public());
             let members = [first].into_iter().chain(parts.iter().map(Creation::prepare));
             let members = members.collect::<Result<Vec<_>>>()?;
             let mut group = self.bind(&members, clock::unix_ms() + DEADLINE_MS)?;

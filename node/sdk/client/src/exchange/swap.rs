@@ -83,7 +83,7 @@ impl Client {
                 assets.push(asset);
                 let transfer = swap.leg(asset, amount, to);
                 self.check_metadata(&asset, &transfer.metadata)?;
-                members.push(self.prepare_transfer(&transfer, &[from])?);
+                members.push(self.prepare_member(&transfer, from)?);
             }
         }
         // Without salt, two equal offers would be one deal.

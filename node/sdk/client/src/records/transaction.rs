@@ -56,7 +56,7 @@ impl RecordTransaction<'_> {
                 return Err(TermsError::GroupSize(GROUP_MEMBERS_MAX + 1).into());
             }
             let listed = self.client.read_record(id, Query::new().as_of(self.as_of))?;
-            self.read.insert(*id, self.client.proven(id, listed)?);
+            self.read.insert(*id, self.client.with_own_data(id, listed)?);
         }
         Ok(Some(self.read[id].clone()).filter(|it| !it.deleted).ok_or(TermsError::Deleted(*id))?)
     }
@@ -156,7 +156,7 @@ impl Client {
     }
 
     /// A listed revision with the data of its transaction, whose id is a hash. A false value would become the next revision.
-    fn proven(&self, id: &TransactionId, mut listed: Record) -> Result<Record> {
+    fn with_own_data(&self, id: &TransactionId, mut listed: Record) -> Result<Record> {
         let made = self.transaction(&listed.revision_id)?;
         if made.asset() != *id
             || made.register_terms().and_then(|it| it.revision_number()) != Some(listed.revision)

@@ -100,7 +100,7 @@ impl Client {
         Err(SealingError::KeyUnreadable(reader).into())
     }
 
-    /// A key proves itself. Its absence needs the word of two validators that have every block.
+    /// A key proves itself. Its absence needs the word of two validators that have every block, or a proof.
     fn confirmed_entry(&self, place: &Publication) -> Result<Entry> {
         let first = self.entry(place);
         if self.is_certified() || matches!(first, Ok(Entry::Key(_))) {
@@ -118,10 +118,13 @@ impl Client {
                 Err(_) => {}
             }
         }
-        match unreadable {
-            0 | 1 => Err(SealingError::KeyUnconfirmed(place.reader).into()),
-            _ => Ok(Entry::Unreadable),
+        if unreadable > 1 {
+            return Ok(Entry::Unreadable);
         }
+        let prove = |node: &Self| node.current_height().and_then(|_| node.entry(place));
+        // That a block is pruned is never certified.
+        let proven = self.proven(prove).filter(|it| !matches!(it, Entry::Unreadable));
+        Ok(proven.ok_or(SealingError::KeyUnconfirmed(place.reader))?)
     }
 
     fn entry(&self, place: &Publication) -> Result<Entry> {

@@ -117,7 +117,7 @@ impl Client {
         earlier.with_readers(&write.draft, protection).map(Some)
     }
 
-    fn look_up(&self, asked: &Lookup) -> Result<LookupResult> {
+    pub(crate) fn look_up(&self, asked: &Lookup) -> Result<LookupResult> {
         let body = serde_json::to_vec(asked).expect("it has only texts");
         let path = format!("/api/v2/lookups?min_height={}", self.seen_height());
         let answer = self.post(&path, BodyKind::Json, &body)?.success()?;

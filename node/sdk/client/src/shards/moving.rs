@@ -292,7 +292,7 @@ impl Spread<'_> {
 fn has_run(shard: &Client, wanted: &Move, payer: PublicKey) -> Result<bool> {
     let Some(text) = &wanted.idempotency_key else { return Ok(false) };
     let ask = |it: &Client| it.current_height().and_then(|_| it.has_used(payer, text));
-    shard.agreed(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
+    shard.agreed_or_proven(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
 }
 
 /// The shares of a first hop do not reach the receiver by themselves.

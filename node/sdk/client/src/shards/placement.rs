@@ -69,14 +69,44 @@ impl Shards {
     /// [`crate::Notice::MovingFirst`].
     pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<OnShard<Sent>> {
         let (owners, (_, asset)) = (public_keys(keys)?, self.locate(&transfer.asset)?);
-        for _ in 0..CHOICES_MAX {
-            let shard = self.for_transfer(transfer, &owners)?;
-            match shard.transfer(&self.gather(transfer, shard, &owners, keys)?, keys) {
+        for choice in 0..CHOICES_MAX {
+            let funded = if choice == 0 { self.with_change_for(transfer, &owners)? } else { None };
+            let (shard, local) = match funded {
+                Some(funded) => funded,
+                None => {
+                    let shard = self.for_transfer(transfer, &owners)?;
+                    (shard, self.gather(transfer, shard, &owners, keys)?)
+                }
+            };
+            match shard.transfer(&local, keys) {
                 Err(error) if is_short(&error) => {}
                 outcome => return outcome.map(|sent| shard.answered(Sent { asset, ..sent })),
             }
         }
         Err(PaymentError::Contended(CHOICES_MAX).into())
+    }
+
+    /// A shard that may make a payment, and where an earlier one has left enough change. That needs no read. The
+    /// result has the transfer as that shard takes it.
+    fn with_change_for(
+        &self,
+        transfer: &Transfer,
+        owners: &[PublicKey],
+    ) -> Result<Option<(&Client, Transfer)>> {
+        let Some(amount) = total(transfer)?.filter(|_| transfer.named.is_empty()) else {
+            return Ok(None);
+        };
+        let others = if transfer.needs_home() { &[] } else { self.all() };
+        for shard in [self.home(&transfer.asset)?].into_iter().chain(others) {
+            // The id on another shard needs the chain of the home, which may be down.
+            let Ok(asset) = self.id_on(shard, &transfer.asset) else { break };
+            if shard.remembered_change(asset, owners) >= amount.max(1) {
+                let mut local = transfer.clone();
+                local.asset = asset;
+                return Ok(Some((shard, local)));
+            }
+        }
+        Ok(None)
     }
 
     /// The shard of a payment: one on which the owners have the amount, or else the asset's home. A retirement, and
@@ -86,7 +116,7 @@ impl Shards {
             return self.having(&output.transaction);
         }
         let (home, amount) = (self.home(&transfer.asset)?, total(transfer)?);
-        if transfer.has_idempotency_key() || transfer.terms.retire.is_some() {
+        if transfer.needs_home() {
             return Ok(home);
         }
         let amount = match amount {
@@ -161,6 +191,12 @@ impl Shards {
     }
 }
 
+impl Transfer {
+    fn needs_home(&self) -> bool {
+        self.has_idempotency_key() || self.terms.retire.is_some()
+    }
+}
+
 impl Client {
     /// The current version of a class. A later shard waits until it has that of the first, unless the first is down.
     pub fn newest_class(&self, name: &str) -> Result<Class> {
@@ -183,7 +219,7 @@ impl Client {
 /// another shard.
 fn has_created(shard: &Client, asset: &Create, issuer: &SigningKey) -> Result<bool> {
     if let Some(text) = &asset.idempotency_key {
-        return shard.agreed(EARLIER_RUN, |it| it.has_used(issuer.public(), text));
+        return shard.agreed_or_proven(EARLIER_RUN, |it| it.has_used(issuer.public(), text));
     }
     let creation = Creation::of(shard, asset, issuer)?;
     shard.agreed(EARLIER_RUN, |it| Ok(creation.earlier(it)?.is_some()))

@@ -1,11 +1,15 @@
 //! Sends one signed transfer until it is certain whether the payment may be signed again.
 
+use cairn_api_types::TransactionStatus;
+
 use crate::{
     Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
-    Wait,
     http::Response,
-    sending::{RivalWait, rejection, signed_transaction},
+    sending::{RivalWait, Submission, rejection, signed_transaction},
 };
+
+/// After so many conflicts that no second validator has confirmed, the first one is asked for a proof.
+const UNCONFIRMED_MAX: usize = 3;
 
 /// How a transfer ended. An error is neither, and may have an unknown outcome.
 pub(super) enum Attempt {
@@ -20,13 +24,15 @@ pub(super) enum Attempt {
 pub(super) fn attempt(
     client: &Client,
     transfer: &Parsed,
-    wait: Wait,
+    how: impl Into<Submission>,
     earlier: &[Parsed],
 ) -> Result<Attempt> {
     let (mut rival_wait, mut was_refused) = (RivalWait::start(), false);
     let (mut has_lost_attempt, mut was_sent) = (false, false);
+    let how = how.into();
+    let mut unconfirmed = 0;
     loop {
-        let mut answer = client.submit(transfer.bytes(), wait).map_err(|error| match was_sent {
+        let mut answer = client.submit(transfer.bytes(), how).map_err(|error| match was_sent {
             true => error.leaves_unknown(transfer.id()),
             false => error,
         })?;
@@ -41,6 +47,12 @@ pub(super) fn attempt(
         // One validator may have kept a transaction of the owner that was never committed.
         let is_confirmed = client.urls().len() == 1
             || answer.confirmation.as_ref().is_some_and(|it| it.spent_by == spent_by);
+        unconfirmed += usize::from(spent_by.is_some() && !is_confirmed);
+        let is_proven = |rival| {
+            let report = || client.proven(|node| node.report(&rival)).flatten();
+            unconfirmed == UNCONFIRMED_MAX
+                && report().is_some_and(|it| it.status == TransactionStatus::Committed)
+        };
         match (code, spent_by) {
             // With a key, signing again is safe whatever the validator says.
             (Some(ErrorCode::IdempotencyKeyUsed | ErrorCode::DoubleSpend), _)
@@ -48,7 +60,7 @@ pub(super) fn attempt(
             {
                 return Ok(Attempt::Lost(lost));
             }
-            (Some(ErrorCode::DoubleSpend), Some(rival)) if is_confirmed => {
+            (Some(ErrorCode::DoubleSpend), Some(rival)) if is_confirmed || is_proven(rival) => {
                 check_rival(client, &answer, transfer, (rival, earlier))?;
                 return Ok(Attempt::Lost(lost));
             }
@@ -116,7 +128,7 @@ mod tests {
     use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::client_of;
+    use crate::{Wait, client_of};
 
     fn transfer(signer: u8, index: u32, amount: u64) -> Parsed {
         let (key, asset) = (SigningKey::from_seed([signer; 32]), TransactionId([1; 32]));

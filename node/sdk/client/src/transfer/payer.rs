@@ -1,88 +1,36 @@
-//! Chooses outputs, signs and sends, until the payment is made once.
+//! Makes one payment from the outputs that the ledger lists: chooses, signs and sends, until it is made once.
 
 use cairn_base::clock;
-use cairn_ledger::{
-    json::Strictness,
-    transaction::{
-        self,
-        build::{self, Spend},
-    },
-};
+use cairn_ledger::transaction::build::{self, Spend};
 
 use super::{
-    Transfer,
     attempt::{Attempt, attempt},
-    payment::Payment,
+    payment::{Draft, Payment, parsed},
     selection::{Selection, change, merges, too_many},
     wallet::Wallet,
 };
 use crate::{
-    Client, Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
-    Repeatable, Result, Sent, Share, Signed, SigningKey, TransactionId, Unspent, Wait,
-    idempotency::Earlier, sealing::Salting, unspent::sum,
+    Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, Protection, Repeatable, Result,
+    Sent, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, sealing::Salting,
+    unspent::sum,
 };
 
 /// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
-const CHOICES_MAX: usize = 1000;
+pub(super) const CHOICES_MAX: usize = 1000;
 
-impl Client {
-    /// Pays once, also while other threads or programs pay with the same keys. The rest of the spent
-    /// outputs returns to their owners. Two equal calls are two payments, unless they have an
-    /// idempotency key.
-    ///
-    /// # Errors
-    /// The payment can be in the ledger only after [`Error::OutcomeUnknown`].
-    pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Sent> {
-        let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
-        let transfer = &distinct(transfer, keys);
-        let mut payer = Payer::new(self, transfer, (keys, &public))?;
-        for _ in 0..CHOICES_MAX {
-            if let Some(earlier) = payer.earlier()? {
-                return Ok(earlier.sent);
-            }
-            match payer.pay(transfer.wait) {
-                Ok(Some(sent)) => return Ok(sent),
-                Ok(None) => {}
-                Err(error) => return payer.earlier_despite(error).map(|earlier| earlier.sent),
-            }
-        }
-        Err(PaymentError::Contended(CHOICES_MAX).into())
-    }
-
-    /// Chooses outputs and signs a transfer, and sends nothing. It reserves nothing either: until
-    /// that transfer is committed, another call chooses the same outputs.
-    ///
-    /// # Errors
-    /// [`PaymentError::TooManyOutputs`] where [`Client::transfer`] would merge outputs first.
-    pub fn sign_transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Signed> {
-        let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
-        let transfer = &distinct(transfer, keys);
-        let payer = Payer::new(self, transfer, (keys, &public))?;
-        if let Some(earlier) = payer.earlier()? {
-            return Ok(earlier.signed());
-        }
-        let signed = payer.choose().and_then(|choice| match choice {
-            Choice::Spend(spent) => payer.sign_payment(&spent),
-            Choice::Merge(outputs) => Err(too_many(&outputs, payer.payment.room())),
-        });
-        match signed {
-            Ok(signed) => Ok(Signed { bytes: signed.bytes().to_vec(), is_committed: false }),
-            Err(error) => payer.earlier_despite(error).map(Earlier::signed),
-        }
-    }
-}
-
-/// The state of one call.
-struct Payer<'a> {
-    wallet: Wallet<'a>,
+/// The state of one payment.
+pub(super) struct Payer<'a> {
+    wallet: &'a Wallet<'a>,
     keys: &'a [&'a SigningKey],
-    payment: Payment<'a>,
+    payment: &'a mut Payment,
     /// The next choice must see the blocks up to this height.
     height: Height,
     /// Its transactions so far, merges included.
     sent: Vec<Parsed>,
     /// Its payments that a validator has called refused.
     lost: Vec<TransactionId>,
+    /// Its change, once it is committed.
+    pub(super) change: Option<Unspent>,
 }
 
 /// The outputs that cover the amount.
@@ -94,22 +42,52 @@ enum Choice {
 }
 
 impl<'a> Payer<'a> {
-    fn new(
-        client: &'a Client,
-        transfer: &'a Transfer,
-        (keys, public): (&'a [&'a SigningKey], &'a [PublicKey]),
-    ) -> Result<Self> {
-        let payment = Payment::of(transfer, client, public)?.signed_by(keys[0]);
-        let wallet = Wallet { client, keys: public, asset: payment.asset };
-        Ok(Self { wallet, keys, payment, height: Height(0), sent: Vec::new(), lost: Vec::new() })
+    pub(super) fn new(
+        wallet: &'a Wallet<'a>,
+        keys: &'a [&'a SigningKey],
+        payment: &'a mut Payment,
+    ) -> Self {
+        let (sent, lost) = (Vec::new(), Vec::new());
+        Self { wallet, keys, payment, height: Height(0), sent, lost, change: None }
+    }
+
+    pub(super) fn pay_once(&mut self) -> Result<Sent> {
+        for _ in 0..CHOICES_MAX {
+            if let Some(earlier) = self.earlier()? {
+                return Ok(earlier.sent);
+            }
+            match self.pay() {
+                Ok(Some(sent)) => return Ok(sent),
+                Ok(None) => {}
+                Err(error) => return self.earlier_despite(error).map(|earlier| earlier.sent),
+            }
+        }
+        Err(PaymentError::Contended(CHOICES_MAX).into())
+    }
+
+    pub(super) fn sign_only(&self) -> Result<Signed> {
+        if let Some(earlier) = self.earlier()? {
+            return Ok(earlier.signed());
+        }
+        let signed = self.choose().and_then(|choice| match choice {
+            Choice::Spend(spent) => {
+                self.sign_payment(&spent).inspect(|it| self.wallet.client.note_inputs(it))
+            }
+            Choice::Merge(outputs) => Err(too_many(&outputs, self.payment.room())),
+        });
+        match signed {
+            Ok(signed) => Ok(Signed { bytes: signed.bytes().to_vec(), is_committed: false }),
+            Err(error) => self.earlier_despite(error).map(Earlier::signed),
+        }
     }
 
     fn earlier(&self) -> Result<Option<Earlier>> {
-        let (Payment { key, named, protection, .. }, client) = (&self.payment, self.wallet.client);
+        let Payment { key, transfer, protection, .. } = &*self.payment;
+        let (client, named) = (self.wallet.client, &transfer.named);
         if key.is_none() && !named.is_empty() && protection.salting == Salting::On {
             return client.repeated(&self.repeatable(&self.wallet.named(named)?)?, protection);
         }
-        self.payment.earlier(client, self.height)
+        self.payment.earlier(client, self.height, self.keys.first().copied())
     }
 
     /// Another call with the same idempotency key may have caused the error by spending the outputs.
@@ -118,16 +96,25 @@ impl<'a> Payer<'a> {
     }
 
     /// Chooses outputs and pays. `None` if it has to choose again.
-    fn pay(&mut self, wait: Wait) -> Result<Option<Sent>> {
+    fn pay(&mut self) -> Result<Option<Sent>> {
         let transfer = match self.choose()? {
             Choice::Spend(spent) => self.sign_payment(&spent)?,
             Choice::Merge(outputs) => return self.merge(&outputs).map(|()| None),
         };
-        if !self.payment.named.is_empty() {
+        let wait = self.payment.transfer.wait;
+        self.payment.note_sent();
+        if !self.payment.transfer.can_queue() {
+            self.wallet.client.note_inputs(&transfer);
+        }
+        if !self.payment.transfer.named.is_empty() {
             return self.wallet.client.send(transfer.bytes(), wait).map(Some);
         }
         match attempt(self.wallet.client, &transfer, wait, &self.sent)? {
-            Attempt::Sent(sent) => Ok(Some(sent)),
+            Attempt::Sent(sent) => {
+                let change = self.payment.change_in(&transfer, self.wallet.keys);
+                self.change = change.filter(|_| sent.is_committed);
+                Ok(Some(sent))
+            }
             Attempt::Lost(height) => {
                 self.height = self.height.max(height);
                 self.lost.push(transfer.id());
@@ -138,8 +125,8 @@ impl<'a> Payer<'a> {
     }
 
     fn choose(&self) -> Result<Choice> {
-        if !self.payment.named.is_empty() {
-            return self.wallet.named(self.payment.named).map(Choice::Spend);
+        if !self.payment.transfer.named.is_empty() {
+            return self.wallet.named(&self.payment.transfer.named).map(Choice::Spend);
         }
         let (client, amount, room) = (self.wallet.client, self.payment.amount, self.payment.room());
         let mut held = self.wallet.holdings(amount, room, self.height)?;
@@ -152,6 +139,7 @@ impl<'a> Payer<'a> {
             let first = usize::from_le_bytes(clock::random()) % held.own.len().max(1);
             held.own.rotate_left(first);
         }
+        client.put_taken_last(&mut held.own);
         match held.select(amount, room) {
             Selection::Short => Err(self.wallet.short(&held, amount)),
             Selection::TooMany(spent) => Ok(Choice::Merge(spent)),
@@ -179,7 +167,7 @@ impl<'a> Payer<'a> {
             return Err(too_many(outputs, self.payment.room()));
         }
         self.wallet.client.notify(&Notice::Merging(outputs.len()));
-        let Wallet { client, asset, .. } = self.wallet;
+        let Wallet { client, asset, .. } = *self.wallet;
         let given = self.payment.transfer.for_merges()?;
         let (metadata, protection) = match &given {
             Some((text, seals)) => (text.as_str(), client.protection_for(&asset, text, seals)?),
@@ -216,18 +204,18 @@ impl<'a> Payer<'a> {
         spent: &[Unspent],
     ) -> Result<Attempt> {
         let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
-        let merge = self.sign(metadata, protection, &spends, &change(spent, 0))?;
+        let draft = Draft { metadata, spends: &spends, shares: &change(spent, 0) };
+        let merge = self.payment.sign_draft(&draft, protection, self.keys)?;
         let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
         self.sent.push(merge);
         outcome
     }
 
     fn sign_payment(&self, spent: &[Unspent]) -> Result<Parsed> {
-        if !self.payment.named.is_empty() {
+        if !self.payment.transfer.named.is_empty() {
             return parsed(self.repeatable(spent)?.signed);
         }
-        let (spends, shares) = self.payment.paid_by(spent)?;
-        self.sign(&self.payment.metadata, &self.payment.protection, &spends, &shares)
+        self.payment.sign(spent, false, self.keys)
     }
 
     /// Named outputs name the payment, so the same call gives the same transaction.
@@ -236,34 +224,4 @@ impl<'a> Payer<'a> {
         let draft = build::prepare(self.payment.asset, &self.payment.metadata, &spends, &shares);
         self.payment.protection.repeatable(&draft.map_err(PaymentError::Build)?, self.keys, 0)
     }
-
-    /// Each signing gives another id, so that equal payments are two.
-    fn sign(
-        &self,
-        metadata: &str,
-        protection: &Protection,
-        spends: &[Spend],
-        shares: &[Share],
-    ) -> Result<Parsed> {
-        let fresh: Vec<_> = self.keys.iter().map(|key| key.with_entropy(clock::random())).collect();
-        let fresh: Vec<&SigningKey> = fresh.iter().collect();
-        let draft = build::prepare(self.payment.asset, metadata, spends, shares)
-            .map_err(PaymentError::Build)?;
-        let mut prepared = protection.apply(draft, self.payment.comparer)?;
-        prepared.try_sign(&fresh)?;
-        parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
-    }
-}
-
-/// An external key cannot tell equal payments apart by their signatures, so they get random idempotency keys.
-fn distinct(transfer: &Transfer, keys: &[&SigningKey]) -> Transfer {
-    let has_name = transfer.has_idempotency_key() || !transfer.named.is_empty();
-    match !has_name && keys.iter().any(|key| key.is_external()) {
-        true => transfer.clone().idempotency_key(crate::idempotency::random_name()),
-        false => transfer.clone(),
-    }
-}
-
-fn parsed(signed: Vec<u8>) -> Result<Parsed> {
-    transaction::parse(signed.into(), Strictness::Strict).map_err(Error::refused)
 }

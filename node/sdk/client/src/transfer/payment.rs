@@ -1,43 +1,78 @@
 //! A transfer whose fields agree, and the outputs of its transaction.
 
+use cairn_base::clock;
 use cairn_ledger::{
     idempotency::IdempotencyKey,
+    json::Strictness,
     limits::AMOUNT_MAX,
-    transaction::{Output, build::Spend},
+    terms::add_salt,
+    transaction::{
+        self, Output,
+        build::{self, Spend},
+    },
 };
+use cairn_seal::{free_form, has_data};
 
 use super::{
     Transfer,
     selection::{Room, change},
+    wallet::output_of,
 };
 use crate::{
-    Client, Difference, Height, Operation, OutputReference, PaymentError, Protection, PublicKey,
+    Client, Difference, Error, Height, Operation, Parsed, PaymentError, Protection, PublicKey,
     Result, Share, SigningKey, TransactionId, Unspent,
-    idempotency::{Earlier, key_of, random_key},
+    idempotency::{Earlier, key_of, random_key, random_name},
+    sealing::Salting,
     sending::checked_metadata,
     terms::check_future,
     unspent::sum,
 };
 
 /// A transfer whose fields agree.
-pub(super) struct Payment<'a> {
-    pub(super) transfer: &'a Transfer,
+pub(super) struct Payment {
+    pub(super) transfer: Transfer,
     pub(super) asset: TransactionId,
     /// The total; `None` for everything.
     pub(super) amount: Option<u64>,
-    /// The outputs that the transfer names.
-    pub(super) named: &'a [OutputReference],
     /// With the terms and the idempotency key.
     pub(super) metadata: String,
+    /// Whether the metadata has anything that an erasure removes.
+    pub(super) has_data: bool,
     pub(super) key: Option<IdempotencyKey>,
+    /// Whether the key is random, and was never sent.
+    is_key_unsent: bool,
     pub(super) protection: Protection,
-    /// The payer, if the payment has a name: see [`Protection::apply`].
-    pub(super) comparer: Option<&'a SigningKey>,
 }
 
-impl<'a> Payment<'a> {
-    pub(super) fn of(transfer: &'a Transfer, client: &Client, keys: &[PublicKey]) -> Result<Self> {
+/// The parts of a transaction before it is salted, sealed and signed.
+pub(super) struct Draft<'a> {
+    pub(super) metadata: &'a str,
+    pub(super) spends: &'a [Spend],
+    pub(super) shares: &'a [Share],
+}
+
+impl Payment {
+    /// A payment that its owners sign later.
+    pub(super) fn of(transfer: &Transfer, client: &Client, keys: &[PublicKey]) -> Result<Self> {
         let payer = *keys.first().ok_or(PaymentError::NoKey)?;
+        Self::named(transfer, client, payer, transfer.idempotency_key.as_deref())
+    }
+
+    /// A payment that these keys sign. An external key cannot tell equal payments apart by their signatures, so they
+    /// get random idempotency keys.
+    pub(super) fn by(transfer: &Transfer, client: &Client, keys: &[&SigningKey]) -> Result<Self> {
+        let payer = keys.first().ok_or(PaymentError::NoKey)?.public();
+        let needs_name = transfer.named.is_empty() && keys.iter().any(|key| key.is_external());
+        let name = transfer.idempotency_key.clone().or_else(|| needs_name.then(random_name));
+        Self::named(transfer, client, payer, name.as_deref())
+    }
+
+    fn named(
+        transfer: &Transfer,
+        client: &Client,
+        payer: PublicKey,
+        name: Option<&str>,
+    ) -> Result<Self> {
         let (amount, named) = (total(transfer)?, &transfer.named[..]);
         if let Some(at) = (1..named.len()).find(|at| named[..*at].contains(&named[*at])) {
             return Err(PaymentError::NamedTwice(named[at]).into());
@@ -45,7 +80,8 @@ impl<'a> Payment<'a> {
         transfer.for_merges()?;
         let metadata =
             &client.with_terms(checked_metadata(&transfer.metadata)?, &transfer.terms)?;
-        let key = key_of(client, payer, transfer.idempotency_key.as_deref())?;
+        let has_data = has_data(&free_form("null", metadata));
+        let key = key_of(client, payer, name)?;
         // Equal payments with one deadline would have one body, which the ledger commits once.
         let needs_key = transfer.terms.until.is_some() && named.is_empty();
         let key = key.or_else(|| needs_key.then(|| random_key(payer)));
@@ -55,14 +91,99 @@ impl<'a> Payment<'a> {
             amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
-        let asset = transfer.asset;
-        let protection = client.protection_for(&asset, &metadata, &transfer.seals)?;
-        Ok(Self { transfer, asset, amount, named, metadata, key, protection, comparer: None })
+        let protection = match has_data || !transfer.seals.is_empty() {
+            true => client.protection_for(&transfer.asset, &metadata, &transfer.seals)?,
+            false => Protection::default(),
+        };
+        Ok(Self {
+            transfer: transfer.clone(),
+            asset: transfer.asset,
+            amount,
+            metadata,
+            has_data,
+            key,
+            is_key_unsent: !transfer.has_idempotency_key(),
+            protection,
+        })
     }
 
-    /// The same with the payer's private key, by which a repetition compares sealed values.
-    pub(super) fn signed_by(self, payer: &'a SigningKey) -> Self {
-        Self { comparer: self.transfer.has_idempotency_key().then_some(payer), ..self }
+    /// Gives a payment of an amount a random idempotency key, unless it has one.
+    pub(super) fn draw_key(&mut self, payer: PublicKey) {
+        if self.key.is_none() {
+            let key = random_key(payer);
+            self.metadata = key.add_to(&self.metadata);
+            self.key = Some(key);
+        }
+    }
+
+    pub(super) fn note_sent(&mut self) {
+        self.is_key_unsent = false;
+    }
+
+    pub(super) fn key_that_may_be_used(&self) -> Option<&IdempotencyKey> {
+        self.key.as_ref().filter(|_| !self.is_key_unsent)
+    }
+
+    /// Signs it with outputs that it has not named. With `leaves_spare` its change becomes two halves.
+    pub(super) fn sign(
+        &self,
+        spent: &[Unspent],
+        leaves_spare: bool,
+        keys: &[&SigningKey],
+    ) -> Result<Parsed> {
+        let (spends, mut shares) = self.paid_by(spent)?;
+        if leaves_spare && let Some(change) = shares.pop() {
+            let spare = Share { amount: change.amount / 2, ..change.clone() };
+            let kept = Share { amount: change.amount - spare.amount, ..change };
+            shares.extend([spare, kept]);
+        }
+        let draft = Draft { metadata: &self.metadata, spends: &spends, shares: &shares };
+        self.sign_draft(&draft, &self.protection, keys)
+    }
+
+    /// Each signing gives another id, so that equal payments are two.
+    pub(super) fn sign_draft(
+        &self,
+        &Draft { metadata, spends, shares }: &Draft<'_>,
+        protection: &Protection,
+        keys: &[&SigningKey],
+    ) -> Result<Parsed> {
+        let fresh: Vec<_> = keys.iter().map(|key| key.with_entropy(clock::random())).collect();
+        let fresh: Vec<&SigningKey> = fresh.iter().collect();
+        if matches!(keys, [key] if !key.is_external()) && protection.seals_nothing() {
+            // The usual payment needs no `Prepared`, whose steps each parse the text again.
+            let salted = match protection.salting {
+                Salting::On => add_salt(metadata, clock::random()),
+                Salting::Off | Salting::Unknown => Ok(metadata.to_owned()),
+            };
+            let signed =
+                salted.and_then(|it| build::transfer(self.asset, &it, spends, shares, &fresh));
+            return parsed(signed.map_err(PaymentError::Build)?);
+        }
+        let draft = build::prepare(self.asset, metadata, spends, shares);
+        let comparer = self.comparer(keys.first().copied());
+        let mut prepared = protection.apply(draft.map_err(PaymentError::Build)?, comparer)?;
+        prepared.try_sign(&fresh)?;
+        parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
+    }
+
+    /// The change in its transaction, if that belongs to the payer, and to no key but these.
+    pub(super) fn change_in(&self, transaction: &Parsed, keys: &[PublicKey]) -> Option<Unspent> {
+        let last = transaction.outputs().len().checked_sub(1)?;
+        let is_change = self.amount.is_some() && last >= self.transfer.shares.len();
+        let output = output_of(transaction, u32::try_from(last).ok()?, self.asset).ok()?;
+        let owners = &output.spend.owners;
+        let is_own = owners.contains(keys.first()?) && owners.iter().all(|it| keys.contains(it));
+        (is_change && is_own).then_some(output)
+    }
+
+    /// The payer's private key, if the payment has a name. A repetition compares sealed values by it.
+    fn comparer<'k>(&self, payer: Option<&'k SigningKey>) -> Option<&'k SigningKey> {
+        payer.filter(|_| self.transfer.has_idempotency_key())
+    }
+
+    pub(super) fn has_room_for(&self, spent: &[Unspent]) -> bool {
+        spent.len() == 1 || self.room().takes(spent) == spent.len()
     }
 
     /// The room for its inputs.
@@ -97,8 +218,13 @@ impl<'a> Payment<'a> {
     }
 
     /// The committed transaction of its idempotency key. Fails if that is another payment.
-    pub(super) fn earlier(&self, client: &Client, min_height: Height) -> Result<Option<Earlier>> {
-        let Some(key) = &self.key else { return Ok(None) };
+    pub(super) fn earlier(
+        &self,
+        client: &Client,
+        min_height: Height,
+        payer: Option<&SigningKey>,
+    ) -> Result<Option<Earlier>> {
+        let Some(key) = self.key_that_may_be_used() else { return Ok(None) };
         let Some(earlier) = Earlier::find(client, key, min_height)? else { return Ok(None) };
         let (transaction, outputs) = (&earlier.transaction, earlier.transaction.outputs());
         if transaction.operation() != Operation::Transfer || transaction.asset() != self.asset {
@@ -115,8 +241,8 @@ impl<'a> Payment<'a> {
         if !is_paid || !rest.iter().all(is_change) {
             return Err(earlier.differs(Difference::Recipients));
         }
-        let draft = cairn_seal::free_form("null", &self.metadata);
-        if !earlier.has_content(client, &draft, self.comparer) {
+        let draft = free_form("null", &self.metadata);
+        if !earlier.has_content(client, &draft, self.comparer(payer)) {
             return Err(earlier.differs(Difference::Metadata));
         }
         earlier.with_readers(&draft, &self.protection).map(Some)
@@ -136,10 +262,14 @@ pub(crate) fn total(transfer: &Transfer) -> Result<Option<u64>> {
     }
 }
 
+pub(super) fn parsed(signed: Vec<u8>) -> Result<Parsed> {
+    transaction::parse(signed.into(), Strictness::Strict).map_err(Error::refused)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Condition, SigningKey};
+    use crate::Condition;
 
     #[test]
     fn the_total_is_the_sum_of_amounts_or_everything() {

@@ -1,6 +1,7 @@
 //! A transfer that its owners sign apart.
 
-use cairn_ledger::transaction::build;
+use cairn_base::clock;
+use cairn_ledger::{terms::add_salt, transaction::build};
 
 use super::{
     Transfer,
@@ -15,24 +16,42 @@ use crate::{
 };
 
 impl Client {
-    /// Chooses outputs for a transfer that these owners sign on their own machines, with
-    /// [`Prepared::sign`]. Two equal calls without a deadline, metadata or files give one transaction.
+    /// Chooses outputs for a transfer that these owners sign on their own machines, with [`Prepared::sign`]. From
+    /// protocol 3 on, two equal calls are two payments, unless they name their outputs or have an idempotency key. They
+    /// choose as [`Client::sign_transfer`] does.
     ///
     /// # Errors
     /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
     pub fn prepare_transfer(&self, transfer: &Transfer, owners: &[PublicKey]) -> Result<Prepared> {
-        let payment = Payment::of(transfer, self, owners)?;
-        if let Some(earlier) = payment.earlier(self, Height(0))? {
+        let mut payment = Payment::of(transfer, self, owners)?;
+        // Data gets its salt with the protection.
+        let is_distinct = payment.key.is_some() || payment.has_data || !transfer.named.is_empty();
+        if !is_distinct && self.takes_idempotency_keys()? {
+            let salted = add_salt(&payment.metadata, clock::random());
+            payment.metadata = salted.map_err(PaymentError::Build)?;
+        }
+        self.prepare_payment(&payment, owners)
+    }
+
+    /// The same for a member of a group, which its deadline or its salt makes distinct.
+    pub(crate) fn prepare_member(&self, transfer: &Transfer, owner: PublicKey) -> Result<Prepared> {
+        self.prepare_payment(&Payment::of(transfer, self, &[owner])?, &[owner])
+    }
+
+    fn prepare_payment(&self, payment: &Payment, owners: &[PublicKey]) -> Result<Prepared> {
+        if let Some(earlier) = payment.earlier(self, Height(0), None)? {
             return Err(PaymentError::AlreadyCommitted(earlier.transaction.id()).into());
         }
         let wallet = Wallet { client: self, keys: owners, asset: payment.asset };
-        let spent = match payment.named {
-            [] => choose(&wallet, &payment)?,
+        let spent = match &payment.transfer.named[..] {
+            [] => choose(&wallet, payment)?,
             named => wallet.named(named)?,
         };
         let (spends, shares) = payment.paid_by(&spent)?;
         let prepared = build::prepare(payment.asset, &payment.metadata, &spends, &shares);
-        payment.protection.apply(prepared.map_err(PaymentError::Build)?, None)
+        let prepared = payment.protection.apply(prepared.map_err(PaymentError::Build)?, None)?;
+        self.note_taken(spent.iter().map(|it| it.spend.output));
+        Ok(prepared)
     }
 
     /// The committed transaction of a transfer's idempotency key. Fails if that is another payment.
@@ -41,7 +60,7 @@ impl Client {
         transfer: &Transfer,
         payer: PublicKey,
     ) -> Result<Option<Sent>> {
-        let earlier = Payment::of(transfer, self, &[payer])?.earlier(self, Height(0))?;
+        let earlier = Payment::of(transfer, self, &[payer])?.earlier(self, Height(0), None)?;
         Ok(earlier.map(|earlier| earlier.sent))
     }
 }
@@ -53,17 +72,16 @@ impl Transfer {
         client: &Client,
         payer: PublicKey,
     ) -> Result<Option<Template<'_>>> {
-        let Payment { amount, named, metadata, protection, .. } =
-            Payment::of(self, client, &[payer])?;
+        let Payment { amount, metadata, protection, .. } = Payment::of(self, client, &[payer])?;
         let (key, content) = (self.idempotency_key.as_deref(), Content::Asset(self.asset));
         let template = Template { key, content, metadata, shares: self.shares.clone(), protection };
-        Ok((amount.is_some() && named.is_empty()).then_some(template))
+        Ok((amount.is_some() && self.named.is_empty()).then_some(template))
     }
 }
 
 /// Several owners spend what they hold together. What each holds alone is spent only if the amount is
 /// all that they have, because otherwise it is not known who gives how much.
-fn choose(wallet: &Wallet<'_>, payment: &Payment<'_>) -> Result<Vec<Unspent>> {
+fn choose(wallet: &Wallet<'_>, payment: &Payment) -> Result<Vec<Unspent>> {
     let (owners, amount, room) = (wallet.keys, payment.amount, payment.room());
     let mut held = wallet.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
     let mut alone: Vec<Unspent> = Vec::new();
@@ -72,6 +90,7 @@ fn choose(wallet: &Wallet<'_>, payment: &Payment<'_>) -> Result<Vec<Unspent>> {
             |it: &mut Unspent| owners.iter().any(|owner| can_spend(&it.spend.condition, &[*owner]));
         alone.extend(held.own.extract_if(.., is_alone).chain(held.shared.extract_if(.., is_alone)));
     }
+    wallet.client.put_taken_last(&mut held.own);
     match held.select(amount, room) {
         Selection::Fits(spent) => wallet.confirm(spent),
         Selection::TooMany(spent) => Err(too_many(&spent, room)),

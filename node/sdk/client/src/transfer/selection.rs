@@ -66,7 +66,7 @@ pub(super) fn select(outputs: &[Unspent], amount: Option<u64>, room: Room) -> Se
 }
 
 /// The shortest beginning of the outputs that has the amount.
-fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
+pub(super) fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
     let mut sum = 0_u64;
     let last = outputs.iter().position(|output| {
         sum = sum.saturating_add(output.amount);

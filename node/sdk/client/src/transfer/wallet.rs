@@ -59,9 +59,21 @@ impl Wallet<'_> {
         self.read(amount, room, min_height.max(current))
     }
 
-    /// Reads the outputs, until the oldest ones cover the amount within the room. It leaves out those that these keys
-    /// cannot sign for because the condition is pruned: anybody can send one.
+    /// Reads the outputs, until the oldest ones cover the amount within the room.
     fn read(&self, amount: Option<u64>, room: Room, min_height: Height) -> Result<Holdings> {
+        let covers = |held: &Holdings| {
+            amount.is_some_and(|amount| sum(&held.own[..room.takes(&held.own)]) >= amount)
+        };
+        self.read_until(covers, min_height)
+    }
+
+    /// Reads pages of outputs, until they are enough. It leaves out those that these keys cannot sign for because the
+    /// condition is pruned: anybody can send one.
+    pub(super) fn read_until(
+        &self,
+        is_enough: impl Fn(&Holdings) -> bool,
+        min_height: Height,
+    ) -> Result<Holdings> {
         let (mut held, mut seen) = (Holdings::default(), HashSet::new());
         for key in self.keys {
             for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
@@ -78,8 +90,7 @@ impl Wallet<'_> {
                         }
                     }
                 }
-                let oldest = &held.own[..room.takes(&held.own)];
-                if amount.is_some_and(|amount| sum(oldest) >= amount) {
+                if is_enough(&held) {
                     return Ok(held);
                 }
             }

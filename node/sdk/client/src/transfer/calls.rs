@@ -1,0 +1,84 @@
+//! The calls that pay, and the way that each payment takes.
+
+use super::{Transfer, payer::Payer, payment::Payment, wallet::Wallet};
+use crate::{Client, PublicKey, Result, Sent, Signed, SigningKey, Wait};
+
+impl Client {
+    /// Pays once, also while other threads or programs pay with the same keys. The rest of the spent
+    /// outputs returns to their owners. Two equal calls are two payments, unless they have an
+    /// idempotency key.
+    ///
+    /// From protocol 3 on, the calls of all threads with the same keys and asset share requests and blocks: each spends
+    /// the change of the one before it, under a random idempotency key if it has none. A lone call leaves at once.
+    ///
+    /// # Errors
+    /// The payment can be in the ledger only after [`crate::Error::OutcomeUnknown`].
+    pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Sent> {
+        self.transfer_each(keys, std::slice::from_ref(transfer)).remove(0)
+    }
+
+    /// Makes payments in their order, and returns for each what [`Client::transfer`] would. One that fails does not stop
+    /// the others. Up to 1,000 neighbours of the same asset share a request.
+    pub fn transfer_each(
+        &self,
+        signers: &[&SigningKey],
+        transfers: &[Transfer],
+    ) -> Vec<Result<Sent>> {
+        let keys: Vec<PublicKey> = signers.iter().map(|key| key.public()).collect();
+        let is_same_run = |it: &Transfer, next: &Transfer| {
+            it.asset == next.asset && it.can_queue() == next.can_queue()
+        };
+        let pay_run = |run: &[Transfer]| {
+            self.pay_run(&Wallet { client: self, keys: &keys, asset: run[0].asset }, signers, run)
+        };
+        transfers.chunk_by(is_same_run).flat_map(pay_run).collect()
+    }
+
+    /// Chooses outputs and signs a transfer, and sends nothing. For a minute this client prefers other outputs. If the
+    /// keys have no others, the next call chooses the same, and the ledger commits only one of the two.
+    ///
+    /// # Errors
+    /// [`crate::PaymentError::TooManyOutputs`] where [`Client::transfer`] would merge outputs first.
+    pub fn sign_transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Signed> {
+        let public: Vec<PublicKey> = keys.iter().map(|key| key.public()).collect();
+        let wallet = Wallet { client: self, keys: &public, asset: transfer.asset };
+        Payer::new(&wallet, keys, &mut Payment::by(transfer, self, keys)?).sign_only()
+    }
+
+    /// Pays transfers of one asset, of which all or none can queue.
+    fn pay_run(
+        &self,
+        wallet: &Wallet<'_>,
+        signers: &[&SigningKey],
+        transfers: &[Transfer],
+    ) -> Vec<Result<Sent>> {
+        let mut payments = Vec::with_capacity(transfers.len());
+        let mut failures: Vec<Option<crate::Error>> = Vec::with_capacity(transfers.len());
+        for transfer in transfers {
+            // Each payment would wait for the same timeouts.
+            let outage = failures.last().and_then(|it| it.as_ref()?.for_other_calls());
+            let payment = outage.map_or_else(|| Payment::by(transfer, self, signers), Err);
+            failures.push(payment.map(|it| payments.push(it)).err());
+        }
+        let wants_queue = transfers[0].can_queue() && !payments.is_empty();
+        let has_keys = if wants_queue { self.takes_idempotency_keys() } else { Ok(false) };
+        let outcomes = if matches!(has_keys, Ok(true)) {
+            self.pay_in_turn(wallet, signers, payments)
+        } else {
+            let pay = |mut payment: Payment| {
+                let outage = has_keys.as_ref().err().and_then(crate::Error::for_other_calls);
+                outage.map_or_else(|| Payer::new(wallet, signers, &mut payment).pay_once(), Err)
+            };
+            payments.into_iter().map(pay).collect()
+        };
+        let mut outcomes = outcomes.into_iter();
+        failures.into_iter().filter_map(|it| it.map(Err).or_else(|| outcomes.next())).collect()
+    }
+}
+
+impl Transfer {
+    /// Named outputs leave nothing to choose, and the change of a payment that is only accepted may never exist.
+    pub(super) fn can_queue(&self) -> bool {
+        self.named.is_empty() && self.wait == Wait::Committed
+    }
+}
