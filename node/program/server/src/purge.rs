@@ -1,11 +1,13 @@
 //! Removes the copies of erased transactions that a node has outside of its store.
 //! `docs/internals/storage.md` lists them.
 
+mod search_purges;
+
 use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -21,6 +23,7 @@ use cairn_search::Search;
 use cairn_store::StoreError;
 use cairn_tikv::CallError;
 
+pub(crate) use self::search_purges::SearchPurges;
 use crate::epoch::{Node, remove_logs_before};
 
 /// How long one call waits for the search index.
@@ -50,12 +53,14 @@ pub(crate) struct Purger {
     streams: Arc<Streams>,
     /// Whether a log of protocol 1 or 2 may be left. Later logs have only hashes.
     may_have_old_log: AtomicBool,
+    /// The value of [`Search::effective_purges`] that [`SearchPurges`] has counted.
+    counted_purges: AtomicU64,
 }
 
 impl Purger {
     pub(crate) fn new(node: Arc<Node>, search: Arc<Search>, streams: Arc<Streams>) -> Self {
         let may_have_old_log = AtomicBool::new(!node.genesis.rules().has_direct_path());
-        Self { node, search, streams, may_have_old_log }
+        Self { node, search, streams, may_have_old_log, counted_purges: AtomicU64::new(0) }
     }
 
     /// Returns when no file and no cache has the data of these transactions, which the store has erased.
@@ -114,7 +119,13 @@ impl Purger {
             self.search.stop();
             return Ok(cairn_search::remove_index(&self.node.config.data.join("search"))?);
         }
-        self.search.purge(places, SEARCH_WITHIN).then_some(()).ok_or(PurgeError::Search)
+        self.search.purge(places, SEARCH_WITHIN).then_some(()).ok_or(PurgeError::Search)?;
+        let effective = self.search.effective_purges();
+        if effective != self.counted_purges.load(Ordering::Relaxed) {
+            SearchPurges::in_directory(&self.node.config.data).count()?;
+            self.counted_purges.store(effective, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     fn remove_old_logs(&self) -> Result<(), PurgeError> {

@@ -4,6 +4,7 @@
 //! | key | value |
 //! |---|---|
 //! | `a` ‖ beginning of an asset's id ‖ height | nothing: the block has a refused transfer of the asset |
+//! | `b` ‖ height | nothing: the block has a refused copy of a target |
 //! | `c` ‖ slot | the id of the committed target there |
 //! | `h` ‖ slot ‖ height | nothing: the block has a copy of a target of that erasure |
 //! | `r` ‖ beginning of a name ‖ height | nothing: the block has a refused transaction with that name |
@@ -83,6 +84,26 @@ impl Catalog {
             self.add_height(&slot_key(b'h', *slot), height);
         }
         Ok(slots)
+    }
+
+    /// The same for a copy that its block has refused.
+    pub(crate) fn add_refused_copy(
+        &self,
+        name: TransactionId,
+        height: Height,
+    ) -> Result<Vec<Slot>, StoreError> {
+        let slots = self.add_copy(name, height)?;
+        if !slots.is_empty() {
+            self.add_height(b"b", height);
+        }
+        Ok(slots)
+    }
+
+    /// Whether a place has a committed target, or its block a refused one.
+    pub(crate) fn may_have_copy(&self, Place { height, index }: Place) -> Result<bool, StoreError> {
+        let rows = self.erasures.rows();
+        Ok(rows.get(&slot_key(b'c', (height, index)))?.is_some()
+            || rows.get(&height_key(b"b", height))?.is_some())
     }
 
     /// The blocks with copies of the targets of an erasure.
@@ -210,20 +231,43 @@ impl Catalog {
         copies: &mut Vec<(TransactionId, Place)>,
     ) -> Result<u64, StoreError> {
         let height = block.header.height;
-        let committed = self.committed_in(height)?.into_iter();
-        let mut named: Vec<_> = committed.map(|(id, place)| (place.index, vec![id])).collect();
-        named.extend(refused(block).map(|(index, bytes, why)| (index, refused_names(bytes, why))));
         let mut erased = 0;
-        for (index, names) in named {
-            let Ok(erasable) = Erasable::at(block, index) else { continue };
-            let Some(mark) = self.cover(&names, &erasable)? else { continue };
-            let at = index as usize;
-            let had_data = mark_of(&block.body[at], &block.outcomes[at]).is_none();
+        for Covered { index, name, mark } in self.covered(block, |_| true)? {
+            erased += u64::from(has_data(block, index));
             block.erase(index, mark).expect("an erasure covers only what can be erased");
-            erased += u64::from(had_data);
-            copies.push((names[0], Place { height, index }));
+            copies.push((name, Place { height, index }));
         }
         Ok(erased)
+    }
+
+    /// The block without the data that is covered; `None` if it has none.
+    pub(crate) fn without_covered(&self, block: &Block) -> Result<Option<Block>, StoreError> {
+        let mut erased = None;
+        for Covered { index, mark, .. } in self.covered(block, |index| has_data(block, index))? {
+            let erased: &mut Block = erased.get_or_insert_with(|| block.clone());
+            erased.erase(index, mark).expect("an erasure covers only what can be erased");
+        }
+        Ok(erased)
+    }
+
+    /// The covered ones among the wanted transactions of a block.
+    fn covered(
+        &self,
+        block: &Block,
+        is_wanted: impl Fn(u32) -> bool,
+    ) -> Result<Vec<Covered>, StoreError> {
+        let committed = self.committed_in(block.header.height)?.into_iter();
+        let committed = committed.filter(|(_, place)| is_wanted(place.index));
+        let mut named: Vec<_> = committed.map(|(id, place)| (place.index, vec![id])).collect();
+        let refused = refused(block).filter(|(index, ..)| is_wanted(*index));
+        named.extend(refused.map(|(index, bytes, why)| (index, refused_names(bytes, why))));
+        let mut covered = Vec::new();
+        for (index, names) in named {
+            let Ok(erasable) = Erasable::at(block, index) else { continue };
+            let mark = self.cover(&names, &erasable)?;
+            covered.extend(mark.map(|mark| Covered { index, name: names[0], mark }));
+        }
+        Ok(covered)
     }
 
     fn add_height(&self, prefix: &[u8], height: Height) {
@@ -244,6 +288,18 @@ impl Catalog {
     fn last_number(&self, key: &[u8]) -> Result<u64, StoreError> {
         self.erasures.fixed(&key[key.len().saturating_sub(8)..]).map(u64::from_be_bytes)
     }
+}
+
+/// A transaction of a block that an erasure covers.
+struct Covered {
+    index: u32,
+    name: TransactionId,
+    mark: Mark,
+}
+
+fn has_data(block: &Block, index: u32) -> bool {
+    let transaction = block.body.get(index as usize).zip(block.outcomes.get(index as usize));
+    transaction.is_some_and(|(bytes, outcome)| mark_of(bytes, outcome).is_none())
 }
 
 pub(crate) fn slot_of(erasure: &CommittedErasure) -> Slot {

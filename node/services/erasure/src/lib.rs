@@ -7,7 +7,7 @@
 //! | `marks` | checks peers' *marks*, which claim that a transaction was erased, and erases a repaired block before it is stored |
 //! | `unproven` | lists the marks that the node keeps without proof after a recovery |
 //! | `work` | has the store and then the other holders purge the copies |
-//! | `recheck` | checks finished erasures again |
+//! | `recheck` | checks finished erasures again, and keeps their data from readers |
 //! | `retention` | declares the erasures that the periods of classes call for |
 //! | `handover` | gives the ids of what expires to a validator that has skipped their blocks |
 //! | `plan`, `contents` | list the data that an erasure would remove, and its ground |
@@ -127,6 +127,8 @@ pub struct Eraser {
     catalog: Catalog,
     backlog: Mutex<Backlog>,
     recheck: Mutex<Recheck>,
+    /// A block in which a read has met covered data, until it is checked.
+    suspect: Mutex<Option<Height>>,
     wake_scan: Notify,
     /// Ends the pause after a round of the scan, because a request waits for the next.
     end_pause: Notify,
@@ -161,6 +163,7 @@ impl Eraser {
             catalog,
             backlog: Mutex::default(),
             recheck: Mutex::new(recheck),
+            suspect: Mutex::default(),
             wake_scan: Notify::new(),
             end_pause: Notify::new(),
             wake_work: Notify::new(),
@@ -174,7 +177,9 @@ impl Eraser {
         if !hidden.is_empty() {
             eraser.queue_copies(hidden);
         }
-        Arc::new(eraser)
+        let eraser = Arc::new(eraser);
+        eraser.query.apply_erasures(Arc::downgrade(&eraser) as _);
+        eraser
     }
 }
 

@@ -154,19 +154,6 @@ impl Eraser {
         Ok(block)
     }
 
-    /// A stored block without the data that known erasures cover. The store removes that only some time after
-    /// the commit, also from a copy that is refused after its erasure.
-    ///
-    /// # Errors
-    /// When the catalog cannot be read.
-    pub fn visible(&self, mut block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
-        if self.catalog.may_have_erasures() {
-            let erased = self.catalog.erase_in(Arc::make_mut(&mut block), &mut Vec::new());
-            erased.inspect_err(|_| self.notice_damage())?;
-        }
-        Ok(block)
-    }
-
     /// Whether a known erasure would cover the copy in a block that refuses a transaction for this reason.
     pub fn covers_refused(&self, transaction: &Parsed, refusal: &Refusal) -> bool {
         let outcome = Outcome::Refused(refusal.record_in(self.query.history().rules()));
@@ -282,7 +269,7 @@ impl Eraser {
         scan.distrusted.insert(height);
         drop(scan);
         self.store.distrust(height);
-        self.query.forget_blocks([]);
+        self.query.forget_blocks();
         Ok(())
     }
 

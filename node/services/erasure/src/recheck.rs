@@ -1,5 +1,6 @@
 //! Checks finished erasures again, because someone may have put an older file back.
 //!
+//! * No read returns their data. A read that meets some has its block checked at once.
 //! * A start checks the newest few before it confirms any. Files from before an erasure lack the newest ones too.
 //! * A pass over all of them takes the period of the scrub, and continues after a restart.
 //! * If a block or the search index has data back, the pass begins again without pauses. Nothing is confirmed until it ends.
@@ -13,6 +14,7 @@ use cairn_ledger::{
     erasure::CommittedErasure,
     ids::{Height, TransactionId},
 };
+use cairn_query::KnownErasures;
 use cairn_store::StoreError;
 use serde::{Deserialize, Serialize};
 
@@ -119,7 +121,38 @@ enum CheckError {
     Store(#[from] StoreError),
 }
 
+impl KnownErasures for Eraser {
+    fn may_cover(&self, place: Place) -> Result<bool, StoreError> {
+        if !self.catalog.may_have_erasures() {
+            return Ok(false);
+        }
+        self.catalog.may_have_copy(place).inspect_err(|_| self.notice_damage())
+    }
+
+    fn visible(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
+        if !self.catalog.may_have_erasures() {
+            return Ok(block);
+        }
+        let erased = self.catalog.without_covered(&block).inspect_err(|_| self.notice_damage())?;
+        let Some(erased) = erased else { return Ok(block) };
+        // The reader may hold any other lock.
+        if self.suspect.lock().replace(block.header.height).is_none() {
+            self.wake_work.notify_one();
+        }
+        Ok(Arc::new(erased))
+    }
+}
+
 impl Eraser {
+    /// Queues a block in which a read has met covered data, unless a job has erased it since.
+    pub(crate) fn check_suspect(&self) {
+        let suspect = self.suspect.lock().take();
+        // The scan queues the blocks that it has not searched yet.
+        let Some(height) = suspect.filter(|it| *it <= self.scan.lock().searched) else { return };
+        // Ignore errors: the next read and the pass meet the block again.
+        let _ = self.check_blocks(&Batch { heights: [height].into(), ..Batch::default() });
+    }
+
     /// Makes the checks that are due. No job may be with the holders, which serve one request at a time.
     pub(crate) fn recheck(&self, host: &dyn ErasureHost, now_ms: u64) {
         if !self.catalog.may_have_erasures() || !self.recheck.lock().pause(now_ms).is_zero() {

@@ -38,6 +38,9 @@ const BLOCK_BYTES: usize = 16 << 10;
 /// A new byte in the catalog counts as so many bytes of blocks, so that about 1 MiB of rows stay in memory.
 const ROW_WEIGHT: usize = 256;
 
+/// The scan does not pause among so many last blocks.
+const NEW_BLOCKS: u64 = if cfg!(test) { 4 } else { 1024 };
+
 #[derive(Default)]
 pub(crate) struct Scan {
     pub(crate) notes: Notes,
@@ -69,6 +72,8 @@ pub(crate) struct Scan {
     /// The saved notes need no block up to this one.
     pub(crate) saved: Height,
     unsaved_bytes: usize,
+    /// Whether it waits for the jobs.
+    is_paused: bool,
     pub(crate) problem: Option<String>,
     /// Since when no erasure can be confirmed.
     pub(crate) blocked_since: Option<Stopwatch>,
@@ -119,7 +124,7 @@ impl Scan {
 
     /// Whether it has yet to read a block, and its last round has not failed.
     pub(crate) fn can_advance_to(&self, height: Height) -> bool {
-        self.notes.scanned < height && self.problem.is_none()
+        self.notes.scanned < height && self.problem.is_none() && !self.is_paused
     }
 
     /// The transactions that false marks have hidden in some blocks.
@@ -134,6 +139,7 @@ impl Scan {
     /// Whether there is anything to do without a new block.
     pub(crate) fn needs_timer(&self) -> bool {
         self.problem.is_some()
+            || self.is_paused
             || self.searched < self.notes.scanned
             || self.blocked_since.is_some()
             || !self.doubted.is_empty()
@@ -216,7 +222,7 @@ impl Eraser {
         let mut scan = self.scan.lock();
         if self.catalog.erasures.add(erasure)? {
             self.metrics.erasures.inc();
-            self.queue(&[slot_of(erasure)], None);
+            self.queue_new(erasure);
             scan.unlocated.insert(slot_of(erasure));
         }
         Ok(())
@@ -286,6 +292,9 @@ impl Eraser {
             let files = self.files.lock();
             self.skip_pruned();
             while self.scan.lock().notes.lacks_kept {
+                if self.waits_for_jobs(tip) {
+                    return result;
+                }
                 self.take_kept(&files)?;
                 if watch.elapsed() > ROUND {
                     return Ok(true);
@@ -295,7 +304,7 @@ impl Eraser {
                 let scan = self.scan.lock();
                 scan.unread.after(height).unwrap_or(scan.notes.scanned.next())
             };
-            if height > tip {
+            if height > tip || self.waits_for_jobs(tip) {
                 return result;
             }
             // A repair with an unproven mark may have come since the list was made.
@@ -334,6 +343,14 @@ impl Eraser {
                 return Ok(true);
             }
         }
+    }
+
+    /// Whether the scan has to pause. It does so only in old blocks, whose erasures are repeated.
+    fn waits_for_jobs(&self, tip: Height) -> bool {
+        let scan = &mut *self.scan.lock();
+        let is_repeating = scan.notes.lacks_kept || scan.read_to().0 + NEW_BLOCKS < tip.0;
+        scan.is_paused = is_repeating && self.backlog.lock().is_full();
+        scan.is_paused
     }
 
     /// Leaves the blocks that must be read again from the backup to a later round, if this block is one of them.
@@ -395,7 +412,7 @@ impl Eraser {
             }
             for name in refused_names(bytes, outcome) {
                 self.catalog.add_refusal(name, height);
-                self.queue(&self.catalog.add_copy(name, height)?, Some(height));
+                self.queue(&self.catalog.add_refused_copy(name, height)?, Some(height));
             }
         }
         Ok(())
@@ -433,7 +450,7 @@ impl Eraser {
         let located = self.store.locate(&id)?;
         let _files = self.files.lock();
         for height in self.catalog.refusals(id)? {
-            self.queue(&self.catalog.add_copy(id, height)?, Some(height));
+            self.queue(&self.catalog.add_refused_copy(id, height)?, Some(height));
         }
         let notes = &mut self.scan.lock().notes;
         match located {
@@ -450,7 +467,6 @@ impl Eraser {
         let slots = self.catalog.add_copy(id, place.height)?;
         if !slots.is_empty() {
             self.catalog.add_committed(id, place);
-            self.hide(id, place)?;
             self.queue(&slots, Some(place.height));
         }
         Ok(())

@@ -153,7 +153,12 @@ impl World {
     fn scan(&self) {
         while self.eraser.scan_round(true)
             || self.eraser.scan.lock().searched < self.eraser.query.height()
-        {}
+        {
+            // The scan waits for these jobs.
+            if self.eraser.backlog.lock().is_full() {
+                self.eraser.work_round(&self.host);
+            }
+        }
         while self.eraser.scan_round(true) {}
     }
 

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
+    time::Duration,
 };
 
 use cairn_base::clock::{Stopwatch, unix_ms};
@@ -16,10 +17,16 @@ use cairn_store::StoreError;
 
 use crate::{
     Eraser, ErasureHost, LOG_TARGET,
-    catalog::{FIRST, LAST, Slot},
+    catalog::{FIRST, LAST, Slot, slot_of},
     notes::Unfinished,
     scan::Scan,
 };
+
+/// The scan of old blocks pauses while the jobs have so many targets, so that their memory does not follow the history.
+const BACKLOG_TARGETS_MAX: usize = if cfg!(test) { 1000 } else { 50_000 };
+
+/// It goes on if the jobs have failed for so long, because new erasures and pruning wait for it.
+const STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// The erasures that cannot be confirmed before some work is done.
 ///
@@ -63,6 +70,8 @@ pub(crate) struct Job {
     erasures: BTreeSet<Slot>,
     pub(crate) undone: Undone,
     pub(crate) since: Stopwatch,
+    /// The number of targets of its new erasures.
+    targets: usize,
     heights: BTreeSet<Height>,
     copies: Vec<(TransactionId, Place)>,
 }
@@ -70,6 +79,7 @@ pub(crate) struct Job {
 impl Job {
     fn absorb(&mut self, later: Self) {
         self.erasures.extend(later.erasures);
+        self.targets += later.targets;
         self.undone.absorb(&later.undone);
         self.heights.extend(later.heights);
         self.copies.extend(later.copies);
@@ -83,12 +93,20 @@ pub(crate) struct Backlog {
     /// At most two. The first takes no further work, so that it ends although erasures keep coming.
     in_holders: VecDeque<Job>,
     pub(crate) problem: Option<String>,
+    /// The first failure since a job has ended.
+    failing_since: Option<Stopwatch>,
 }
 
 impl Backlog {
     /// The oldest first.
     pub(crate) fn jobs(&self) -> impl Iterator<Item = &Job> {
         self.in_holders.iter().chain(&self.in_store).chain(&self.waiting)
+    }
+
+    /// Whether the scan of old blocks has to wait for the jobs.
+    pub(crate) fn is_full(&self) -> bool {
+        let is_stuck = self.failing_since.is_some_and(|it| it.elapsed() >= STUCK_AFTER);
+        !is_stuck && self.jobs().map(|job| job.targets).sum::<usize>() >= BACKLOG_TARGETS_MAX
     }
 
     /// Its part of the work that a start continues.
@@ -107,6 +125,7 @@ impl Backlog {
             erasures: BTreeSet::new(),
             undone: Undone::NONE,
             since: Stopwatch::start(),
+            targets: 0,
             heights: BTreeSet::new(),
             copies: Vec::new(),
         });
@@ -126,6 +145,12 @@ impl Eraser {
         }
     }
 
+    /// Adds the work of an erasure that the catalog has just got.
+    pub(crate) fn queue_new(&self, erasure: &CommittedErasure) {
+        self.backlog.lock().add(slot_of(erasure), None).targets += erasure.erasure.targets.len();
+        self.wake_work.notify_one();
+    }
+
     pub(crate) fn is_queued(&self, height: Height) -> bool {
         self.backlog.lock().jobs().any(|job| job.heights.contains(&height))
     }
@@ -135,20 +160,7 @@ impl Eraser {
         self.queue(&Vec::from_iter(unfinished.erasures.iter().copied()), None);
         for height in unfinished.blocks.iter() {
             self.queue(&[FIRST], Some(height));
-            // Ignore errors: the job meets them too, and removes the data in any case.
-            for (id, place) in self.catalog.committed_in(height).unwrap_or_default() {
-                let _ = self.hide(id, place);
-            }
         }
-    }
-
-    /// Has reads omit the data of a target until the store has erased it.
-    pub(crate) fn hide(&self, id: TransactionId, place: Place) -> Result<(), StoreError> {
-        let first = self.catalog.erasures.naming(&id)?.first().copied();
-        if let Some(slot) = first.filter(|_| place.height > self.store.dropped_to()) {
-            self.query.hide(place, &self.catalog.erasures.at(slot)?);
-        }
-        Ok(())
     }
 
     /// Has the store and the other holders drop what is left of pruned blocks. A node that has skipped blocks does not
@@ -166,6 +178,7 @@ impl Eraser {
     pub(crate) fn work_round(&self, host: &dyn ErasureHost) -> bool {
         let stored = self.rewrite_blocks().map_err(|error| error.to_string());
         let purged = self.purge_holders(host);
+        self.check_suspect();
         if stored.is_ok() && purged.is_ok() {
             self.recheck(host, unix_ms());
         }
@@ -177,6 +190,9 @@ impl Eraser {
             tracing::warn!(target: LOG_TARGET, why, "blocks cannot be erased now: it is tried again");
         }
         backlog.problem = stored.and(purged).err();
+        if backlog.problem.is_some() {
+            backlog.failing_since.get_or_insert_with(Stopwatch::start);
+        }
         backlog.jobs().next().is_some()
     }
 
@@ -207,7 +223,7 @@ impl Eraser {
             other => other?,
         }
         job.copies.extend(self.targets_in_backup(&job.heights)?);
-        self.query.forget_blocks(job.copies.iter().map(|(_, place)| *place));
+        self.query.forget_blocks();
         if erased > 0 {
             self.metrics.erased_transactions.inc_by(erased);
             tracing::info!(target: LOG_TARGET, transactions = erased, blocks = heights.len(), "data was erased from the blocks");
@@ -246,7 +262,10 @@ impl Eraser {
             let has_erasures = !erasures.is_empty();
             self.recheck.lock().effective_purges = None;
             self.purge_with_newest(host, erasures, &job.copies)?;
-            self.backlog.lock().in_holders.pop_front();
+            let mut backlog = self.backlog.lock();
+            backlog.in_holders.pop_front();
+            backlog.failing_since = None;
+            drop(backlog);
             self.forget_hidden();
             if has_erasures || !job.heights.is_empty() {
                 self.save_notes(0);

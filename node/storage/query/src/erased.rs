@@ -1,9 +1,9 @@
 //! Reads of transactions that an erasure covers.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering::SeqCst},
     },
 };
@@ -12,25 +12,23 @@ use cairn_api_types::erasures::Erased;
 use cairn_ledger::{
     block::{Header, Place},
     erasure::{
-        CommittedErasure, Erasable, Erasure, Ground, Mark, Uncovered, erased_form, mark_of,
-        needs_protocol_4,
+        CommittedErasure, Erasable, Erasure, Ground, Mark, Uncovered, mark_of, needs_protocol_4,
     },
     execution::Outcome,
-    ids::{Height, PublicKey},
+    ids::PublicKey,
     refusal::Refusal,
     transaction::parse_stored,
 };
-use parking_lot::{Mutex, RwLock};
+use cairn_store::StoreReader;
+use parking_lot::Mutex;
 
-use super::{Query, StoreError, missing_at, proofs::ProofCache};
+use super::{KnownErasures, Query, StoreError, missing_at, proofs::ProofCache};
 
 /// The number of erasures whose ground and signers are cached.
 const EXPLAINED_MAX: usize = 1024;
 
 #[derive(Default)]
 pub(crate) struct ErasedReads {
-    /// Committed transactions that an erasure names, until the store has erased them.
-    hidden: RwLock<BTreeMap<(Height, u32), Arc<CommittedErasure>>>,
     explained: Mutex<HashMap<Mark, (Ground, Vec<PublicKey>)>>,
     /// Counts the changes of stored blocks, so that a read from before one is not cached after it.
     pub(crate) generation: AtomicU64,
@@ -51,33 +49,22 @@ impl Query {
         Erased { erasure, height, time_ms, ground, signers }
     }
 
-    /// Serves a committed transaction in its erased form, before the store has rewritten its block.
-    pub fn hide(&self, place: Place, erasure: &Arc<CommittedErasure>) {
-        let mut hidden = self.erased.hidden.write();
-        hidden.entry((place.height, place.index)).or_insert_with(|| Arc::clone(erasure));
+    /// From now on, no read returns data that these erasures cover. Is called once.
+    pub fn apply_erasures(&self, erasures: Weak<dyn KnownErasures>) {
+        assert!(self.visible.erasures.set(erasures).is_ok(), "a query has one eraser");
     }
 
-    /// Empties the caches after stored blocks have changed. These places need no hiding any more.
-    pub fn forget_blocks(&self, erased: impl IntoIterator<Item = Place>) {
+    /// Its store with these erasures applied, for an index of free-form data.
+    pub fn visible_store(&self) -> Arc<dyn StoreReader> {
+        Arc::clone(&self.store)
+    }
+
+    /// Empties the caches after stored blocks have changed.
+    pub fn forget_blocks(&self) {
         let mut recent = self.recent.lock();
         self.erased.generation.fetch_add(1, SeqCst);
         recent.clear();
         *self.proofs.lock() = ProofCache::default();
-        let mut hidden = self.erased.hidden.write();
-        erased.into_iter().for_each(|place| drop(hidden.remove(&(place.height, place.index))));
-    }
-
-    /// The transaction at a place, without the data that an erasure covers.
-    pub(crate) fn visible(&self, place: Place) -> Result<Arc<[u8]>, StoreError> {
-        let hiding = self.erased.hidden.read().get(&(place.height, place.index)).cloned();
-        let bytes = self.store.transaction(place)?.ok_or_else(|| missing_at(place))?;
-        let Some(by) = hiding.filter(|_| mark_of(&bytes, &Outcome::Committed).is_none()) else {
-            return Ok(bytes);
-        };
-        let covered = self.coverage(&by.erasure, place, &bytes)?;
-        Ok(covered
-            .and_then(|()| erased_form(&bytes, &Outcome::Committed, by.mark))
-            .unwrap_or(bytes))
     }
 
     /// Rejects an erasure that names a committed transaction which it would not cover. A target that cannot

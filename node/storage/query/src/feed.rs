@@ -12,9 +12,8 @@ use super::{Query, StoreError, missing_at};
 impl Query {
     /// A stored block for a reader that verifies it. It displaces no block in the cache.
     pub fn block_to_copy(&self, height: Height) -> Result<Arc<Block>, StoreError> {
-        self.history()
-            .or_copy(height, self.store.block_to_index(height))?
-            .ok_or_else(|| missing_at(Place { height, index: 0 }))
+        let block = self.history().or_copy(height, self.visible.store.block_to_index(height))?;
+        self.visible.visible(block.ok_or_else(|| missing_at(Place { height, index: 0 }))?)
     }
 
     /// The heights from `from` to `to` at which a block changed the federation, in ascending order.

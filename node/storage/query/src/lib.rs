@@ -8,7 +8,7 @@
 use std::{
     cell::LazyCell,
     collections::VecDeque,
-    sync::{Arc, atomic::Ordering::SeqCst},
+    sync::{Arc, OnceLock, atomic::Ordering::SeqCst},
     time::Duration,
 };
 
@@ -39,8 +39,10 @@ mod receipts;
 pub mod registers;
 mod registry;
 pub mod streams;
+mod visible;
 
 pub use checks::Checks;
+pub use visible::KnownErasures;
 
 use cairn_history::History;
 use cairn_store::{Located, StoreReader};
@@ -90,7 +92,9 @@ pub type Transactions = Vec<Arc<[u8]>>;
 
 /// Reads the store.
 pub struct Query {
+    /// It serves no erased data.
     store: Arc<dyn StoreReader>,
+    visible: Arc<visible::VisibleStore>,
     genesis: Arc<Genesis>,
     /// Who votes, as of the last change of the validators.
     history: RwLock<Arc<History>>,
@@ -112,8 +116,10 @@ impl Query {
     /// Creates a reader of `store`, which holds the chain of `genesis`.
     pub fn new(store: Arc<dyn StoreReader>, genesis: Arc<Genesis>) -> Self {
         let history = RwLock::new(Arc::new(History::founded(&genesis)));
+        let visible = Arc::new(visible::VisibleStore { store, erasures: OnceLock::new() });
         Self {
-            store,
+            store: Arc::clone(&visible) as _,
+            visible,
             genesis,
             history,
             recent: Mutex::default(),
@@ -442,7 +448,7 @@ impl Query {
     /// When the store cannot be read, or has no transaction at that place: the index is damaged
     /// then.
     pub fn body_of(&self, place: Place) -> Result<Arc<[u8]>, StoreError> {
-        self.visible(place)
+        self.store.transaction(place)?.ok_or_else(|| missing_at(place))
     }
 
     /// Height, id and time of the last stored block.

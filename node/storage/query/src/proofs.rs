@@ -112,7 +112,7 @@ mod tests {
         erased.unwrap();
         let with_cached_tree = receipt(&query, 0).unwrap();
         assert!(!with_cached_tree.contains("secret"));
-        query.forget_blocks([]);
+        query.forget_blocks();
         assert!(query.proofs.lock().by_height.is_empty());
         assert_eq!(receipt(&query, 0), Some(with_cached_tree));
     }

@@ -64,11 +64,6 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
         _ = api.query.reaches(from, wait.min(api.settings.access.settings().request_timeout / 2)) => {}
         () = shutdown.started() => {}
     }
-    let eraser = api.erasing.get().map(|(eraser, _)| Arc::clone(eraser));
-    let visible = move |block| match &eraser {
-        Some(eraser) => eraser.visible(block),
-        None => Ok(block),
-    };
     let answer = api.read(move |query| {
         let height = query.height();
         let last = to.map_or(height, |to| to.min(height));
@@ -78,8 +73,7 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
             Wanted::All => (from.0..=last.0).take(PAGE_BLOCKS_MAX).map(Height).collect(),
         };
         let head = (last > Height(0)).then(|| query.block_to_copy(last)).transpose()?;
-        let blocks =
-            heights.into_iter().map(|height| query.block_to_copy(height).and_then(&visible));
+        let blocks = heights.into_iter().map(|height| query.block_to_copy(height));
         let found = FeedPage::encode(head.as_deref(), blocks, query.genesis().validators().len())?;
         Ok(At { height, found })
     });

@@ -13,7 +13,7 @@ use cairn_store::{Store, StoreError};
 use cairn_telemetry::metrics::Metrics;
 
 use super::trust;
-use crate::{config::Config, store_failure};
+use crate::{config::Config, purge::SearchPurges, store_failure};
 
 /// Reads the history of the validators, and checks it against the trust file.
 pub(crate) fn read_history(
@@ -92,6 +92,7 @@ pub(super) fn open_search(
         metrics.search_off.set(1);
         return Ok(Arc::new(Search::switched_off(store, off)));
     }
-    let search = Search::open(&directory, store, metrics);
+    SearchPurges::in_directory(&config.data).remove_older_index().map_err(store_failure)?;
+    let search = Search::open(&directory, query.visible_store(), metrics);
     Ok(Arc::new(search.map_err(store_failure)?))
 }

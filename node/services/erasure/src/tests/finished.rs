@@ -14,6 +14,7 @@ use cairn_ledger::{
     rules::{Reads, View},
     state::{Changes, StateHash},
 };
+use cairn_query::KnownErasures;
 use cairn_store::{
     AssetRange, BlockTree, Located, Maintenance, Spent, StoreError, StoreReader, StoreWriter,
     UnspentPart, UnspentRange, erasure_table::StoredErasure,
@@ -254,6 +255,59 @@ async fn a_pass_keeps_its_position_and_finds_a_block_that_was_put_back() {
         world.work();
     }
     assert!(world.confirms(world.newest()).await);
+}
+
+#[tokio::test]
+async fn no_read_returns_the_data_of_an_old_block_that_was_put_back() {
+    let (mut world, _) = World::counting("served", &json!({"by": ["issuer"]}));
+    let old = world.add_erased(1);
+    let refused = world.commit(&old.body[0]);
+    // A start checks only this one.
+    world.add_erased(128);
+    world.work();
+    world.put_back(&old);
+    world.put_back(&refused);
+    world.kill();
+    world.work();
+    assert!(world.stores("Ann 1 "));
+
+    let query = &world.eraser.query;
+    for height in [old.header.height, refused.header.height] {
+        let place = Place { height, index: 0 };
+        let served = [
+            query.body_of(place).unwrap().to_vec(),
+            query.stored_block(height).unwrap().body[0].to_vec(),
+            query.block_to_copy(height).unwrap().body[0].to_vec(),
+            query.visible_store().block_to_follow(height).unwrap().body[0].to_vec(),
+            query.records(height, 1, 1).unwrap().found,
+            query.receipt_at(Height(0), place).unwrap().unwrap().into_bytes(),
+        ];
+        assert!(served.iter().all(|it| !String::from_utf8_lossy(it).contains("Ann 1 ")));
+    }
+    // No step of the pass is due, so the reads have caused this.
+    (0..3).for_each(|_| world.work());
+    assert!(!world.stores("Ann ") && world.confirms(world.newest()).await);
+}
+
+#[tokio::test]
+async fn old_erasures_are_repeated_a_few_at_a_time() {
+    let (world, _) = World::counting("repeated", &json!({"by": ["issuer"]}));
+    // The targets of an election need not exist.
+    for number in 0..10_u8 {
+        let ids = (0..=u8::MAX).map(|it| TransactionId(Sha256::digest([number, it]).into()));
+        let targets = ids.map(|id| Target::new(id, id)).collect();
+        let erasure = Erasure::split(Ground::Election, targets, None).remove(0);
+        let chain = world.federation.genesis.chain();
+        world.commit(&erasure.vote(chain, &world.federation.member(0)).unwrap());
+        world.commit(&erasure.declaration(chain, &[&key(1)]).unwrap());
+    }
+    let mut known = Vec::new();
+    for _ in 0..3 {
+        while world.eraser.scan_round(true) {}
+        known.push(world.eraser.catalog.erasures.count().unwrap());
+        world.eraser.work_round(&world.host);
+    }
+    assert_eq!(known, [4, 10, 10]);
 }
 
 #[tokio::test]

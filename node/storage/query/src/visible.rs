@@ -1,0 +1,116 @@
+//! A store's blocks and transactions without the data that an erasure covers.
+//!
+//! The files lose that data only some time after the commit, and someone may put an older file back.
+
+use std::{
+    ops::RangeInclusive,
+    sync::{Arc, OnceLock, Weak},
+};
+
+use cairn_ledger::{
+    block::{Block, Header, Place, Tip},
+    erasure::mark_of,
+    execution::Outcome,
+    ids::{Height, OutputReference, PublicKey, TransactionId},
+    rules::{OutputRow, Reads, View},
+    state::StateHash,
+};
+use cairn_store::{
+    AssetRange, BlockTree, Located, Rows, Spent, StoreError, StoreReader, UnspentList, UnspentPart,
+    UnspentRange,
+};
+use tokio::sync::watch;
+
+/// The erasures that a node knows. The eraser is in a later layer.
+pub trait KnownErasures: Send + Sync {
+    /// Whether one of them may cover the transaction at a place. It reads no block.
+    fn may_cover(&self, place: Place) -> Result<bool, StoreError>;
+
+    /// A stored block without the data that they cover.
+    fn visible(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError>;
+}
+
+pub(crate) struct VisibleStore {
+    pub(crate) store: Arc<dyn StoreReader>,
+    pub(crate) erasures: OnceLock<Weak<dyn KnownErasures>>,
+}
+
+impl VisibleStore {
+    fn erasures(&self) -> Option<Arc<dyn KnownErasures>> {
+        self.erasures.get()?.upgrade()
+    }
+
+    pub(crate) fn visible(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
+        match self.erasures() {
+            Some(erasures) => erasures.visible(block),
+            None => Ok(block),
+        }
+    }
+}
+
+/// Methods that return no free-form data.
+macro_rules! forward {
+    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
+            self.store.$name($($argument),*)
+        })*
+    };
+}
+
+// A default would replace the store's own method.
+#[deny(clippy::missing_trait_methods)]
+impl StoreReader for VisibleStore {
+    fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.store.block(height)?.map(|it| self.visible(it)).transpose()
+    }
+
+    fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.store.block_to_index(height)?.map(|it| self.visible(it)).transpose()
+    }
+
+    fn block_to_follow(&self, height: Height) -> Result<Arc<Block>, StoreError> {
+        self.visible(self.store.block_to_follow(height)?)
+    }
+
+    fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
+        let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
+        let may_be_covered = match self.erasures() {
+            // A store applies the erasures to the blocks of its backup itself.
+            Some(erasures) if place.height > self.store.dropped_to() => {
+                erasures.may_cover(place)? && mark_of(&bytes, &Outcome::Committed).is_none()
+            }
+            _ => false,
+        };
+        if !may_be_covered {
+            return Ok(Some(bytes));
+        }
+        let block = self.block(place.height)?;
+        Ok(block.and_then(|it| it.body.get(place.index as usize).cloned()))
+    }
+
+    forward! {
+        fn tip() -> (Tip, StateHash);
+        fn tips() -> watch::Receiver<Height>;
+        fn block_tree() -> Arc<BlockTree>;
+        fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn header(height: Height) -> Result<Option<Header>, StoreError>;
+        fn time_of(height: Height) -> Result<Option<u64>, StoreError>;
+        fn prefetch(places: &[Place]);
+        fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
+        fn rows(height: Height) -> Result<Rows, StoreError>;
+        fn output_rows(outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError>;
+        fn transactions_of(asset: &TransactionId, most: usize) -> Result<Vec<Place>, StoreError>;
+        fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
+        fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
+        fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
+        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
+            -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
+        fn unspent_count(list: UnspentList, as_of: Height) -> Result<usize, StoreError>;
+        fn pruned_to() -> Height;
+        fn dropped_to() -> Height;
+        fn unavailable_because() -> Option<String>;
+        fn incomplete_because() -> Option<String>;
+        fn snapshot_height() -> Option<Height>;
+    }
+}
