@@ -1,31 +1,40 @@
-//! Reads the blocks that a store has pruned from its backup, to rebuild what follows from them.
+//! Reads blocks from the backup of a store, to rebuild what follows from pruned ones, or to replace lost ones.
 
 use std::{fmt, sync::Arc};
 
 use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
 
-/// The binary form of each block of a chain, from the first one on. An error is a sentence for a person.
+/// A cursor begins again rather than skip more blocks, because it downloads those that it skips.
+const SKIPPED_MAX: u64 = 1024;
+
+/// The binary form of consecutive blocks. An error is a sentence for a person.
 pub type EncodedBlocks = Box<dyn Iterator<Item = Result<Vec<u8>, String>>>;
 
 /// The backup that has the blocks which a store has pruned. It is not trusted.
 #[derive(Clone)]
 pub struct BackupBlocks {
     founders: usize,
-    open: Arc<dyn Fn() -> Result<EncodedBlocks, String> + Send + Sync>,
+    open: Arc<dyn Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync>,
 }
 
 impl BackupBlocks {
-    /// `open` is called only if a file is lost that follows from those blocks.
+    /// `open` gives the blocks from a height on. It is called only after the loss of a file.
     pub fn new(
         genesis: &Genesis,
-        open: impl Fn() -> Result<EncodedBlocks, String> + Send + Sync + 'static,
+        open: impl Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync + 'static,
     ) -> Self {
         Self { founders: genesis.validators().len(), open: Arc::new(open) }
     }
 
     /// Begins to read at the first block.
     pub fn open(&self) -> Result<BackupCursor, String> {
-        Ok(BackupCursor { founders: self.founders, blocks: (self.open)()?, read_to: Height(0) })
+        self.open_at(Height(1))
+    }
+
+    /// Begins to read at a block.
+    pub fn open_at(&self, first: Height) -> Result<BackupCursor, String> {
+        let blocks = (self.open)(first)?;
+        Ok(BackupCursor { backup: self.clone(), blocks, read_to: Height(first.0 - 1) })
     }
 }
 
@@ -37,7 +46,7 @@ impl fmt::Debug for BackupBlocks {
 
 /// Reads blocks of a backup in ascending order.
 pub struct BackupCursor {
-    founders: usize,
+    backup: BackupBlocks,
     blocks: EncodedBlocks,
     read_to: Height,
 }
@@ -45,14 +54,17 @@ pub struct BackupCursor {
 impl BackupCursor {
     /// Skips to a later block, whose header proves its transactions. The caller has to prove the header.
     pub fn block(&mut self, height: Height) -> Result<Block, String> {
+        if height.0 > self.read_to.0 + SKIPPED_MAX {
+            *self = self.backup.open_at(height)?;
+        }
         let mut bytes = Vec::new();
         while self.read_to < height {
             bytes =
                 self.blocks.next().ok_or_else(|| format!("it ends before block {height}"))??;
             self.read_to = self.read_to.next();
         }
-        let block =
-            Block::decode(&bytes, self.founders).map_err(|it| format!("block {height}: {it}"))?;
+        let block = Block::decode(&bytes, self.backup.founders)
+            .map_err(|it| format!("block {height}: {it}"))?;
         if block.header.height != height {
             return Err(format!("it has another block in place of block {height}"));
         }

@@ -23,6 +23,7 @@ mod opening;
 mod pruning;
 mod reading;
 mod record;
+mod refill;
 mod replay;
 mod scan;
 mod scrub;
@@ -110,7 +111,7 @@ impl Embedded {
     }
 
     /// Like [`Embedded::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
-    /// store rebuilds its index too.
+    /// store rebuilds its index too, and a store without peers replaces lost blocks.
     ///
     /// # Errors
     /// Those of [`Embedded::open`].

@@ -26,11 +26,11 @@ pub enum StoreError {
         source: std::io::Error,
     },
     /// The stored data is damaged.
-    #[error("{path} is damaged at byte {at}: {what}")]
+    #[error("{path} is {}: {what}", damage_at(*at))]
     Corrupt {
         /// The path of the file.
         path: String,
-        /// The offset in the file.
+        /// The offset in the file; 0 also for a whole file or directory.
         at: u64,
         /// What is wrong.
         what: String,
@@ -79,5 +79,12 @@ impl StoreError {
     /// Whether the same read can succeed later: a peer sends the block, or the backend answers again.
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::Damaged { .. } | Self::Unreachable(_))
+    }
+}
+
+fn damage_at(offset: u64) -> String {
+    match offset {
+        0 => "damaged or missing".to_owned(),
+        _ => format!("damaged at byte {offset}"),
     }
 }

@@ -20,6 +20,11 @@ pub enum Problem {
         /// The number of missing blocks.
         missing: usize,
     },
+    /// Lost or damaged blocks were written again from the backup.
+    BlocksRefilled {
+        /// Their number.
+        blocks: u64,
+    },
     /// A crash interrupted the write of a block.
     TornBlock {
         /// The first sector of its record.
@@ -138,7 +143,8 @@ impl<P: PartialEq> Findings<P> {
 /// How to handle damaged blocks when a store is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DamagedBlocks {
-    /// Opening fails without a change, because there is no peer, or the validator does not run.
+    /// Opening fails without a change, because there is no peer, or the validator does not run. The embedded store
+    /// first tries its backup.
     Refuse,
     /// The store opens without them. The caller fetches [`crate::Maintenance::damaged`] and the blocks after the
     /// last one from peers.

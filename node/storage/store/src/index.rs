@@ -131,7 +131,12 @@ impl Home {
 
     /// The last block of the index on the disk; 0 if its manifest cannot be read.
     pub(crate) fn saved_height(&self) -> Height {
-        Manifest::read(self).map(|it| it.progress.height).unwrap_or_default()
+        self.saved().height
+    }
+
+    /// The progress of the index on the disk; that of an empty one if its manifest cannot be read.
+    pub(crate) fn saved(&self) -> Progress {
+        Manifest::read(self).map(|it| it.progress).unwrap_or_default()
     }
 
     /// Whether the index is noted as damaged, but can be opened.
@@ -270,6 +275,7 @@ impl Index {
             Ok(index) if index.height() >= pruned_to => return Ok(index),
             Ok(_) => "it is too old".to_owned(),
             Err(_) if !home.path.exists() && pruned_to == Height(0) => return Self::create(home),
+            Err(_) if !home.path.exists() => "it does not exist".to_owned(),
             Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
             Err(error) => return Err(error),
         };

@@ -10,7 +10,7 @@ pub(crate) fn backup_of(
 ) -> crate::BackupBlocks {
     let validators = federation.genesis.validators().len();
     let encoded = Vec::from_iter(blocks.iter().map(|block| block.encode(validators)));
-    crate::BackupBlocks::new(&federation.genesis, move || {
-        Ok(Box::new(encoded.clone().into_iter().map(Ok)))
+    crate::BackupBlocks::new(&federation.genesis, move |first| {
+        Ok(Box::new(encoded.clone().into_iter().skip(first.0 as usize - 1).map(Ok)))
     })
 }

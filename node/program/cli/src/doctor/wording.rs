@@ -58,6 +58,8 @@ impl<'a> Wording<'a> {
                 self.says("a stored block is damaged, and there is no peer that has it").cause("error").with("height", height),
             Store::DamagedBlockLog { missing } =>
                 self.says("the block log is damaged: what is missing is fetched from peers").cause("error").with("blocks", missing),
+            Store::BlocksRefilled { blocks } =>
+                self.says("lost blocks are written again from the backup").path("path").with("blocks", blocks),
             Store::TornBlock { sector, sectors } =>
                 self.says("drops a block that was cut short").path("path").with("sector", sector).with("sectors", sectors),
             Store::DamagedSmallFile | Store::DamagedBlockTree | Store::DamagedIndexFile =>

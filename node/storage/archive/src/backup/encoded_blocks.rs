@@ -1,4 +1,4 @@
-//! Gives a node that has lost its index the blocks that it has pruned. The node verifies them.
+//! Gives a node the blocks that it has pruned or lost. The node verifies them.
 
 use std::{
     path::{Path, PathBuf},
@@ -8,20 +8,22 @@ use std::{
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_store::{BackupBlocks, EncodedBlocks};
 
-use super::{Backup, Place, Until};
+use super::{Backup, Place};
 use crate::{Error, Trusted};
 
 /// The blocks of the backup in a directory or at a URL. Nothing is read until they are needed.
 pub fn blocks_at(place: PathBuf, genesis: &Arc<Genesis>) -> BackupBlocks {
-    let trusted = Arc::clone(genesis);
-    BackupBlocks::new(genesis, move || open(&place, &trusted).map_err(|error| error.to_string()))
+    let trusted = Trusted::of(Arc::clone(genesis));
+    BackupBlocks::new(genesis, move |first| {
+        open(&place, &trusted, first).map_err(|error| error.to_string())
+    })
 }
 
-fn open(place: &Path, genesis: &Arc<Genesis>) -> Result<EncodedBlocks, Error> {
+fn open(place: &Path, trusted: &Trusted, first: Height) -> Result<EncodedBlocks, Error> {
     let backup = Backup::open(Place::open(place, |_, _| {})?)?;
-    let trusted = Trusted::of(Arc::clone(genesis));
-    backup.check_chain(&trusted)?;
-    let mut reader = backup.blocks(trusted, Until::End)?.reader;
+    backup.check_chain(trusted)?;
+    let heights = first.0..=backup.manifest().height;
+    let mut reader = backup.records_from(trusted, first.0);
     let read = move |height| reader.next(Height(height)).map_err(|it| it.to_string()).transpose();
-    Ok(Box::new((1..).map_while(read)))
+    Ok(Box::new(heights.map_while(read)))
 }

@@ -1,6 +1,6 @@
 //! Opens a backup, and selects the blocks to read.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{ops::RangeInclusive, path::PathBuf, sync::Arc};
 
 use cairn_ledger::{audit::Audit, genesis::Genesis};
 
@@ -99,21 +99,30 @@ impl Backup {
             return Err(place.fail_whole(BackupFault::EndsAt(manifest.height)));
         }
         let reads_ahead = manifest.erased_to.is_some_and(|done| done.min(height) < manifest.height);
-        let mut erasures = ErasureReader {
-            place: Arc::clone(place),
-            manifest: Arc::clone(live),
-            genesis: Arc::clone(trusted.genesis()),
-            found: Arc::clone(&trusted.ahead),
-            height: if reads_ahead { 0 } else { manifest.height },
-        };
+        let mut erasures =
+            self.erasures_after(&trusted, if reads_ahead { 0 } else { manifest.height });
         erasures.catch_up()?;
-        let reader = self.reader(&erasures, height);
+        let reader = self.reader(&erasures, 1..=height);
         Ok(Blocks { backup: self, reader, trusted, height, erasures, scratch: None })
     }
 
-    /// Reads from the first block up to a height.
-    fn reader(&self, erasures: &ErasureReader, height: u64) -> LedgerReader {
-        let reader = BackupReader::new(erasures.clone(), height);
+    /// Reads from a height on, and looks for no erasures.
+    pub(super) fn records_from(&self, trusted: &Trusted, first: u64) -> LedgerReader {
+        self.reader(&self.erasures_after(trusted, u64::MAX), first..=self.manifest.height)
+    }
+
+    fn erasures_after(&self, trusted: &Trusted, height: u64) -> ErasureReader {
+        ErasureReader {
+            place: Arc::clone(&self.place),
+            manifest: Arc::clone(&self.live),
+            genesis: Arc::clone(trusted.genesis()),
+            found: Arc::clone(&trusted.ahead),
+            height,
+        }
+    }
+
+    fn reader(&self, erasures: &ErasureReader, heights: RangeInclusive<u64>) -> LedgerReader {
+        let reader = BackupReader::new(erasures.clone(), heights);
         LedgerReader::records(self.place.to_string(), Box::new(reader))
     }
 
@@ -129,7 +138,7 @@ impl Backup {
 impl Blocks<'_> {
     /// Begins again with the first block.
     pub(super) fn rewind(&mut self) {
-        self.reader = self.backup.reader(&self.erasures, self.height);
+        self.reader = self.backup.reader(&self.erasures, 1..=self.height);
     }
 
     /// Verifies the blocks, and creates a data directory from them. It fails as [`import`] does.

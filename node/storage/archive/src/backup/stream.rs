@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Cursor, Read},
+    ops::RangeInclusive,
     sync::Arc,
 };
 
@@ -40,9 +41,9 @@ pub(super) struct ErasureReader {
 }
 
 impl BackupReader {
-    /// Reads the blocks up to `last`.
-    pub(super) fn new(erasures: ErasureReader, last: u64) -> Self {
-        Self { erasures, next: 1, last, part: Box::new(io::empty()), ended: false }
+    pub(super) fn new(erasures: ErasureReader, heights: RangeInclusive<u64>) -> Self {
+        let (next, last) = heights.into_inner();
+        Self { erasures, next, last, part: Box::new(io::empty()), ended: false }
     }
 
     /// The next part of the stream; `None` at its end.

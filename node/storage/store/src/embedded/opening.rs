@@ -2,8 +2,9 @@
 //!
 //! A damaged index is rebuilt from the blocks. Damaged blocks are fetched from peers ([`DamagedBlocks::Fetch`]): one at
 //! a time if the index has them; otherwise the log ends before the first damaged one, and the chain fetches the rest.
+//! A store without peers [takes them from its backup](super::refill).
 //!
-//! A pruned store needs its backup for that. Without one, it sets its index aside and opens like a store that has lost its
+//! A pruned store needs its backup for a new index. Without one, it sets its index aside and opens like a store that has lost its
 //! first blocks, at height 0. If it has no peers either, it does not open.
 
 use std::{path::Path, sync::Arc};
@@ -17,9 +18,11 @@ use super::{
     damage::Damage,
     heights::Heights,
     record::Framing,
+    refill::{Refill, RefillError},
     replay::{Blocks, KeptLog, Replay, Replayed},
     scan::Scan,
-    segments::{self, Known, Log, pruned},
+    segments::{self, Known, Log, Survey, pruned},
+    temporary_copy,
 };
 use crate::{
     BackupBlocks, DamagedBlocks, Findings, Problem, StoreError,
@@ -50,7 +53,10 @@ impl Opened {
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
         let opened = Directory::claim(path, chain, findings, is_of_chain)
             .map(|it| Arc::new(it.with_backup(backup)))
-            .and_then(|it| Self::read(it, genesis, damaged, options, findings));
+            .and_then(|it| match is_alone {
+                true => Self::read_or_refill(it, genesis, options, findings),
+                false => Self::read(it, genesis, damaged, options, findings),
+            });
         let (Err(StoreError::Corrupt { path: file, at, what }), true) = (&opened, is_alone) else {
             return opened;
         };
@@ -62,6 +68,30 @@ impl Opened {
         Err(StoreError::Corrupt { path: file.clone(), at: *at, what })
     }
 
+    /// Reads a store without peers. If damage prevents that, it takes the lost blocks from the backup.
+    fn read_or_refill(
+        directory: Arc<Directory>,
+        genesis: Arc<Genesis>,
+        options: Options,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        let read = || {
+            let genesis = Arc::clone(&genesis);
+            Self::read(Arc::clone(&directory), genesis, DamagedBlocks::Refuse, options, findings)
+        };
+        let (path, at, what) = match read() {
+            Err(StoreError::Corrupt { path, at, what }) => (path, at, what),
+            opened => return opened,
+        };
+        let what = match refill(&directory, &genesis, options, findings) {
+            Ok(true) => return read(),
+            Ok(false) => what,
+            Err(RefillError::Store(error)) => return Err(error),
+            Err(error @ RefillError::Backup(_)) => format!("{what}; {error}"),
+        };
+        Err(StoreError::Corrupt { path, at, what })
+    }
+
     pub(super) fn read(
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
@@ -69,20 +99,49 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
-                      would lose the blocks after the backup";
-        let home = Home {
-            path: directory.join(INDEX),
-            label: genesis.chain().0,
-            backup: directory.backup.clone(),
-            remedy,
-            earlier_key: None,
-        };
+        let home = home_in(&directory, &genesis);
         let blocks = directory.join("blocks");
         let opening = Opening { home, blocks: &blocks, genesis, damaged, options, findings };
         let (blocks, head) = opening.read_or_rebuild()?;
         Ok(Self { blocks, head, directory })
     }
+}
+
+fn home_in(directory: &Directory, genesis: &Genesis) -> Home {
+    let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
+                  would lose the blocks after the backup";
+    Home {
+        path: directory.join(INDEX),
+        label: genesis.chain().0,
+        backup: directory.backup.clone(),
+        remedy,
+        earlier_key: None,
+    }
+}
+
+/// Returns whether blocks were written.
+fn refill(
+    directory: &Directory,
+    genesis: &Genesis,
+    options: Options,
+    findings: &Findings,
+) -> Result<bool, RefillError> {
+    // The segments of a temporary copy are links to the original.
+    let is_copy = directory.path().ends_with(temporary_copy::NAME);
+    let Some(backup) = directory.backup.as_ref().filter(|_| !is_copy) else { return Ok(false) };
+    let blocks = directory.join("blocks");
+    let saved = &home_in(directory, genesis).saved();
+    let known = known_of(saved, pruned::read(&blocks).max(saved.pruned_to), Height(0));
+    let absent_to = known.absent_to;
+    let survey = Survey::take(&blocks, &genesis.chain(), options.segment_bytes, known)?;
+    Refill { genesis, backup, saved, tree: &directory.block_tree, findings }.run(survey, absent_to)
+}
+
+/// The blocks up to `dropped_to` were pruned before a reset.
+fn known_of(saved: &Progress, pruned_to: Height, dropped_to: Height) -> Known {
+    let unread_to = saved.unread.last().map_or(0, |it| it.end.0 - 1);
+    let absent_to = pruned_to.max(dropped_to).max(Height(unread_to));
+    Known { committed: saved.height, absent_to, pruned_to }
 }
 
 /// What is needed to read a locked directory.
@@ -199,9 +258,7 @@ impl Opening<'_> {
         pruned_to: Height,
         dropped_to: Height,
     ) -> Result<(Log, Heights), StoreError> {
-        let unread_to = saved.unread.last().map_or(0, |it| it.end.0 - 1);
-        let absent_to = pruned_to.max(dropped_to).max(Height(unread_to));
-        let known = Known { committed: saved.height, absent_to, pruned_to };
+        let known = known_of(saved, pruned_to, dropped_to);
         let (chain, bytes) = (self.genesis.chain(), self.options.segment_bytes);
         Log::open(self.blocks, &chain, bytes, known, self.damaged, self.findings)
     }

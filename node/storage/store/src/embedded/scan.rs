@@ -46,6 +46,8 @@ pub(super) struct Found {
     pub(super) torn: Vec<Span>,
     /// Blocks whose file, or a part of it, is missing.
     pub(super) missing: Heights,
+    /// The last block that was written, even if its record is lost or damaged.
+    pub(super) last: Height,
     /// The first damage.
     pub(super) damage: Option<StoreError>,
 }
@@ -249,11 +251,13 @@ impl Scan<'_> {
             corrupt(&path, at * SECTOR as u64, format!("block {height} is damaged"))
         };
         let next = places.height().next();
+        let mut written = committed;
         match self.classify_rest(next, &end.bytes, committed) {
             AfterLastRecord::Nothing => {}
             AfterLastRecord::Torn(sectors) => torn.push(Span { segment, sector, sectors }),
             AfterLastRecord::Damaged => {
-                damage = Some(damaged(Span { segment, sector, sectors: 0 }, next))
+                written = written.max(next);
+                damage = Some(damaged(Span { segment, sector, sectors: 0 }, next));
             }
         }
         let is_closed =
@@ -287,7 +291,7 @@ impl Scan<'_> {
             let span = places.get(height).unwrap_or_default();
             damage = unreadable.or_else(|| Some(damaged(span, height)));
         }
-        Ok(Found { segment, sector, torn, missing, damage })
+        Ok(Found { segment, sector, torn, missing, last: written.max(places.height()), damage })
     }
 
     /// Classifies the data after the last record.

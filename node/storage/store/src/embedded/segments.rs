@@ -13,6 +13,7 @@ pub(super) mod places;
 pub(super) mod pruned;
 mod reading;
 mod relocation;
+mod survey;
 mod usage;
 
 use std::{
@@ -36,12 +37,12 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
-pub(super) use self::{compaction::is_compacted, reading::binary_form};
+pub(super) use self::{compaction::is_compacted, reading::binary_form, survey::Survey};
 use self::{places::Places, relocation::Segments};
 use super::{
     heights::Heights,
     record::{Framing, Payload, SECTOR},
-    scan::{Found, Scan},
+    scan::Found,
 };
 use crate::{
     DamagedBlocks, Findings, Problem, StoreError,
@@ -153,31 +154,32 @@ impl Log {
         directory: &Path,
         chain: &ChainId,
         segment_bytes: u64,
-        mut known: Known,
+        known: Known,
         damaged: DamagedBlocks,
         findings: &Findings,
     ) -> Result<(Self, Heights), StoreError> {
-        fs::create_dir_all(directory).map_err(io_error("making", directory))?;
-        let framing = Framing::new(chain);
-        let segments = Segments { directory, framing: &framing };
-        let (mut places, committed) = Places::open(directory, known.pruned_to);
-        let complete_to = segments.check(&mut places)?;
-        known.committed = known.committed.max(committed);
         let absent_to = known.absent_to;
-        let scan = Scan { directory, framing: &framing, segment_bytes };
-        let checked_to = complete_to.unwrap_or_default().max(known.pruned_to);
-        let Found { segment, sector, torn, missing, damage } =
-            scan.run(known, &mut places, checked_to)?;
-        match damage {
+        let mut survey = Survey::take(directory, chain, segment_bytes, known)?;
+        match survey.found.damage.take() {
             Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
             Some(damage) => {
-                let missing = missing.iter().filter(|height| *height > absent_to).count();
+                let missing = survey.found.missing.iter().filter(|it| *it > absent_to).count();
                 tracing::warn!(target: "cairn_node::store::embedded", error = %damage, blocks = missing, "the block log is damaged: what is missing is fetched from peers");
                 let path = damaged_path(&damage, directory);
                 findings.add(Problem::DamagedBlockLog { missing }, path, &damage);
             }
             None => {}
         }
+        Self::from_survey(survey, findings)
+    }
+
+    /// Does the same whatever damage was found.
+    pub(super) fn from_survey(
+        Survey { directory, framing, segment_bytes, mut places, complete_to, found }: Survey<'_>,
+        findings: &Findings,
+    ) -> Result<(Self, Heights), StoreError> {
+        let Found { segment, sector, torn, missing, .. } = found;
+        let segments = Segments { directory, framing: &framing };
         remove_if_there(&directory.join(compaction::DRAFT))?;
         for span in torn {
             let problem = Problem::TornBlock { sector: span.sector, sectors: span.sectors };

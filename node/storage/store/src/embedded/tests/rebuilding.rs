@@ -1,6 +1,8 @@
-//! A pruned store that has lost its index, and a backup that is whole, away, short or forged.
+//! A pruned store that has lost its index or a segment, and a backup that is whole, away, short or forged.
 
 use std::collections::BTreeMap;
+
+use cairn_ledger::erasure::{Erasure, Ground, Target};
 
 use super::*;
 use crate::{Problem, tests::backup_of};
@@ -30,7 +32,7 @@ fn open_backed_up(
 }
 
 fn away() -> BackupBlocks {
-    BackupBlocks::new(&Federation::new(1).genesis, || Err("the bucket is away".to_owned()))
+    BackupBlocks::new(&Federation::new(1).genesis, |_| Err("the bucket is away".to_owned()))
 }
 
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -172,4 +174,100 @@ fn an_index_that_was_set_aside_is_taken_back_when_its_files_are() {
     assert_eq!(open().tip().0.height, Height(0));
     fs::rename(scratch.0.join("rows"), scratch.0.join("index-unusable/rows")).unwrap();
     scenario.check_pruned(&open(), 2);
+}
+
+/// The segments with a block that is not pruned.
+fn kept_segments(data: &Path) -> Vec<PathBuf> {
+    let mut segments = files_below(&data.join("blocks"));
+    segments.retain(|it| it.extension().is_some_and(|it| it == "seg"));
+    segments.retain(|it| fs::read(it).unwrap().iter().take(SECTOR).any(|byte| *byte != 0));
+    segments.into_iter().map(|it| it.strip_prefix(data).unwrap().to_owned()).collect()
+}
+
+/// A stopped store of one validator with several segments, and the blocks as a backup has them. The store has pruned
+/// the first block, and has erased the third since that backup.
+fn with_several_segments() -> (Scratch, Federation, Vec<Arc<Block>>) {
+    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(1));
+    let store = open(&scratch.0, &federation).unwrap();
+    let asset = |number| create(&key(1), &format!("<{number}>"), &[(&[key(1).public()], 1)]);
+    let assets = Vec::from_iter((1..=24).map(asset));
+    let mut bodies = Vec::from_iter(assets.iter().map(|it| Arc::clone(&it.bytes)));
+    let targets = vec![Target::new(assets[2].id, assets[2].id)];
+    let erasure = Erasure::split(Ground::Election, targets, None).remove(0);
+    let chain = federation.genesis.chain();
+    bodies.push(erasure.vote(chain, &federation.member(0)).unwrap().into());
+    bodies.push(erasure.declaration(chain, &[&key(1)]).unwrap().into());
+    let blocks = Vec::from_iter(bodies.into_iter().map(|it| federation.commit(&store, &[it])));
+    let mark = blocks[25].erasures()[0].mark;
+    store.block_tree().catch_up(&store).unwrap();
+    store.prune(Height(1)).unwrap();
+    store.erase(&[Height(3)], &mut |it| assert!(it.erase(0, mark).unwrap())).unwrap();
+    store.stop();
+    drop(store);
+    (scratch, federation, blocks)
+}
+
+fn open_alone(
+    path: &Path,
+    federation: &Federation,
+    backup: Option<BackupBlocks>,
+) -> Result<Embedded, StoreError> {
+    let (genesis, findings) = (Arc::clone(&federation.genesis), &Findings::ignored());
+    let opened = Opened::open(path, genesis, DamagedBlocks::Refuse, backup, OPTIONS, findings)?;
+    Embedded::start(opened, OPTIONS, findings)
+}
+
+fn all_kept(store: &Embedded) -> Vec<Arc<Block>> {
+    let heights = store.pruned_to().next().0..=store.tip().0.height.0;
+    heights.map(|it| store.block(Height(it)).unwrap().unwrap()).collect()
+}
+
+#[test]
+fn lost_segments_are_refilled_from_the_backup_without_erased_data() {
+    let (whole, federation, blocks) = with_several_segments();
+    let expected = all_kept(&open(&whole.0, &federation).unwrap());
+    assert_ne!(expected[1], blocks[2]);
+    let segments = kept_segments(&whole.0);
+    assert!(segments.len() > 2, "{segments:?}");
+    for lost in segments.into_iter().chain(["blocks".into()]) {
+        for loses_index in [false, true] {
+            let copy = Scratch::copy_of(&whole.0);
+            let path = copy.0.join(&lost);
+            match path.is_dir() {
+                true if loses_index => continue,
+                true => fs::remove_dir_all(path).unwrap(),
+                false => fs::remove_file(path).unwrap(),
+            }
+            if loses_index {
+                fs::remove_dir_all(copy.0.join("index")).unwrap();
+            }
+            // The second start needs no backup.
+            for backup in [Some(backup_of(&federation, &blocks)), None] {
+                let store = open_alone(&copy.0, &federation, backup);
+                let store = store.unwrap_or_else(|it| panic!("{lost:?} {loses_index}: {it}"));
+                assert!(all_kept(&store) == expected, "{lost:?} {loses_index}");
+                store.stop();
+            }
+        }
+    }
+}
+
+#[test]
+fn no_segment_is_refilled_from_a_backup_that_is_away_short_or_of_another_branch() {
+    let (scratch, federation, blocks) = with_several_segments();
+    let last = kept_segments(&scratch.0).into_iter().max().unwrap();
+    fs::remove_file(scratch.0.join(last)).unwrap();
+    let mut twin = Block::clone(&blocks[25]);
+    twin.header.time_ms += 1;
+    twin.certificate = federation.certify(&twin.header);
+    let before = contents(&scratch.0);
+    for (backup, cause) in [
+        (away(), "the bucket is away"),
+        (backup_of(&federation, &blocks[..25]), "it ends before block 26"),
+        (backup_of(&federation, &[&blocks[..25], &[twin.into()]].concat()), "another block 26"),
+    ] {
+        let error = open_alone(&scratch.0, &federation, Some(backup)).unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+        assert!(contents(&scratch.0) == before, "{cause}");
+    }
 }

@@ -1,0 +1,124 @@
+//! Writes the lost blocks of a store without peers again, from its backup.
+//!
+//! The backup is not trusted. Each run of lost blocks must lead to an id that the store has: in the next block, in its
+//! index, or in its tree of blocks. Nothing is written unless that holds for all of them, so after a failure the lost
+//! files can still be put back.
+
+use cairn_ledger::{
+    block::Block,
+    erasure::ErasureSet,
+    genesis::Genesis,
+    ids::{BlockId, Height},
+};
+
+use super::segments::{Log, Survey, binary_form};
+use crate::{
+    BackupBlocks, BackupCursor, BlockTree, Findings, Problem, StoreError, index::Progress,
+    packed_block,
+};
+
+/// Why no block was written.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RefillError {
+    #[error("the backup does not replace the lost blocks: {0}")]
+    Backup(String),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// The input of a refill.
+pub(super) struct Refill<'a> {
+    pub(super) genesis: &'a Genesis,
+    pub(super) backup: &'a BackupBlocks,
+    /// The progress of the index on the disk.
+    pub(super) saved: &'a Progress,
+    pub(super) tree: &'a BlockTree,
+    pub(super) findings: &'a Findings,
+}
+
+/// The blocks to write.
+#[derive(Default)]
+struct Lost {
+    ids: Vec<(Height, BlockId)>,
+    /// Those from the first of these blocks on. The backup may not have applied them yet.
+    erasures: ErasureSet,
+}
+
+impl Refill<'_> {
+    /// Writes the lost blocks after a height. Returns whether there were any.
+    pub(super) fn run(&self, survey: Survey<'_>, after: Height) -> Result<bool, RefillError> {
+        let lost = self.find_lost(&survey, after)?;
+        let Some(&(first, _)) = lost.ids.first() else { return Ok(false) };
+        let mut cursor = self.backup.open_at(first).map_err(RefillError::Backup)?;
+        let (log, _) = Log::from_survey(survey, self.findings)?;
+        let blocks = lost.ids.len() as u64;
+        tracing::warn!(target: "cairn_node::store::embedded", path = %log.directory().display(), blocks, "lost blocks are written again from the backup");
+        let problem = Problem::BlocksRefilled { blocks };
+        self.findings.add(problem, log.directory(), "");
+        for (height, id) in lost.ids {
+            let mut block = cursor.block(height).map_err(RefillError::Backup)?;
+            check_id(height, block.header.id(), Some(id))?;
+            lost.erasures.apply(&mut block);
+            let payload = packed_block::pack(&block, self.genesis.validators().len());
+            if height > log.height() {
+                log.append(height, &[&payload])?;
+            } else {
+                log.write_again(height, &payload)?;
+            }
+        }
+        self.findings.mark_repaired(problem);
+        Ok(true)
+    }
+
+    /// Reads the lost blocks from the backup, and proves them.
+    fn find_lost(&self, survey: &Survey<'_>, after: Height) -> Result<Lost, RefillError> {
+        let last = survey.last().max(Height(self.tree.size()?));
+        let mut lost = Lost::default();
+        let mut cursor = None;
+        for height in (after.next().0..=last.0).map(Height) {
+            let own = survey.read(height)?;
+            if own.is_some() && lost.ids.is_empty() {
+                continue;
+            }
+            let own = own.and_then(|payload| self.decode(payload));
+            let is_lost = own.is_none();
+            let block = own.map_or_else(|| self.read_backup(&mut cursor, height), Ok)?;
+            if let Some(&(before, id)) = lost.ids.last().filter(|it| it.0.next() == height) {
+                check_id(before, id, Some(block.header.parent))?;
+            }
+            lost.ids.extend(is_lost.then(|| (height, block.header.id())));
+            lost.erasures.add(block.erasures());
+        }
+        if let Some(&(_, id)) = lost.ids.last().filter(|it| it.0 == last) {
+            let indexed = (self.saved.height == last).then_some(self.saved.block);
+            check_id(last, id, indexed.or(self.tree.id(last)?))?;
+        }
+        Ok(lost)
+    }
+
+    fn decode(&self, payload: Vec<u8>) -> Option<Block> {
+        Block::decode_own(&binary_form(payload)?, self.genesis.validators().len()).ok()
+    }
+
+    fn read_backup(
+        &self,
+        cursor: &mut Option<BackupCursor>,
+        height: Height,
+    ) -> Result<Block, RefillError> {
+        let cursor = match cursor {
+            Some(cursor) => cursor,
+            None => cursor.insert(self.backup.open_at(height).map_err(RefillError::Backup)?),
+        };
+        cursor.block(height).map_err(RefillError::Backup)
+    }
+}
+
+/// Compares a block of the backup with the id that the store has for it.
+fn check_id(height: Height, found: BlockId, own: Option<BlockId>) -> Result<(), RefillError> {
+    let why = match own {
+        Some(own) if own == found => return Ok(()),
+        Some(_) => format!("it has another block {height}"),
+        None => format!("no file of the store has the id of block {height}"),
+    };
+    Err(RefillError::Backup(why))
+}
