@@ -52,6 +52,11 @@ impl Terminal {
         Self { doing, new_bar, bar: RefCell::default(), interrupt: interrupt.into() }
     }
 
+    /// For an incremental verification. Signals end the process at once.
+    pub(super) fn checking() -> Self {
+        Self { interrupt: OnceCell::new(), ..Self::writing("checking", Interrupt::default()) }
+    }
+
     /// For a verification. Until it has scratch data to remove, signals end the process at once.
     pub(super) fn verifying() -> Self {
         Self { interrupt: OnceCell::new(), ..Self::reading("verifying", Interrupt::default()) }

@@ -10,6 +10,7 @@ mod rehearse;
 mod report;
 mod restore;
 mod source;
+mod verify;
 
 use std::path::{Path, PathBuf};
 
@@ -17,12 +18,12 @@ use cairn_archive::{
     backup::{self, Listing, Manifest, Place},
     ledger::{finish_import, has_files, was_imported},
 };
-use cairn_base::{clock::Stopwatch, exit::Failure};
+use cairn_base::exit::Failure;
 use clap::{Args, Subcommand};
 
 use self::source::Source;
 use crate::{
-    archive::{Scratch, Terminal, destination, failure},
+    archive::{destination, failure},
     console::print::{Printed, out},
     context::Context,
 };
@@ -38,14 +39,7 @@ pub(super) enum Command {
         from: PathBuf,
     },
     /// Read a whole backup, and verify every certificate, signature and rule
-    Verify {
-        #[command(flatten)]
-        source: Source,
-        #[command(flatten)]
-        scratch: Scratch,
-        #[command(flatten)]
-        report: ResultFile,
-    },
+    Verify(verify::Arguments),
     /// Create a validator's data directory from a backup
     Restore {
         #[command(flatten)]
@@ -108,7 +102,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::Create(arguments) => create::run(arguments, context),
         Command::List { from } => list(from, context),
-        Command::Verify { source, scratch, report } => verify(source, scratch, report),
+        Command::Verify(arguments) => verify::run(arguments),
         Command::Restore { source, data, config, unless_exists, if_empty, if_backup_exists } => {
             let to = destination(config.as_deref(), data.as_deref())?;
             finish_import(to.directory()).map_err(failure)?;
@@ -147,23 +141,4 @@ fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
         "cairn backup create --destination {place} repairs it from a validator, or with --repair-from from another backup"
     );
     Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
-}
-
-fn verify(source: &Source, scratch: &Scratch, file: &ResultFile) -> Result<Printed, Failure> {
-    let backup = source.open()?;
-    let watch = Stopwatch::start();
-    let mut blocks = source.blocks(&backup)?;
-    blocks.scratch.clone_from(&scratch.parent);
-    let verified = blocks.verify(&Terminal::verifying()).map_err(failure)?;
-    let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
-    let mut manifest = verified.record();
-    if file.result.is_some() {
-        // A missing file may have been replaced since.
-        if !backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?.is_empty() {
-            manifest = verified.record();
-            backup::mark_visible(backup.place(), &mut manifest).map_err(failure)?;
-        }
-        file.write(&manifest, backup.place())?;
-    }
-    Ok(printed)
 }

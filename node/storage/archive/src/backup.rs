@@ -16,6 +16,7 @@ mod encoded_blocks;
 mod erase;
 mod findings;
 mod id_index;
+mod incremental;
 mod layout;
 mod leftovers;
 mod list;
@@ -49,6 +50,7 @@ pub use self::{
     damage::mark_visible,
     delete::{Deleted, delete},
     encoded_blocks::blocks_at,
+    incremental::Checked,
     list::{Listing, list},
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     notice::Notice,
@@ -56,7 +58,10 @@ pub use self::{
     rebuild::{Rebuild, Rebuilt},
     source::{Backup, Blocks, Until},
     survey::{Exclusion, LeftOut},
-    tiered::{BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_in},
+    tiered::{
+        BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_by,
+        unreadable_in,
+    },
     upstream::{AdminPort, Upstream},
     verify::Verified,
 };

@@ -77,10 +77,13 @@ pub enum Error {
     Damaged { place: String, damage: Box<Damage> },
     /// A backup has added the blocks up to `height`, beside at least one file that it cannot repair.
     #[error(
-        "{place}/{}{}; the other files have the blocks up to {height}, and erasures are not applied until the repair",
+        "{place}/{}{}; the other files have the blocks up to {height}",
         gaps[0], further(gaps.len() - 1)
     )]
     Gaps { place: String, gaps: Vec<Gap>, height: u64 },
+    /// No source gives the block after the last one of a backup.
+    #[error("{place} ends with block {height}, and gets no later one: {cause}")]
+    Stalled { place: String, height: u64, cause: Box<Error> },
     #[error("{place}/erasures lacks a file, or has a damaged one")]
     IndexLost { place: String },
     /// Reading a backup has failed at a file, which was then examined.

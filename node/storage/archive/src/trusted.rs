@@ -82,6 +82,16 @@ impl Trusted {
             || checkpoint.is_some_and(|it| recovery.height <= it.block.height)
     }
 
+    /// Whether the trust file names a checkpoint or a recovery.
+    pub(crate) fn names_blocks(&self) -> bool {
+        self.trust.checkpoint().is_some() || !self.trust.recoveries().is_empty()
+    }
+
+    /// Whether a ledger may have these recoveries.
+    pub(crate) fn accepts_recoveries(&self, recoveries: &[BlockReference]) -> bool {
+        !self.is_strict || recoveries.iter().all(|it| self.confirms(it))
+    }
+
     /// The transactions that lack their data, although no erasure covers them, not even one that was read ahead.
     pub fn unproven(&self, audit: &Audit) -> Vec<Place> {
         let ahead = self.ahead.lock();

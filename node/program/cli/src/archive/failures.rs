@@ -78,6 +78,9 @@ pub(crate) fn sentence(error: &Error) -> String {
         Error::Gaps { .. } => format!(
             "{error}; run this command again with --repair-from and another backup, or with --admin and a node that has these blocks"
         ),
+        Error::Stalled { .. } => format!(
+            "{error}; if the validators have pruned the next block, run this command again with --repair-from and another backup, or with --admin and a node that has it"
+        ),
         Error::Outdated { .. } => format!("{error}; run this one again"),
         Error::DoubtfulEnd { height, suspect, .. } => {
             format!(
@@ -107,9 +110,10 @@ fn exit_code(error: Error) -> ExitCode {
         Error::Unwritable { source, .. } => ExitCode::Failed.or_full(&source),
         Error::StoredCertificate { .. } | Error::StoredMark(_) => ExitCode::Corrupt,
         Error::Directory(_) => ExitCode::DataDirectory,
-        Error::NotImported(cause) | Error::Scratch(cause) | Error::Diagnosed { cause, .. } => {
-            exit_code(*cause)
-        }
+        Error::NotImported(cause)
+        | Error::Scratch(cause)
+        | Error::Diagnosed { cause, .. }
+        | Error::Stalled { cause, .. } => exit_code(*cause),
         _ => ExitCode::Failed,
     }
 }

@@ -30,6 +30,12 @@ pub(super) fn print_notice(place: &Place, notice: Notice<'_>) {
         Notice::ContinuesAfter(height) => {
             note!("{place} has no manifest: the backup continues after block {height}");
         }
+        Notice::ContinuesWithUnlisted(height) => {
+            note!(
+                "the manifest of {place} ends with block {height}: later blocks come from files that it lacks"
+            );
+        }
+        Notice::VerifiesAll(why) => note!("all of {place} is verified, because {why}"),
         Notice::Rewritten { file, defect } => {
             note!("{place}/{file} {defect}: it was written again")
         }
@@ -82,7 +88,7 @@ pub(super) fn json(manifest: &Manifest, place: &Place) -> serde_json::Value {
     json!({
         "place": place.to_string(), "height": manifest.height, "files": manifest.files.len(),
         "bytes": manifest.bytes(), "chain_id": manifest.chain_id, "federation": manifest.federation,
-        "certified": manifest.certified, "verified": manifest.verified,
+        "certified": manifest.certified, "verified": manifest.verified, "checked": manifest.checked(),
         "block": manifest.block, "damaged": manifest.damaged,
         "erasures_pending": manifest.has_pending_erasures(), "erased_copies": manifest.superseded.len(),
     })
@@ -112,6 +118,11 @@ pub(super) fn printed(
         ("chain", manifest.chain_id.clone()),
         ("verified", verified),
     ];
+    if manifest.checked() > manifest.verified {
+        let checked =
+            format!("every certificate, hash and mark up to block {}", manifest.checked());
+        fields.push(("checked", checked));
+    }
     if manifest.has_pending_erasures() {
         fields.push((
             "erasures",

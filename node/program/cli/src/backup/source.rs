@@ -66,7 +66,15 @@ impl Source {
     }
 
     pub(super) fn blocks<'a>(&self, backup: &'a Backup) -> Result<Blocks<'a>, Failure> {
-        let trusted = self.unproven.apply(self.trusted(backup)?);
+        self.trusted_blocks(backup, self.trusted(backup)?)
+    }
+
+    pub(super) fn trusted_blocks<'a>(
+        &self,
+        backup: &'a Backup,
+        trusted: Trusted,
+    ) -> Result<Blocks<'a>, Failure> {
+        let trusted = self.unproven.apply(trusted);
         let until = match self.to_time {
             Some(time) => {
                 time.note_zone("--to-time");
@@ -108,7 +116,7 @@ impl Source {
         }
     }
 
-    fn trusted(&self, backup: &Backup) -> Result<Trusted, Failure> {
+    pub(super) fn trusted(&self, backup: &Backup) -> Result<Trusted, Failure> {
         if let Some(file) = &self.genesis {
             let (trusted, whose) = (read_trusted(file)?, file.display().to_string());
             let remedy = "name the backup of that chain, or the genesis of this one";

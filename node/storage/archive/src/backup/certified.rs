@@ -31,6 +31,8 @@ pub(super) struct CertifiedChain {
     changes: Vec<u64>,
     /// Whether a checked block has an erasure or a mark.
     has_erasures: bool,
+    /// The last checked block with an erasure; 0 without one.
+    last_erasure: u64,
     /// The last block that a mark has named.
     highest_mark: u64,
     basis: Basis,
@@ -66,6 +68,7 @@ impl CertifiedChain {
             block: BlockId(genesis.chain().0),
             changes: Vec::new(),
             has_erasures: false,
+            last_erasure: 0,
             highest_mark: 0,
             basis: Basis::ParentAndValidators,
             genesis,
@@ -95,6 +98,15 @@ impl CertifiedChain {
         self.has_erasures
     }
 
+    /// The recoveries among the checked blocks.
+    pub(super) fn recoveries(&self) -> &[BlockReference] {
+        self.federation.recoveries()
+    }
+
+    pub(super) fn last_erasure(&self) -> u64 {
+        self.last_erasure
+    }
+
     /// The last block that a mark has named since the previous call.
     pub(super) fn take_highest_mark(&mut self) -> u64 {
         std::mem::take(&mut self.highest_mark)
@@ -121,10 +133,20 @@ impl CertifiedChain {
         genesis: Genesis,
         height: u64,
     ) -> Result<Self, Error> {
-        let mut chain = Self::founded(genesis);
+        Self::founded(genesis).with_changes_to(place, manifest, height)
+    }
+
+    /// Does the same after its last block.
+    pub(super) fn with_changes_to(
+        &self,
+        place: &Place,
+        manifest: &Manifest,
+        height: u64,
+    ) -> Result<Self, Error> {
+        let mut chain = self.clone();
         let mut records = Vec::new();
         let mut unpacked = None;
-        for change in manifest.changes.iter().filter(|it| **it <= height) {
+        for change in manifest.changes.iter().filter(|it| self.height() < **it && **it <= height) {
             let file = manifest
                 .file_with(*change)
                 .ok_or_else(|| manifest_damaged(place, ManifestDefect::ChangeInNoFile))?;
@@ -169,6 +191,13 @@ impl CertifiedChain {
         }
     }
 
+    /// Checks one block, whatever lies before it. The same validators must have certified it.
+    pub(super) fn take_later(&mut self, block: &Block) -> Result<(), BlockFault> {
+        self.height = Height(block.header.height.0.saturating_sub(1));
+        self.block = block.header.parent;
+        self.take_decoded(block)
+    }
+
     /// Checks the next blocks, and passes each to a function. Returns the chain after them.
     pub(super) fn visit(
         &self,
@@ -199,15 +228,19 @@ impl CertifiedChain {
 
     fn take(&mut self, pair: (&[u8], &[u8])) -> Result<Block, BlockFault> {
         let block = self.decode(pair)?;
+        self.take_decoded(&block).map(|()| block)
+    }
+
+    fn take_decoded(&mut self, block: &Block) -> Result<(), BlockFault> {
         let header = &block.header;
         let block_id = self.block().unwrap_or(header.parent);
         let parent = BlockReference { height: self.height, block_id };
         if self.is_certified() {
-            check_next(parent, &block, self.federation.set()).map_err(|fault| match fault {
+            check_next(parent, block, self.federation.set()).map_err(|fault| match fault {
                 ChainFault::Certificate(error) => error.into(),
                 _ => BlockFault::NotNext,
             })?;
-            self.follow(&block)?;
+            self.follow(block)?;
         } else {
             check_parent(parent, header).map_err(|_| BlockFault::NotNext)?;
             self.basis = Basis::Parent;
@@ -216,9 +249,11 @@ impl CertifiedChain {
         self.highest_mark = marks.fold(self.highest_mark, u64::max);
         self.height = header.height;
         self.block = header.id();
-        self.has_erasures =
-            self.has_erasures || block.marks().next().is_some() || !block.erasures().is_empty();
-        Ok(block)
+        if !block.erasures().is_empty() {
+            self.last_erasure = header.height.0;
+        }
+        self.has_erasures |= self.last_erasure > 0 || block.marks().next().is_some();
+        Ok(())
     }
 
     /// The hashes of the transactions are checked, too.

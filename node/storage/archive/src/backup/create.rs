@@ -11,6 +11,7 @@ use super::{
     place::Place,
     reader::compress,
     repair::Repaired,
+    spare::Spare,
     survey::Survey,
     upstream::{FILE_BYTES, Upstream},
 };
@@ -162,6 +163,7 @@ impl Writer<'_, '_> {
         if gaps.is_empty() {
             return Ok(());
         }
+        self.erase_beside_gaps()?;
         Err(Error::Gaps { place: self.place.to_string(), gaps, height: self.manifest.height })
     }
 
@@ -177,19 +179,47 @@ impl Writer<'_, '_> {
     }
 
     fn continue_chain(&mut self, chain: CertifiedChain) -> Result<(), Error> {
-        match self.upstream.check_continues(self.place, &chain) {
-            Ok(()) => self.append(chain).map(drop),
-            // Another backup may have the blocks that the validators have pruned since the last run.
-            Err(Error::Caller(_)) if self.upstream.has_backups() => {
-                let chain = self.append(chain)?;
-                self.upstream.check_continues(self.place, &chain)
-            }
-            Err(error) => Err(error),
+        let cause = match self.upstream.check_continues(self.place, &chain) {
+            Ok(()) => return self.append(chain, None).map(drop),
+            Err(cause @ Error::Caller(_)) => cause,
+            Err(error) => return Err(error),
+        };
+        // The validators may have pruned blocks since this manifest was written.
+        let unlisted = Spare::unlisted(self.place, &self.manifest);
+        if self.leads_to_validator(&unlisted, &chain)? {
+            self.place.notify(Notice::ContinuesWithUnlisted(chain.height()));
+            return self.append(chain, Some(&unlisted)).map(drop);
         }
+        if !self.upstream.has_backups() {
+            let place = self.place.to_string();
+            return Err(Error::Stalled { place, height: chain.height(), cause: Box::new(cause) });
+        }
+        let chain = self.append(chain, None)?;
+        self.upstream.check_continues(self.place, &chain)
+    }
+
+    /// Whether unlisted files continue a chain up to the blocks of the validator. They may be of an abandoned branch.
+    fn leads_to_validator(
+        &self,
+        unlisted: &Spare<'_>,
+        chain: &CertifiedChain,
+    ) -> Result<bool, Error> {
+        let mut end = chain.clone();
+        while end.height() < self.upstream.height
+            && let Some(more) = unlisted.next_blocks(&end, self.upstream.height)
+        {
+            self.check_interrupt()?;
+            end = more.after;
+        }
+        Ok(end.height() > chain.height() && self.upstream.check_continues(self.place, &end).is_ok())
     }
 
     /// Adds the blocks after the last file, up to the height that the validator had first. Returns the chain after them.
-    fn append(&mut self, mut chain: CertifiedChain) -> Result<CertifiedChain, Error> {
+    fn append(
+        &mut self,
+        mut chain: CertifiedChain,
+        unlisted: Option<&Spare<'_>>,
+    ) -> Result<CertifiedChain, Error> {
         let mut end = self.end_with_erasures(self.upstream.height, &mut chain)?;
         while chain.height() < end {
             self.check_interrupt()?;
@@ -197,7 +227,7 @@ impl Writer<'_, '_> {
             while new.after.height() < end && new.records.len() < FILE_BYTES {
                 // A response that reaches the validator's last block has the erasures of all its marks.
                 let last = if end > self.upstream.height { u64::MAX } else { end };
-                new.extend(self.upstream.next_blocks(&new.after, last)?);
+                new.extend(self.upstream.next_blocks(&new.after, last, unlisted)?);
                 end = self.end_with_erasures(end, &mut new.after)?;
             }
             self.add_file(&new.records, &chain)?;
@@ -234,6 +264,7 @@ impl Writer<'_, '_> {
         after.record(&mut self.manifest);
         if !after.is_certified() {
             self.manifest.unchecked_from.get_or_insert(file.first);
+            self.manifest.has_erasures_past_gap |= after.last_erasure() >= file.first;
         }
         self.manifest.height = file.last;
         self.manifest.files.push(file.clone());

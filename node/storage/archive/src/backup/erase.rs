@@ -6,7 +6,11 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use cairn_ledger::{block::Block, erasure::Erasable, ids::TransactionId};
+use cairn_ledger::{
+    block::Block,
+    erasure::{Erasable, ErasureSet},
+    ids::TransactionId,
+};
 
 use super::{
     Notice,
@@ -96,27 +100,52 @@ impl Writer<'_, '_> {
         self.save_index(extended)
     }
 
-    /// Beside a gap, erases the data that a repair has brought back into the files at these indexes. Only the erasures in
-    /// intact files count that were once certified.
-    pub(super) fn erase_again(&mut self, repaired: &[usize]) -> Result<(), Error> {
-        if repaired.is_empty() {
+    /// Applies erasures to the intact files of a backup with gaps. Without the index it reads all files twice, so it does
+    /// that only after a new erasure or a repair.
+    pub(super) fn erase_beside_gaps(&mut self) -> Result<(), Error> {
+        if !self.manifest.has_erasures_past_gap {
             return Ok(());
         }
-        let mut erasures = Erasures::default();
-        for file in self.manifest.files.iter().filter(|it| !self.manifest.is_unchecked(it)) {
-            self.check_interrupt()?;
-            match self.blocks_of(file) {
-                Ok(blocks) => blocks.iter().for_each(|it| erasures.note(it)),
-                Err(error) => drop(error.into_damage()?),
+        let erasures = self.proven_erasures()?;
+        let mut written = 0;
+        for (at, file) in self.manifest.files.clone().iter().enumerate() {
+            let mut blocks = self.intact_blocks(file)?;
+            if blocks.iter_mut().fold(false, |is_changed, it| erasures.apply(it) | is_changed) {
+                self.manifest.supersede_copies(file.first..=file.last);
+                self.replace(at, &self.encode(&blocks))?;
+                written += 1;
             }
         }
-        for at in repaired {
-            let mut blocks = self.blocks_of(&self.manifest.files[*at])?;
-            if blocks.iter_mut().fold(false, |is_changed, it| erasures.set.apply(it) | is_changed) {
-                self.replace(*at, &self.encode(&blocks))?;
+        if written > 0 {
+            self.place.notify(Notice::Erased(written));
+        }
+        self.manifest.has_erasures_past_gap = false;
+        self.save()
+    }
+
+    /// The erasures in the intact files. One that was added past a gap needs the certificate of the last validators that
+    /// are known, because a single validator could have made it up. So it waits if a lost block has changed them.
+    fn proven_erasures(&self) -> Result<ErasureSet, Error> {
+        let mut chain = CertifiedChain::founded(self.upstream.genesis.clone());
+        let mut proven = ErasureSet::default();
+        for file in &self.manifest.files {
+            for block in self.intact_blocks(file)? {
+                let erasures = block.erasures();
+                let needs_proof = self.manifest.is_unchecked(file) && !erasures.is_empty();
+                let is_certified = (needs_proof || block.header.changes_federation())
+                    && chain.take_later(&block).is_ok();
+                if is_certified || !needs_proof {
+                    proven.add(erasures);
+                }
             }
         }
-        Ok(())
+        Ok(proven)
+    }
+
+    /// The blocks of a listed file; none if it is damaged.
+    fn intact_blocks(&self, file: &BlocksFile) -> Result<Vec<Block>, Error> {
+        self.check_interrupt()?;
+        self.blocks_of(file).or_else(|error| error.into_damage().map(|_| Vec::new()))
     }
 
     /// Indexes merged files, so that the first erasure need not read them all. After it, [`Self::erase`] indexes.

@@ -51,6 +51,9 @@ pub struct Manifest {
     /// Up to this block everything was executed again.
     #[serde(default)]
     pub verified: u64,
+    /// How far incremental verifications have come.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) incremental: Option<Incremental>,
     /// A random id that changes whenever files are deleted, found damaged or written again.
     #[serde(default)]
     generation: String,
@@ -75,6 +78,9 @@ pub struct Manifest {
     /// The first block that was added past a gap, until the certificates from there on are checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) unchecked_from: Option<u64>,
+    /// Whether a backup with gaps has erasures to apply to its intact files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_erasures_past_gap: bool,
     /// The files up to this block are not merged any more.
     #[serde(default)]
     pub(super) merged_to: u64,
@@ -83,6 +89,17 @@ pub struct Manifest {
     /// Whether the file has a checksum. Earlier versions write none.
     #[serde(skip)]
     has_checksum: bool,
+}
+
+/// The result of the last incremental verification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Incremental {
+    /// Up to this block every certificate, hash and mark was checked.
+    pub(super) checked: u64,
+    /// The old block with which the next one continues.
+    pub(super) next_old: u64,
+    /// When it began, in milliseconds since 1970.
+    pub(super) time_ms: u64,
 }
 
 /// A file with consecutive blocks.
@@ -141,6 +158,7 @@ impl Manifest {
             block: BlockId::default(),
             changes: Vec::new(),
             verified: 0,
+            incremental: None,
             generation: new_generation(),
             lineage: None,
             damaged: BTreeSet::new(),
@@ -149,6 +167,7 @@ impl Manifest {
             superseded: BTreeMap::new(),
             redundant: BTreeMap::new(),
             unchecked_from: None,
+            has_erasures_past_gap: false,
             merged_to: 0,
             files: Vec::new(),
             has_checksum: true,
@@ -188,7 +207,7 @@ impl Manifest {
         if manifest.height != next - 1 {
             return Err(fail(ManifestDefect::Height { stated: manifest.height, end: next - 1 }));
         }
-        manifest.verified = manifest.verified.min(manifest.height);
+        manifest.lower_verified(manifest.height);
         Ok(manifest)
     }
 
@@ -327,7 +346,7 @@ impl Manifest {
         let is_kept = |name: &str| name == GENESIS || self.files.iter().any(|it| it.name == name);
         self.damaged.retain(|name| is_kept(name));
         self.height = self.files.last().map_or(0, |file| file.last);
-        self.verified = self.verified.min(self.height);
+        self.lower_verified(self.height);
         // The files that stay can have marks of erasures that go.
         self.erased_to = self.erased_to.map(|it| if it > self.height { 0 } else { it });
         self.index.take_if(|it| it.height > self.height);
@@ -352,7 +371,7 @@ impl Manifest {
     pub(super) fn mark_unverified(&mut self, name: &str) {
         let file = self.files.iter().find(|file| file.name == name);
         let before = file.map_or(0, |file| file.first - 1);
-        self.verified = self.verified.min(before);
+        self.lower_verified(before);
         self.erased_to = self.erased_to.map(|it| it.min(before));
         // A repair may bring back data that the index does not know.
         self.index.take_if(|it| it.height > before);
@@ -370,6 +389,18 @@ impl Manifest {
         let read = self.files.iter().filter(|file| file.last <= height).map(|it| it.name.clone());
         for name in read.chain([GENESIS.to_owned()]).collect::<Vec<_>>() {
             self.mark_repaired(&name);
+        }
+    }
+
+    /// The block up to which a verification, full or incremental, has checked every certificate, hash and mark.
+    pub fn checked(&self) -> u64 {
+        self.incremental.map_or(0, |it| it.checked).max(self.verified)
+    }
+
+    fn lower_verified(&mut self, height: u64) {
+        self.verified = self.verified.min(height);
+        if let Some(incremental) = &mut self.incremental {
+            incremental.checked = incremental.checked.min(height);
         }
     }
 

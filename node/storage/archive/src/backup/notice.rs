@@ -18,6 +18,10 @@ pub enum Notice<'a> {
     ManifestRetained,
     /// The place has no manifest, and the backup continues after this block of its files.
     ContinuesAfter(u64),
+    /// The manifest ends with this block, and files that it lacks have the next ones.
+    ContinuesWithUnlisted(u64),
+    /// A verification reads and executes all blocks, for this reason.
+    VerifiesAll(&'static str),
     /// A damaged file was written again.
     Rewritten { file: &'a str, defect: &'a Defect },
     /// So many files were written again without erased data.

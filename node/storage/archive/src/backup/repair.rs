@@ -63,10 +63,13 @@ impl<'a> Writer<'a, '_> {
         if gaps.is_empty() {
             self.manifest.damaged.clear();
             self.manifest.unchecked_from = None;
+            self.manifest.has_erasures_past_gap = false;
         } else {
-            let is_replaced = |at: &usize| listed[*at].sha256 != self.manifest.files[*at].sha256;
-            let replaced = Vec::from_iter((0..listed.len()).filter(is_replaced));
-            self.erase_again(&replaced)?;
+            // A repair may have brought erased data back.
+            let mut files = listed.iter().zip(&self.manifest.files);
+            if files.any(|(before, now)| before.sha256 != now.sha256) {
+                self.manifest.has_erasures_past_gap = true;
+            }
             chain.record(&mut self.manifest);
             chain = self.chain_past_gap(&chain)?;
         }
@@ -157,9 +160,7 @@ impl<'a> Writer<'a, '_> {
     ) -> Result<CheckedBlocks, Error> {
         let mut fetched = CheckedBlocks { records: Vec::new(), after: before.clone() };
         while fetched.after.height() < file.last {
-            let more = self.upstream.next_blocks(&fetched.after, file.last);
-            let more = more.or_else(|it| unlisted.next_blocks(&fetched.after, file.last).ok_or(it));
-            fetched.extend(more?);
+            fetched.extend(self.upstream.next_blocks(&fetched.after, file.last, Some(unlisted))?);
         }
         // Certified blocks replace those that a validator has made up past a gap.
         let is_better = before.is_certified() && self.manifest.is_unchecked(file);

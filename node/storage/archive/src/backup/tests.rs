@@ -11,7 +11,8 @@ use std::{
 use cairn_ledger::{
     block::Block,
     encoding::Writer,
-    erasure::{Erasure, ErasureSet, Ground, Target},
+    erasure::{Erasure, ErasureSet, Ground, Mark, Target},
+    ids::Height,
 };
 use cairn_store::{
     memory::MemoryStore,
@@ -357,6 +358,133 @@ fn a_repair_beside_another_gap_brings_no_erased_data_back() {
     let Err(Error::Gaps { gaps, .. }) = world.repair("a", "stale") else { panic!() };
     assert_eq!(gaps.len(), 1);
     assert!(!world.has_data("a", 1));
+}
+
+#[test]
+fn an_erasure_beside_a_gap_is_applied_if_the_validators_have_certified_it() {
+    for is_certified in [true, false] {
+        let (world, assets) = World::with_gap();
+        world.erase(&assets[0]);
+        if !is_certified {
+            let signatures = world.blocks.borrow()[0].certificate.signatures.clone();
+            world.blocks.borrow_mut().last_mut().unwrap().certificate.signatures = signatures;
+        }
+        assert!(matches!(world.run(&world.place("a")), Err(Error::Gaps { .. })));
+        assert_eq!(world.has_data("a", 1), !is_certified);
+        if is_certified {
+            world.repair("a", "b").unwrap();
+            world.assert_whole("a");
+        }
+    }
+}
+
+#[test]
+fn an_older_manifest_is_continued_with_the_files_that_it_lacks() {
+    let world = World::new();
+    let assets = world.write_many(2);
+    world.back_up("a");
+    let older = fs::read(world.path("a").join(MANIFEST)).unwrap();
+    for _ in 0..20 {
+        world.write();
+        world.back_up("a");
+    }
+    world.erase(&assets[0]);
+    world.back_up("a");
+    world.pruned_to.set(world.height() as usize);
+    world.write();
+    fs::write(world.path("a").join(MANIFEST), older).unwrap();
+    world.back_up("a");
+    world.assert_whole("a");
+    assert!(!world.has_data("a", 1));
+}
+
+#[test]
+fn unlisted_files_of_another_branch_do_not_continue_a_backup() {
+    let (world, abandoned) = (World::new(), World::new());
+    for chain in [&world, &abandoned] {
+        chain.write_many(2);
+        chain.back_up("a");
+    }
+    world.write_many(3);
+    for note in ["a", "b", "c"] {
+        abandoned.commit(&testing::create(&key(2), note, &[(&[key(2).public()], 1)]).bytes);
+    }
+    let name = abandoned.back_up("a").files.pop().unwrap().name;
+    fs::copy(abandoned.path("a").join(&name), world.path("a").join(&name)).unwrap();
+    world.pruned_to.set(4);
+    assert!(matches!(world.run(&world.place("a")), Err(Error::Stalled { height: 2, .. })));
+    assert_eq!(world.manifest("a").height, 2);
+}
+
+const DAY_MS: u64 = 86_400_000;
+
+impl World {
+    /// A backup with one file for each block, whose first incremental verification was on day 0.
+    fn with_verified_files(count: usize) -> (Self, Vec<Signed>) {
+        let world = Self::new();
+        let assets = world.write_many(count);
+        world.back_up_unmerged("a");
+        assert_eq!(world.check_on(0).unwrap(), None);
+        let backup = Backup::open(world.place("a")).unwrap();
+        let mut blocks = backup.blocks(world.trusted(), Until::End).unwrap();
+        blocks.verify(&Unattended).unwrap().record_as_base(0);
+        (world, assets)
+    }
+
+    /// Verifies backup `a` incrementally. Returns the numbers of new and of old blocks.
+    fn check_on(&self, day: u64) -> Result<Option<[u64; 2]>, Error> {
+        let backup = Backup::open(self.place("a"))?;
+        let checked = backup.verify_incrementally(&self.trusted(), day * DAY_MS, &Unattended)?;
+        Ok(checked.inspect(|it| drop(it.record())).map(|it| [it.new_blocks, it.old_blocks]))
+    }
+
+    /// Adds the new blocks to backup `a` as one file, and merges none.
+    fn append(&self) -> Manifest {
+        let sizes = Sizes { full_bytes: 1, ..SMALL };
+        create_with(&self.place("a"), &self.upstream(|| {}), &Unattended, sizes).unwrap()
+    }
+}
+
+#[test]
+fn an_incremental_verification_reads_the_new_files_and_a_share_of_the_old_ones() {
+    let (world, assets) = World::with_verified_files(60);
+    world.write();
+    world.erase(&assets[0]);
+    world.append();
+    // The first file is due, and the last one leads to the new blocks.
+    assert_eq!(world.check_on(0).unwrap(), Some([3, 2]));
+    let manifest = world.manifest("a");
+    assert_eq!((manifest.verified, manifest.checked()), (60, 63));
+    let [new, old] = world.check_on(3).unwrap().unwrap();
+    assert!(new == 0 && (8..=12).contains(&old), "{old}");
+    assert_eq!(world.check_on(33).unwrap(), Some([0, 63]));
+}
+
+#[test]
+fn incremental_verifications_find_a_flipped_bit_in_any_file_within_thirty_days() {
+    for at in [0, 7, 18] {
+        let (world, _) = World::with_verified_files(20);
+        // The rotation passes some files before their damage.
+        world.check_on(10).unwrap();
+        let file = world.manifest("a").files[at].clone();
+        let mut bytes = fs::read(world.path("a").join(&file.name)).unwrap();
+        bytes[100] ^= 1;
+        fs::write(world.path("a").join(&file.name), bytes).unwrap();
+        assert!((13..=40).step_by(3).any(|day| world.check_on(day).is_err()), "{at}");
+        let manifest = world.manifest("a");
+        assert!(manifest.damaged.contains(&file.name) && manifest.checked() == file.first - 1);
+    }
+}
+
+#[test]
+fn an_incremental_verification_accepts_no_mark_without_its_erasure() {
+    let (world, assets) = World::with_verified_files(3);
+    let (place, mut manifest) = (world.place("a"), world.manifest("a"));
+    let mark = Mark { erasure: assets[2].id, height: Height(3), time_ms: 3000 };
+    world.blocks.borrow_mut()[0].erase(0, mark).unwrap();
+    manifest.files[0] = write_file(&place, &manifest, 1, &world.records(1, 1)).unwrap();
+    ManifestFile::read(&place).unwrap().replace(&manifest).unwrap();
+    assert_eq!(world.check_on(1).unwrap(), None);
 }
 
 #[test]

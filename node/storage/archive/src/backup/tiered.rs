@@ -9,6 +9,7 @@
 //! Every other read of a dropped block fails with [`StoreError::Unreachable`]. Only readers get a [`TieredStore`]. The
 //! chain and pruning use the pruned store itself, so they never wait for the backup.
 
+mod classes;
 mod erasures;
 mod files;
 mod gap;
@@ -40,7 +41,10 @@ use self::{
     times::BlockTimes,
     unreadable::Failures,
 };
-pub use self::{tree_repair::TreeRepair, unreadable::unreadable_in};
+pub use self::{
+    tree_repair::TreeRepair,
+    unreadable::{unreadable_by, unreadable_in},
+};
 
 /// How long [`TieredStore::fill`] works at a time.
 const ROUND: Duration = Duration::from_millis(100);
@@ -173,9 +177,19 @@ impl TieredStore {
         Ok(true)
     }
 
+    /// Compares the list of erasures with its checksums, and has [`Self::fill_times`] read all times again. Both are
+    /// repaired from the backup.
+    ///
+    /// # Errors
+    /// When the list is damaged, or cannot be read.
+    pub fn scrub(&self) -> Result<(), StoreError> {
+        self.times.check_all();
+        self.erasures.scrub()
+    }
+
     /// Which dropped blocks failed reads have shown to be unreadable, and why. It names no path.
     pub fn unreadable_because(&self) -> Option<String> {
-        self.failures.describe(&self.files)
+        self.failures.describe(&self.files, self.store.pruned_to())
     }
 
     /// The last block that the store may drop, so that a restart needs no block of the backup to know all erasures

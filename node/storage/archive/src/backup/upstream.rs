@@ -147,13 +147,15 @@ impl<'a> Upstream<'a> {
         &self,
         before: &CertifiedChain,
         last: u64,
+        unlisted: Option<&Spare<'_>>,
     ) -> Result<CheckedBlocks, Error> {
         let records = self.fetch(|| self.blocks(before.height() + 1));
         let checked = records.and_then(|records| {
             Ok(before.check_up_to(records, last).map_err(ValidatorFault::Block)?)
         });
         checked.or_else(|error| {
-            self.spares.iter().find_map(|it| it.next_blocks(before, last)).ok_or(error)
+            let from_backup = self.spares.iter().find_map(|it| it.next_blocks(before, last));
+            from_backup.or_else(|| unlisted?.next_blocks(before, last)).ok_or(error)
         })
     }
 

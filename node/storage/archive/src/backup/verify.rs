@@ -5,7 +5,7 @@ use cairn_ledger::audit::Audit;
 use super::{
     Backup, Blocks, Notice,
     damage::stored_genesis,
-    manifest::{Manifest, manifest_damaged},
+    manifest::{Incremental, Manifest, manifest_damaged},
 };
 use crate::{Error, Monitor, error::ManifestDefect, ledger::visit};
 
@@ -50,11 +50,26 @@ impl Verified<'_> {
 
     /// Records the verification, if the place can be written. Returns the manifest with it.
     pub fn record(&self) -> Manifest {
-        let (backup, height) = (self.backup, self.audit.tip().height.0);
-        backup.findings().record(|it| it.mark_verified(height)).unwrap_or_else(|error| {
-            backup.place().notify(Notice::VerificationUnrecorded(&error));
-            let mut manifest = Manifest::clone(&backup.live.refresh(backup.place()));
-            manifest.mark_verified(height);
+        self.backup.record_verification(|it| it.mark_verified(self.audit.tip().height.0))
+    }
+
+    /// Does the same, and lets incremental verifications continue from this one. `began_ms` is the time of its start.
+    pub fn record_as_base(&self, began_ms: u64) -> Manifest {
+        let checked = self.audit.tip().height.0;
+        self.backup.record_verification(|manifest| {
+            manifest.mark_verified(checked);
+            manifest.incremental = Some(Incremental { checked, next_old: 1, time_ms: began_ms });
+        })
+    }
+}
+
+impl Backup {
+    /// Changes the manifest, if the place can be written. Returns it with that change in any case.
+    pub(super) fn record_verification(&self, change: impl Fn(&mut Manifest)) -> Manifest {
+        self.findings().record(&change).unwrap_or_else(|error| {
+            self.place().notify(Notice::VerificationUnrecorded(&error));
+            let mut manifest = Manifest::clone(&self.live.refresh(self.place()));
+            change(&mut manifest);
             manifest
         })
     }

@@ -9,7 +9,9 @@
 
 use std::{
     collections::{BTreeSet, HashSet},
-    fs,
+    fmt,
+    fs::File,
+    io::{self, BufReader, Read, Seek, SeekFrom},
     path::Path,
     time::Duration,
 };
@@ -29,9 +31,13 @@ use cairn_store::{
     erasure_table::{ErasureTable, StoredErasure},
 };
 use parking_lot::{Mutex, RwLock};
-use serde::{Deserialize, Serialize};
+use serde::{
+    Deserialize, Serialize,
+    de::{self, DeserializeSeed, SeqAccess, Visitor},
+};
 use sha2::{Digest, Sha256};
 
+use super::classes;
 use crate::trusted::Erasures;
 
 const FILE: &str = "all-erasures";
@@ -52,7 +58,7 @@ const UNSAVED_ROW_BYTES_MAX: usize = 1 << 20;
 pub(super) struct KnownErasures {
     saved: Mutex<Saved>,
     list: RwLock<List>,
-    table: ErasureTable,
+    pub(super) table: ErasureTable,
 }
 
 #[derive(Default)]
@@ -153,6 +159,7 @@ impl KnownErasures {
         for erasure in block.erasures() {
             self.table.add(&erasure)?;
         }
+        classes::keep(&self.table, block, 0..block.header.transactions);
         list.recoveries.extend(is_recovery(&block.header).then_some(height));
         list.height = height;
         list.block = block.header.id();
@@ -187,6 +194,11 @@ impl KnownErasures {
         saved.height
     }
 
+    /// Compares the files with their checksums. [`Self::save_if_due`] begins a damaged list again.
+    pub(super) fn scrub(&self) -> Result<(), StoreError> {
+        self.table.rows().scrub()
+    }
+
     #[cfg(test)]
     pub(super) fn damage(&self) {
         self.table.rows().damaged("a test says so");
@@ -217,21 +229,16 @@ impl List {
 
     /// Fills an empty table from the file of an earlier version.
     fn convert(path: &Path, table: &ErasureTable) -> Option<Self> {
-        let bytes = fs::read(path).ok()?;
-        let (hash, rest) = bytes.split_first_chunk::<32>()?;
-        (Sha256::digest(rest)[..] == hash[..]).then_some(())?;
-        let (height, rest) = rest.split_first_chunk::<8>()?;
-        let (block, text) = rest.split_first_chunk::<32>()?;
-        let (erasures, recoveries): (Vec<StoredErasure>, _) = serde_json::from_slice(text).ok()?;
-        for erasure in erasures {
-            table.add(&erasure.parse()?).ok()?;
-            if table.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX {
-                // If this fails, the rows stay in memory.
-                let _ = table.rows().spill();
-            }
-        }
-        let height = Height(u64::from_be_bytes(*height));
-        let list = Self { height, block: BlockId(*block), recoveries, ..Self::default() };
+        let mut file = File::open(path).ok()?;
+        let (mut hash, mut height, mut block) = ([0; 32], [0; 8], [0; 32]);
+        file.read_exact(&mut hash).ok()?;
+        (hash_of_rest(&mut file).ok()? == hash).then_some(())?;
+        file.seek(SeekFrom::Start(hash.len() as u64)).ok()?;
+        file.read_exact(&mut height).and_then(|()| file.read_exact(&mut block)).ok()?;
+        let mut text = serde_json::Deserializer::from_reader(BufReader::new(file));
+        let recoveries = de::Deserializer::deserialize_seq(&mut text, EarlierList(table)).ok()?;
+        let height = Height(u64::from_be_bytes(height));
+        let list = Self { height, block: BlockId(block), recoveries, ..Self::default() };
         // If this fails, the earlier file stays, and has the same.
         let _ = list.save(table);
         Some(list)
@@ -248,6 +255,64 @@ impl List {
                 let leaf = store.block_tree().roots(self.height.0.saturating_sub(1)..self.height.0);
                 leaf.is_ok_and(|it| it == [digest::leaf(self.block)])
             }
+        }
+    }
+}
+
+/// Reads the JSON of an earlier version, which may be larger than the memory: the erasures go to a table one at a time,
+/// and the recoveries are returned.
+struct EarlierList<'a>(&'a ErasureTable);
+
+struct EarlierErasures<'a>(&'a ErasureTable);
+
+impl<'de> Visitor<'de> for EarlierList<'_> {
+    type Value = Vec<Height>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("erasures and recoveries")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut pair: A) -> Result<Self::Value, A::Error> {
+        pair.next_element_seed(EarlierErasures(self.0))?;
+        pair.next_element()?.ok_or_else(|| de::Error::missing_field("recoveries"))
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for EarlierErasures<'_> {
+    type Value = ();
+
+    fn deserialize<D: de::Deserializer<'de>>(self, list: D) -> Result<(), D::Error> {
+        list.deserialize_seq(self)
+    }
+}
+
+impl<'de> Visitor<'de> for EarlierErasures<'_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("erasures")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
+        while let Some(stored) = list.next_element::<StoredErasure>()? {
+            let erasure = stored.parse().ok_or_else(|| de::Error::custom("no erasure"))?;
+            self.0.add(&erasure).map_err(de::Error::custom)?;
+            if self.0.rows().added_bytes() >= UNSAVED_ROW_BYTES_MAX {
+                // If this fails, the rows stay in memory.
+                let _ = self.0.rows().spill();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The SHA-256 of the rest of a file.
+fn hash_of_rest(file: &mut File) -> io::Result<[u8; 32]> {
+    let (mut hash, mut piece) = (Sha256::new(), vec![0; 64 << 10]);
+    loop {
+        match file.read(&mut piece)? {
+            0 => return Ok(hash.finalize().into()),
+            count => hash.update(&piece[..count]),
         }
     }
 }

@@ -5,13 +5,14 @@
 
 use std::{
     collections::{HashMap, VecDeque},
+    iter,
     sync::Arc,
 };
 
 use cairn_ledger::{block::Place, ids::Height};
 use cairn_store::StoreError;
 
-use super::{TieredStore, files::DOWNLOADS_MAX};
+use super::{TieredStore, classes, files::DOWNLOADS_MAX};
 
 /// The number of blocks that are downloaded before a page needs them. It leaves downloads to other readers.
 const EARLY_BLOCKS_MAX: usize = DOWNLOADS_MAX - 2;
@@ -22,11 +23,16 @@ impl TieredStore {
         &self,
         place: Place,
     ) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if let Some(class) = classes::get(&self.erasures.table, place) {
+            return Ok(Some(class));
+        }
         let erasures = self.erasure_count();
         if let Some(recent) = erasures.and_then(|it| self.recent.lock().get(place, it)) {
             return Ok(Some(recent));
         }
         let block = self.dropped_block_or_copy(place.height)?;
+        // A list that an earlier version began lacks them.
+        classes::keep(&self.erasures.table, &block, iter::once(place.index));
         let transaction = block.body.get(place.index as usize);
         if let Some((erasures, transaction)) = erasures.zip(transaction) {
             self.recent.lock().insert(place, erasures, transaction);

@@ -15,7 +15,7 @@ use std::{
     sync::OnceLock,
 };
 
-use cairn_base::clock::Stopwatch;
+use cairn_base::{clock::Stopwatch, files::open_uncached};
 use cairn_ledger::{
     block::Header,
     ids::{BlockId, Height},
@@ -31,7 +31,7 @@ const ENTRY_BYTES: usize = 12;
 
 impl TieredStore {
     /// Takes the times that the node lacks from the backup. Returns whether more blocks are waiting. It leaves out the
-    /// rest of a damaged file until the next start.
+    /// rest of a damaged file until the next start or scrub.
     ///
     /// # Errors
     /// When a header cannot be read, or the file cannot be written. The call may be repeated.
@@ -56,7 +56,7 @@ impl TieredStore {
                 Err(error) => return Err(error),
             };
         }
-        if filled.to > before && !filled.has_gap {
+        if filled.to > before && !filled.has_gap && filled.to > self.times.complete_to() {
             self.times.set_complete_to(filled.to)?;
         }
         Ok(filled.to < dropped_to)
@@ -120,6 +120,13 @@ impl BlockTimes {
     pub(super) fn in_directory(data: &Path) -> Self {
         let (file, filled, saved_to) = Default::default();
         Self { path: data.join(FILE), file, filled, saved_to }
+    }
+
+    /// Begins to fill the file again, which reads each entry and writes the damaged ones.
+    pub(super) fn check_all(&self) {
+        // So that it is read from the disk. Entries that cannot be read count as damaged.
+        let _ = open_uncached(&self.path);
+        *self.filled.lock() = Some(Filled { to: Height(0), has_gap: false });
     }
 
     /// Writes the entry of a verified block.

@@ -1,6 +1,6 @@
 //! Names the dropped blocks that a node cannot read.
 
-use std::{collections::VecDeque, path::Path, time::Duration};
+use std::{collections::VecDeque, ops::RangeInclusive, path::Path, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::{ChainId, Height};
@@ -10,7 +10,8 @@ use super::files::{Fault, Files};
 use crate::{
     Error,
     backup::{
-        Manifest, Place, damage::mark_visible, findings::Findings, manifest_file::ManifestFile,
+        BlocksFile, Manifest, Place, damage::mark_visible, findings::Findings,
+        manifest_file::ManifestFile,
     },
 };
 
@@ -20,20 +21,35 @@ const RETRY_EVERY: Duration = Duration::from_secs(10);
 /// The number of failed reads that are remembered.
 const FAILURES_MAX: usize = 16;
 
+/// The number of ranges of blocks that a text names.
+const RANGES_MAX: usize = 4;
+
 /// Why a backup cannot give all blocks up to a height, as far as its manifest and the sizes of its files show that.
 /// It writes nothing. The text may name paths.
-pub fn unreadable_in(place: &Path, chain: ChainId, Height(to): Height) -> Option<String> {
-    let manifest = Place::open(place, |_, _| {}).and_then(|place| marked_manifest(&place));
-    let manifest = match manifest {
-        Ok(manifest) if manifest.chain_id == chain.to_string() => manifest,
-        Ok(_) => return Some(because(1, to, &Fault::OtherChain)),
-        Err(error) => return Some(format!("this node cannot read blocks 1 to {to}: {error}")),
-    };
-    let mut files = manifest.files.iter().take_while(|it| it.first <= to);
-    match files.find(|it| manifest.damaged.contains(&it.name)) {
-        Some(file) => Some(because(file.first, file.last.min(to), &Fault::Damaged)),
-        None => (manifest.height < to).then(|| because(manifest.height + 1, to, &Fault::Missing)),
+pub fn unreadable_in(place: &Path, chain: ChainId, to: Height) -> Option<String> {
+    match Place::open(place, |_, _| {}).and_then(|place| marked_manifest(&place)) {
+        Ok(manifest) => unreadable_by(&manifest, chain, to),
+        Err(error) => Some(format!("this node cannot read blocks 1 to {to}: {error}")),
     }
+}
+
+/// The same by a manifest alone. The text names no path.
+pub fn unreadable_by(manifest: &Manifest, chain: ChainId, Height(to): Height) -> Option<String> {
+    if manifest.chain_id != chain.to_string() {
+        return Some(because(1, to, &Fault::OtherChain));
+    }
+    let files = manifest.damaged.iter().filter_map(|name| BlocksFile::named(name, 0));
+    let mut ranges: Vec<RangeInclusive<u64>> = Vec::new();
+    for file in files.filter(|it| it.first <= to) {
+        let before = ranges.pop_if(|it| it.end() + 1 == file.first);
+        ranges.push(before.map_or(file.first, |it| *it.start())..=file.last.min(to));
+    }
+    let named = ranges.iter().take(RANGES_MAX).map(|it| format!("{} to {}", it.start(), it.end()));
+    let more = (ranges.len() > RANGES_MAX).then(|| "later ones".to_owned());
+    let damaged = named.chain(more).reduce(|all, next| all + " and " + &next);
+    let damaged = damaged.map(|blocks| blocks_because(&blocks, &Fault::Damaged));
+    let missing = (manifest.height < to).then(|| because(manifest.height + 1, to, &Fault::Missing));
+    damaged.into_iter().chain(missing).reduce(|all, next| all + "; " + &next)
 }
 
 /// The manifest with the damage that is visible. A merge or an erasure may remove files during the comparison.
@@ -56,7 +72,8 @@ pub(super) struct Failures(Mutex<VecDeque<FailedRead>>);
 struct FailedRead {
     height: Height,
     fault: Fault,
-    tried: Stopwatch,
+    /// `None` after another failed block was read, because one repair may have mended both.
+    tried: Option<Stopwatch>,
 }
 
 impl FailedRead {
@@ -70,9 +87,15 @@ impl Failures {
     pub(super) fn note(&self, height: Height, fault: Option<&Fault>) {
         let mut all = self.0.lock();
         let failed = match fault {
-            None => return all.retain(|it| it.height != height),
+            None if all.iter().any(|it| it.height == height) => {
+                all.retain(|it| it.height != height);
+                return all.iter_mut().for_each(|it| it.tried = None);
+            }
+            None => return,
             Some(Fault::TimedOut | Fault::ErasuresUnknown(_) | Fault::Unchecked(_)) => return,
-            Some(fault) => FailedRead { height, fault: fault.clone(), tried: Stopwatch::start() },
+            Some(fault) => {
+                FailedRead { height, fault: fault.clone(), tried: Some(Stopwatch::start()) }
+            }
         };
         all.retain(|it| it.is_damage() && !(failed.is_damage() && it.height == height));
         all.truncate(FAILURES_MAX - 1);
@@ -87,28 +110,34 @@ impl Failures {
     /// The block that has waited longest, if it is time to try one again.
     pub(super) fn take_due(&self) -> Option<Height> {
         let mut all = self.0.lock();
-        if all.front()?.tried.elapsed() < RETRY_EVERY {
+        if all.front()?.tried.is_some_and(|it| it.elapsed() < RETRY_EVERY) {
             return None;
         }
-        let due = FailedRead { tried: Stopwatch::start(), ..all.pop_back()? };
+        let due = FailedRead { tried: Some(Stopwatch::start()), ..all.pop_back()? };
         let height = due.height;
         all.push_front(due);
         Some(height)
     }
 
     /// Names the first damaged block's file, or else the other failure. Clients see the text.
-    pub(super) fn describe(&self, files: &Files) -> Option<String> {
+    pub(super) fn describe(&self, files: &Files, Height(dropped_to): Height) -> Option<String> {
         let all = self.0.lock();
         let first = all.iter().min_by_key(|it| (!it.is_damage(), it.height))?;
         let (height, fault) = (first.height, first.fault.clone());
         drop(all);
-        let blocks = files.blocks_beside(height).unwrap_or(height.0..=height.0);
-        Some(because(*blocks.start(), *blocks.end(), &fault))
+        let blocks = match fault {
+            Fault::Damaged => files.blocks_beside(height).unwrap_or(height.0..=height.0),
+            Fault::Missing => height.0..=dropped_to,
+            _ => 1..=dropped_to,
+        };
+        Some(because(*blocks.start(), dropped_to.min(*blocks.end()), &fault))
     }
 }
 
 fn because(first: u64, last: u64, fault: &Fault) -> String {
-    format!(
-        "this node cannot read blocks {first} to {last}: one must come from the backup, {fault}"
-    )
+    blocks_because(&format!("{first} to {last}"), fault)
+}
+
+fn blocks_because(blocks: &str, fault: &Fault) -> String {
+    format!("this node cannot read blocks {blocks}: one must come from the backup, {fault}")
 }

@@ -146,6 +146,14 @@ fn the_times_of_dropped_blocks_need_no_backup_and_come_back_from_it() {
     let store = world.open(0);
     while store.fill_times().unwrap() {}
     check_without_backup();
+
+    // The scrub finds damage before a read does.
+    let mut bytes = fs::read(&times).unwrap();
+    bytes[31] ^= 1;
+    fs::write(&times, bytes).unwrap();
+    store.scrub().unwrap();
+    while store.fill_times().unwrap() {}
+    check_without_backup();
 }
 
 #[test]
@@ -159,4 +167,27 @@ fn a_lost_file_costs_only_the_times_of_its_own_blocks() {
     let store = world.open(0);
     let known = (1..=7).filter(|it| store.time_of(Height(*it)).is_ok());
     assert_eq!(Vec::from_iter(known), [1, 2, 5, 6, 7]);
+}
+
+#[test]
+fn the_declaration_of_an_old_class_needs_no_backup() {
+    let mut world = World::new();
+    let (owner, chain) = (Arc::new(key(1)), world.federation.genesis.chain());
+    let keys = [owner.public()];
+    let class =
+        serde_json::json!({"name": "coin", "version": 1, "administrators": keys, "issuers": keys});
+    let draft = cairn_store::testing::Draft::create(&owner, class).with(|it| {
+        it.chain = Some(chain);
+        it.declares = Some(cairn_ledger::terms::Declares::Class);
+    });
+    world.commit(&draft.sign().bytes);
+    world.create("Ann Lee");
+    let store = world.open(0);
+    while store.fill().unwrap() {}
+    assert!(store.prunable_to(Height(2)) >= Height(2));
+    drop(store);
+    world.prune();
+    let store = world.open(0);
+    assert!(has_text(&store, 1, "coin"));
+    fails(&store, 2, "must come from the backup");
 }

@@ -123,3 +123,25 @@ fn the_files_beside_a_gap_are_served_unless_it_may_hide_an_erasure() {
         fails(&store, lost.first, "its file is damaged or missing");
     }
 }
+
+#[test]
+fn a_manifest_shows_exactly_which_dropped_blocks_cannot_be_read() {
+    let mut world = World::new();
+    let chain = world.federation.genesis.chain();
+    for number in 1..=6 {
+        world.create(&number.to_string());
+        world.back_up();
+    }
+    let mut manifest = world.back_up();
+    assert_eq!(unreadable_by(&manifest, chain, Height(6)), None);
+    for at in [1, 2, 4] {
+        manifest.mark_damaged(&manifest.files[at].name.clone());
+    }
+    for (to, named) in
+        [(2, "blocks 2 to 2:"), (6, "blocks 2 to 3 and 5 to 5:"), (9, "blocks 7 to 9:")]
+    {
+        let why = unreadable_by(&manifest, chain, Height(to)).unwrap();
+        assert!(why.contains(named), "{why}");
+    }
+    assert_eq!(unreadable_by(&manifest, chain, Height(1)), None);
+}
