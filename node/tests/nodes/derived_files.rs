@@ -1,6 +1,6 @@
 //! Damages each kind of file that a validator derives from the blocks, and expects the same answers afterwards.
 //!
-//! Before each damage the validator acknowledges a write that no backup has. Nobody takes a step but the restart.
+//! Before each damage the validator acknowledges a write that no backup has. The only step after it is a restart.
 
 use std::{fs, path::Path};
 

@@ -332,3 +332,38 @@ fn a_new_observer_serves_the_files_beside_a_gap_and_names_it() {
     assert_eq!(observer.asks(observer.api, &lost).unwrap().0, 503);
     until_at_risk(&observer, &format!("cannot read blocks {} to {}", file["first"], file["last"]));
 }
+
+#[test]
+fn a_single_validator_takes_lost_and_damaged_blocks_from_its_backup() {
+    let (mut federation, _, _) = pruned_in_three_files("history-refill");
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let validator = &mut federation.nodes[0];
+    let line = format!(r#"asset create --data {{"name":"{NAME}"}} --key alice.key"#);
+    let path = format!("/api/v1/transactions/{}", text(&run(&shell, &line), "asset_id"));
+    let expected = answer(validator, &path);
+    validator.commits();
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{}", validator.admin));
+    let verify = "backup verify backup --genesis trusted.json --incremental";
+    assert!(run(&shell, verify)["incremental"].is_null(), "the first run verifies all");
+    assert_eq!(run(&shell, verify)["new_blocks"], 0);
+
+    let blocks = validator.data().join("blocks");
+    let flip = || {
+        for file in cairn_testing::files_below(&blocks) {
+            let mut bytes = fs::read(&file).unwrap();
+            let written = &bytes[..bytes.len().min(1 << 20)];
+            if let Some(at) = written.windows(NAME.len()).position(|it| it == NAME.as_bytes()) {
+                bytes[at] ^= 1;
+                return fs::write(file, bytes).unwrap();
+            }
+        }
+        panic!("no segment has the asset");
+    };
+    for damage in [&flip as &dyn Fn(), &|| fs::remove_dir_all(&blocks).unwrap()] {
+        validator.stop();
+        damage();
+        validator.start_and_serve();
+        assert_eq!(answer(validator, &path), expected);
+    }
+    validator.commits();
+}

@@ -39,6 +39,8 @@ const HEAD: [&str; 11] = [
     "version",
 ];
 
+const NO_VOTES: &str = "it takes no writes, because it does not vote and has no peer: start the other validators, or after a restore recover the chain (docs/guides/recovery.md)";
+
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let all = context.profile.settings_by_shard(&arguments.connection)?;
     let mut rows = Rows::new(context.output, &HEAD);
@@ -65,6 +67,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let mut attention = needs_attention(&status);
         attention.extend(unproven_marks(url, settings, &status, context));
         in_need.extend(attention.iter().map(|it| format!("{url} needs a person: {it}")));
+        if lacks_all_votes(&status) {
+            in_need.push(format!("{url} needs a person: {NO_VOTES}"));
+        }
         status.set("needs_attention", json!(attention));
         shard.iter().for_each(|name| rows.set_shard(name, status["height"].as_u64().unwrap_or(0)));
         if !rows.print(vec![Row::line(cells(&status), &status)])? {
@@ -88,6 +93,14 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
     let of_api = serde_json::from_str(&text).map(|it: Status| it.needs_attention());
     let of_admin_port = |_| serde_json::from_str(&text).map(|it: NodeStatus| it.needs_attention());
     of_api.or_else(of_admin_port).unwrap_or_default()
+}
+
+/// Whether a validator is ready although it is alone and does not vote, as after the restore of a chain's only one.
+fn lacks_all_votes(status: &Json) -> bool {
+    let is_validator = !matches!(status["observer"], Json::Object(_));
+    let is_alone = matches!(&status["peers"], Json::Array(peers) if peers.is_empty());
+    let is_idle = status["voting"] == false && status["quorum"] == false;
+    status["ready"] == true && is_validator && is_alone && is_idle
 }
 
 /// The status of the API does not have them, so this asks for their list. It asks once, because a node
@@ -266,6 +279,19 @@ mod tests {
         let status =
             NodeStatus { signer_problem: Some("no answer".into()), ..NodeStatus::default() };
         assert_eq!(needs_attention(&json!(status).into()).len(), 1);
+    }
+
+    #[test]
+    fn a_validator_that_is_alone_and_does_not_vote_needs_a_person() {
+        let restored = json!({ "ready": true, "peers": [], "voting": false, "quorum": false });
+        assert!(lacks_all_votes(&restored.clone().into()));
+        for (field, value) in
+            [("voting", json!(true)), ("peers", json!(["a"])), ("observer", json!({}))]
+        {
+            let mut status = restored.clone();
+            status[field] = value;
+            assert!(!lacks_all_votes(&status.into()), "{field}");
+        }
     }
 
     #[test]

@@ -55,6 +55,19 @@ impl CatchingUp {
     }
 }
 
+/// The state of a validator whose journal knows more blocks than its store, while no peer offers them.
+pub(crate) fn lost_blocks_because(tip: Height, highest: Height, has_peers: bool) -> String {
+    let remedy = match has_peers {
+        true => "if its peers have lost them too, restore a backup, in TiKV under a new prefix",
+        false => {
+            "no other validator has them: stop it and put the files of its store back; or move its data directory \
+             away, run `cairn backup restore`, which lacks the blocks after the backup, and recover the chain \
+             (docs/guides/backup.md)"
+        }
+    };
+    format!("it has {tip} blocks of the {highest} that it had once; {remedy}")
+}
+
 /// What a validator knows of its own height and of the others'.
 #[derive(Clone, Debug)]
 pub(crate) struct Heights {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cairn_api::server::Expiry;
 use cairn_api_types::attention::{Attention, Cause};
+use cairn_archive::backup::unreadable_in;
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_query::Query;
@@ -12,6 +13,7 @@ use cairn_search::{IndexProblem, Search};
 use cairn_store::{Finding, Findings, Snapshots, StoreError};
 
 use crate::{
+    catching_up::lost_blocks_because,
     config::{Config, OrderKind},
     epoch::raft_of,
     observer::NO_VOTE,
@@ -89,7 +91,7 @@ impl From<CannotStart> for Failure {
 pub struct Examined {
     /// The height of its last block.
     pub height: Height,
-    /// Damaged blocks, which the next start fetches from other validators.
+    /// Damaged blocks, which the next start fetches from other validators or from the backup.
     pub damaged: Vec<Height>,
     /// The number of blocks before its snapshot that it has not fetched yet.
     pub absent: usize,
@@ -134,15 +136,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     store.scrub()?;
     store.block_tree().scrub(&**store, &found.store)?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
-    let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
-    if is_alone && !damaged.is_empty() {
-        let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
-        let why = format!(
-            "blocks {} are damaged, and no other validator has them: put the files back from a backup",
-            blocks.join(", ")
-        );
-        return Err(Failure::new(ExitCode::Corrupt, why).into());
-    }
+    check_replaceable(config, &opened, &damaged)?;
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
         let (directory, metrics) = (config.data.join("search"), opened.http.api.metrics.clone());
         let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
@@ -174,6 +168,11 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     if let Some(why) = signing.as_ref().and_then(|it| it.not_because.as_ref()) {
         found.others.add(Problem::CannotSign, &config.data, why);
     }
+    let highest = signing.as_ref().map_or(height, |it| it.highest_stored_height);
+    if !opened.has_peers && highest > height {
+        let why = lost_blocks_because(height, highest, false);
+        return Err(Failure::new(ExitCode::Corrupt, why).into());
+    }
     let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| {
         let has_lost_state = config.retention.is_some() && it.highest_stored_height > height;
         let next = it.highest_stored_height.next();
@@ -185,6 +184,28 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because, needs_attention })
+}
+
+/// Fails if neither a peer nor the backup has these damaged blocks.
+fn check_replaceable(
+    config: &Config,
+    opened: &OpenedNode,
+    damaged: &[Height],
+) -> Result<(), Failure> {
+    let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
+    let is_backed_up = |last: &Height| {
+        let place = config.pruning_backup();
+        place.is_some_and(|it| unreadable_in(&it, opened.genesis.chain(), *last).is_none())
+    };
+    if is_alone && !damaged.iter().max().is_none_or(is_backed_up) {
+        let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
+        let why = format!(
+            "blocks {} are damaged, and no other validator has them: put the files back from a copy, or name a backup with these blocks in `retention.backup`, from which a start takes them",
+            blocks.join(", ")
+        );
+        return Err(Failure::new(ExitCode::Corrupt, why));
+    }
+    Ok(())
 }
 
 fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {

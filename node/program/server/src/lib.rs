@@ -14,6 +14,7 @@
 //! | `purge` | removes the copies of erased transactions outside the store |
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `tiered` | lets the API and the services read dropped blocks from the backup |
+//! | `refill` | replaces damaged blocks from the backup |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
 //! | `tikv_keys` | lists and deletes the keys of a chain in TiKV |
@@ -35,7 +36,7 @@
 //! | `store-change` | copies the blocks into the other store, during a change |
 //! | `links` | reads the notices of new blocks, carries proofs, and votes for links |
 //! | `backup-watch` | watches the backup that pruning relies on |
-//! | `backup-read`, at most two | download files of the backup for reads of dropped blocks |
+//! | `backup-read` | download files of the backup, for reads of dropped blocks and for repairs |
 //! | `segment` | allocates the next file of the block log |
 //! | `traces`, `issuer-keys` | send traces; fetch the keys of an OpenID Connect issuer |
 //!
@@ -72,6 +73,7 @@ mod past;
 mod pruning;
 mod purge;
 mod recovery;
+mod refill;
 mod start;
 mod status;
 mod tiered;

@@ -5,7 +5,10 @@ use std::{path::Path, sync::Arc, time::Duration};
 use cairn_archive::backup::{
     BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_in,
 };
-use cairn_base::exit::Failure;
+use cairn_base::{
+    clock::{self, Stopwatch},
+    exit::Failure,
+};
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
 use cairn_store::{Store, StoreError, StoreReader};
@@ -113,8 +116,16 @@ pub(crate) fn tree_repair(node: &Node) -> Option<TreeRepair> {
 }
 
 /// Works until `stop` changes.
-pub(crate) async fn keep_filling(store: Arc<TieredStore>, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn keep_filling(
+    store: Arc<TieredStore>,
+    scrub_every: Duration,
+    mut stop: watch::Receiver<bool>,
+) {
     let mut was_failing = false;
+    // The first scrub has a random time, so that it costs a start nothing, and restarts do not prevent it for ever.
+    let share = f64::from(u32::from_be_bytes(clock::random())) / f64::from(u32::MAX);
+    let mut scrub_after = scrub_every.mul_f64(share);
+    let mut scrubbed = Stopwatch::start();
     loop {
         let filled = block_in_place(|| Ok::<_, StoreError>(store.fill()? || store.fill_times()?));
         let pause = match &filled {
@@ -129,6 +140,14 @@ pub(crate) async fn keep_filling(store: Arc<TieredStore>, mut stop: watch::Recei
             }
         };
         was_failing = filled.is_err();
+        // A scrub begins only when the last one has ended.
+        if matches!(filled, Ok(false)) && scrubbed.elapsed() >= scrub_after {
+            scrubbed = Stopwatch::start();
+            scrub_after = scrub_every;
+            if let Err(error) = block_in_place(|| store.scrub()) {
+                tracing::warn!(target: LOG_TARGET, %error, "the file all-erasures has failed its check");
+            }
+        }
         tokio::select! {
             biased;
             _ = stop.changed() => return,

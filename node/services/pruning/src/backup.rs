@@ -36,6 +36,9 @@ const RETRY_MAX: Duration = Duration::from_secs(900);
 pub(crate) struct BackupClaim {
     pub(crate) chain_id: String,
     pub(crate) verified: u64,
+    /// The same with incremental verifications. They prove that the backup has the blocks which this node has executed.
+    #[serde(default)]
+    pub(crate) checked: u64,
     /// The height of `block`.
     pub(crate) certified: u64,
     pub(crate) block: BlockId,
@@ -47,6 +50,7 @@ impl BackupClaim {
         Self {
             chain_id: chain_id.clone(),
             verified: *verified,
+            checked: manifest.checked(),
             certified: *certified,
             block: *block,
         }
@@ -63,8 +67,12 @@ impl BackupClaim {
         } else if contradicts(store, Height(self.certified), self.block) {
             Err("the backup ends with a block that this node does not have")
         } else {
-            Ok(Height(self.verified.min(self.certified)))
+            Ok(self.verified_to())
         }
+    }
+
+    fn verified_to(&self) -> Height {
+        Height(self.verified.max(self.checked).min(self.certified))
     }
 }
 
@@ -140,6 +148,8 @@ impl Checks {
 #[derive(Default)]
 struct Shared {
     reading: Mutex<Option<Reading>>,
+    /// That of the last reading, with the damage that was visible.
+    manifest: Mutex<Option<Arc<Manifest>>>,
     checks: Mutex<Checks>,
 }
 
@@ -162,6 +172,11 @@ impl BackupWatch {
         let last = self.shared.reading.lock();
         let valid = last.as_ref().filter(|(read, _)| read.elapsed() < VALID_FOR);
         valid.and_then(|(_, claim)| claim.clone()).ok_or("the backup is missing or cannot be read")
+    }
+
+    /// The manifest of a reading that still counts.
+    pub(crate) fn manifest(&self) -> Option<Arc<Manifest>> {
+        self.claim().ok().and_then(|_| self.shared.manifest.lock().clone())
     }
 
     /// Has the files of the blocks after `dropped_to` checked, up to `wanted_to`. The hold ends with the last intact one.
@@ -189,11 +204,10 @@ impl BackupWatch {
     }
 
     /// Whether the backup is not read yet, or claims to have this block verified. That allows no pruning.
-    pub(crate) fn may_have(&self, chain: ChainId, Height(height): Height) -> bool {
+    pub(crate) fn may_have(&self, chain: ChainId, height: Height) -> bool {
         let is_unread = self.shared.reading.lock().is_none();
-        let has_block = |it: BackupClaim| {
-            it.chain_id == chain.to_string() && it.verified.min(it.certified) >= height
-        };
+        let has_block =
+            |it: BackupClaim| it.chain_id == chain.to_string() && it.verified_to() >= height;
         is_unread || self.claim().is_ok_and(has_block)
     }
 
@@ -219,6 +233,7 @@ fn watch(source: &BackupSource, shared: &Weak<Shared>) {
         }
         let claim = claim.ok();
         let (is_readable, read) = (claim.is_some(), Stopwatch::start());
+        shared.manifest.lock().clone_from(&reader.manifest);
         *shared.reading.lock() = Some((begun, claim));
         while let Some(left) = pause.checked_sub(read.elapsed()) {
             let is_due = retry.as_ref().is_none_or(|(failed, after)| failed.elapsed() >= *after);

@@ -16,6 +16,7 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use cairn_api_types::{HistoryHolders, PruningStatus};
+use cairn_archive::backup::unreadable_by;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_base::planted::is_planted;
 use cairn_chain::shell::StoredRange;
@@ -35,6 +36,9 @@ pub const KEPT_BLOCKS: u64 = 16;
 
 /// The least time between two steps, each of which may write a snapshot.
 const STEP_EVERY: Duration = Duration::from_secs(5);
+
+/// A start waits for its first round at most so long, because a node in trouble may have none.
+const FIRST_ROUND_WITHIN: Duration = Duration::from_secs(5);
 
 /// What to do about a node that lacks blocks, and can get them from no validator.
 const REMEDY: &str = "move its data directory away and restore a backup, on one validator at a time, or name a backup with these blocks in `retention`";
@@ -92,6 +96,8 @@ pub struct Pruner {
     progress: Mutex<Progress>,
     cut_off_because: Mutex<Option<String>>,
     ids_failure: Mutex<Option<String>>,
+    /// The start of a node that has pruned, until its first round.
+    unchecked_since: Mutex<Option<Stopwatch>>,
 }
 
 impl Pruner {
@@ -111,6 +117,7 @@ impl Pruner {
             .map(BackupWatch::start)
             .transpose()?;
         let (progress, cut_off_because, ids_failure) = Default::default();
+        let unchecked_since = Mutex::new((store.pruned_to() > Height(0)).then(Stopwatch::start));
         Ok(Self {
             store,
             chain,
@@ -120,6 +127,7 @@ impl Pruner {
             progress,
             cut_off_because,
             ids_failure,
+            unchecked_since,
         })
     }
 
@@ -130,9 +138,14 @@ impl Pruner {
             || self.first_absent().is_some()
     }
 
-    /// Why the store lacks earlier blocks, if it does. That no validator has them comes before the store's progress.
+    /// Why the store lacks earlier blocks, or the status cannot yet say whether the pruned ones are safe. That no validator
+    /// has them comes before the store's progress.
     pub fn incomplete_because(&self) -> Option<String> {
-        let progress = self.store.incomplete_because()?;
+        let Some(progress) = self.store.incomplete_because() else {
+            let since = (*self.unchecked_since.lock())?;
+            return (since.elapsed() < FIRST_ROUND_WITHIN)
+                .then(|| "it has not yet looked for the copies of its pruned blocks".to_owned());
+        };
         Some(self.cut_off_because.lock().clone().unwrap_or(progress))
     }
 
@@ -189,6 +202,7 @@ impl Pruner {
         ];
         let at_risk_because = reasons.into_iter().flatten().reduce(|all, next| all + "; " + &next);
         self.set_cut_off(cut_off_because);
+        *self.unchecked_since.lock() = None;
         self.metrics.pruned_height.set(value_of(pruned_to.0));
         self.metrics.pruning_held_blocks.set(value_of(held.unwrap_or(0)));
         self.metrics.history_at_risk.set(at_risk_because.is_some().into());
@@ -210,14 +224,18 @@ impl Pruner {
     /// A node that reads its history from the backup gets none of it from the validators that still have it.
     fn unreadable_because(&self, facts: &Facts<'_>, copies: &OtherCopies<'_>) -> Option<String> {
         self.retention.as_ref()?.history_backup.as_ref()?;
-        let (backed_up, why) = copies.in_backup();
-        let (first, pruned_to) = (backed_up.next(), self.store.pruned_to());
-        let is_unsure = first <= pruned_to && pruned_to <= copies.existing();
-        facts.unreadable_because.clone().or_else(|| {
-            is_unsure.then(|| {
-                format!("this node may be unable to read blocks {first} to {pruned_to}: {why}")
-            })
-        })
+        let pruned_to = Some(self.store.pruned_to()).filter(|it| *it > Height(0))?;
+        let manifest = self.backup.as_ref().and_then(BackupWatch::manifest);
+        let listed = manifest.as_ref().and_then(|it| unreadable_by(it, self.chain, pruned_to));
+        let is_usable = manifest.is_some_and(|it| {
+            it.certified == 0 || !contradicts(&*self.store, Height(it.certified), it.block)
+        });
+        // Otherwise the lack of copies is reported, with the same cause.
+        let is_unsure = !is_usable && pruned_to <= copies.existing();
+        let why = copies.backup.err().filter(|_| is_unsure);
+        let unsure = why
+            .map(|why| format!("this node may be unable to read blocks 1 to {pruned_to}: {why}"));
+        listed.or_else(|| facts.unreadable_because.clone()).or(unsure)
     }
 
     fn set_cut_off(&self, because: Option<String>) {

@@ -75,6 +75,7 @@ fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
     let good = BackupClaim {
         chain_id: chain.to_string(),
         verified: 2,
+        checked: 0,
         certified: 3,
         block: store.tip().0.block,
     };
@@ -158,7 +159,13 @@ fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
     let range =
         StoredRange { prunes: true, after: Height(9), last: Height(0), block: BlockId::default() };
     let read = |chain_id: String| {
-        let claim = BackupClaim { chain_id, verified: 9, certified: 9, block: BlockId([7; 32]) };
+        let claim = BackupClaim {
+            chain_id,
+            verified: 9,
+            checked: 9,
+            certified: 9,
+            block: BlockId([7; 32]),
+        };
         Some((Stopwatch::start(), Some(claim)))
     };
     #[rustfmt::skip]

@@ -185,7 +185,7 @@ impl StoreLocation {
         let opened = opened.map_err(|error| {
             let validators = History::last_validators(&self.genesis, &self.path);
             let advice = match validators.map(|it| it.validators().len()) {
-                Some(1) => "no other validator has the blocks of this chain: put the file back from a copy; or make a new data directory with `cairn backup restore` or `cairn import`, which lacks the blocks after that backup or export",
+                Some(1) => "no other validator has the blocks of this chain: put the file back from a copy, or name a backup with the lost blocks in `retention.backup`; or make a new data directory with `cairn backup restore` or `cairn import`, which lacks the blocks after that backup or export",
                 _ => "start the validator: it fetches what is damaged from the others",
             };
             match error {

@@ -19,8 +19,8 @@ use super::{
     read_history,
 };
 use crate::{
-    CannotStart, Problem,
-    catching_up::CatchingUp,
+    CannotStart, LOG_TARGET, Problem,
+    catching_up::{CatchingUp, lost_blocks_because},
     config::{Config, OrderKind},
     epoch::{
         Peers, check_order,
@@ -37,7 +37,8 @@ pub(crate) struct OpenedNode {
     pub(crate) history: Arc<History>,
     /// Its role before the signing state is opened.
     role: Role,
-    has_peers: bool,
+    /// Whether another node may have the blocks that this one lacks.
+    pub(crate) has_peers: bool,
     pub(crate) member_key: MemberKey,
     pub(crate) store: Arc<dyn Store>,
     pub(super) stores: LockedStores,
@@ -127,6 +128,10 @@ impl OpenedNode {
             Role::Voter(..) if self.has_peers && signing.highest_stored_height > tip => {
                 // Ignore errors: its journal keeps it from answering.
                 let _ = CatchingUp::record(&config.data);
+            }
+            Role::Voter(..) if signing.highest_stored_height > tip => {
+                let why = lost_blocks_because(tip, signing.highest_stored_height, false);
+                tracing::error!(target: LOG_TARGET, why, "has lost blocks, and has no peer");
             }
             // A founder of a new chain has its key and its journal.
             Role::Voter(..) => {}

@@ -31,6 +31,7 @@ use crate::{
     erasure::ErasingNode,
     failures::store_failure,
     purge::Purger,
+    refill::keep_refilling,
     status::volume,
     tiered::{Readers, keep_filling},
 };
@@ -161,7 +162,10 @@ impl Running {
         let mut servers = Vec::from(http.map(|(listener, router, serving)| {
             tokio::spawn(serve(listener, router, serving, stop.clone()))
         }));
-        servers.extend(node.tiered.clone().map(|it| tokio::spawn(keep_filling(it, stop.clone()))));
+        if let Some(tiered) = node.tiered.clone() {
+            servers.push(tokio::spawn(keep_filling(tiered, config.scrub_every, stop.clone())));
+        }
+        servers.push(tokio::spawn(keep_refilling(Arc::clone(&node), stop.clone())));
         servers.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(&node), stop.clone())));
         let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };

@@ -32,7 +32,7 @@ use super::{
     voting::VotingFacts,
 };
 use crate::{
-    catching_up::{CatchingUp, Heights},
+    catching_up::{CatchingUp, Heights, lost_blocks_because},
     governance::ElectionProblem,
     recovery::ChainRecovery,
 };
@@ -490,12 +490,11 @@ impl StatusReporter {
             Some(why)
         } else if chain.tip.height < self.highest_stored_height {
             let (tip, highest) = (chain.tip.height, self.highest_stored_height);
-            let remedy = if chain.best_peer > tip {
-                ""
-            } else {
-                "; if its peers have lost them too, restore a backup, in TiKV under a new prefix"
-            };
-            Some(format!("it has {tip} blocks of the {highest} that it had once{remedy}"))
+            let has_peers = self.set.validators().len() > 1 || self.expects_peers;
+            Some(match chain.best_peer > tip {
+                true => format!("it has {tip} blocks of the {highest} that it had once"),
+                false => lost_blocks_because(tip, highest, has_peers),
+            })
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.pruner.incomplete_because() {

@@ -1,7 +1,7 @@
 //! Executes and stores blocks that others decided.
 //!
 //! A write to TiKV takes about as long as the federation needs for a small block. So a node that is behind executes a
-//! *run* of blocks, each on the changes of those before it, and stores them in one write. Nobody sees them before that.
+//! *run* of blocks, each on the changes of those before it, and stores them in one write. No reader sees them before that.
 
 use std::{
     collections::{HashMap, HashSet},
