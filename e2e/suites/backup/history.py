@@ -1,4 +1,4 @@
-"""Nodes with `history = "backup"` answer every GET route like a node with all blocks, with the backup in S3.
+"""Nodes with `history = "backup"` answer every GET route like a node with all blocks, with the backup in a slow S3.
 
 Usage: history.py PATH/TO/cairn BASE_PORT
 """
@@ -12,13 +12,17 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 from urllib.request import ProxyHandler, build_opener
 
 import s3_server
+from slow_bucket import SlowBucket
 from waiting import until
 
 CAIRN, PORT = sys.argv[1], int(sys.argv[2])
@@ -51,7 +55,10 @@ def stop(name: str) -> None:
 
 
 def start_s3() -> None:
-    s3.enter_context(s3_server.serving(Path("s3"), S3_PORT))
+    s3.enter_context(s3_server.serving(Path("s3"), S3_PORT + 1))
+    bucket = s3.enter_context(SlowBucket(S3_PORT + 1, S3_PORT))
+    threading.Thread(target=bucket.serve_forever, daemon=True).start()
+    s3.callback(bucket.shutdown)
 
 
 def start_ready(name: str) -> None:
@@ -99,17 +106,21 @@ def downloaded_bytes(name: str) -> int:
 
 def back_up() -> None:
     cairn(f"backup create --to={PLACE} --admin=127.0.0.1:{PORT + 2}")
-    cairn(f"backup verify {PLACE} --genesis=dev/genesis.json")
+    cairn(f"backup verify {PLACE} --genesis=dev/genesis.json --incremental")
+
+
+def until_pruned(name: str, beyond: int) -> None:
+    until(
+        f"{name} prunes",
+        lambda: (status(name).get("pruning") or {}).get("pruned_to", 0) >= beyond,
+    )
 
 
 def start_pruning(name: str, beyond: int) -> None:
     config = Path(f"dev/{name}/cairn.toml")
     config.write_text(RETENTION + config.read_text())
     start_ready(name)
-    until(
-        f"{name} prunes",
-        lambda: (status(name).get("pruning") or {}).get("pruned_to", 0) >= beyond,
-    )
+    until_pruned(name, beyond)
 
 
 def paths(asset: str, key: str, erasure: str) -> list[str]:
@@ -177,6 +188,39 @@ def bucket_has(text: bytes) -> bool:
     )
 
 
+@contextmanager
+def a_client_writes() -> Iterator[None]:
+    """Fails if one of its writes does."""
+    is_done = threading.Event()
+
+    def write() -> None:
+        while not is_done.wait(0.05):
+            cairn(f'asset create --data={{"a":"{secrets.token_hex(8)}"}} --key=bob.key')
+
+    with ThreadPoolExecutor(1) as pool:
+        client = pool.submit(write)
+        try:
+            yield
+        finally:
+            is_done.set()
+        client.result()
+
+
+def read_beside_writes(asset: str) -> None:
+    """A node prunes what an incremental verification has read, and serves old blocks with an empty cache."""
+    new = cairn("asset create --data={} --key=filler.key")
+    fixed = [f"/api/v1/transactions/{it}" for it in (asset, new["asset_id"])]
+    with a_client_writes():
+        back_up()
+        last = new["height"] + KEPT_BLOCKS
+        until("the chain grows", lambda: status(VALIDATOR)["height"] > last)
+        # A node reads the manifest of a bucket at its start, and then only once a minute.
+        stop(LATE)
+        start_ready(LATE)
+        until_pruned(LATE, new["height"])
+        compare(LATE, [*fixed, "/api/v1/blocks/2"])
+
+
 def main() -> None:
     start_s3()
     start(
@@ -225,7 +269,9 @@ def main() -> None:
     s3.close()
     stop(VALIDATOR)
     start_ready(VALIDATOR)
-    new = cairn("asset create --data={} --key=alice.key")["asset_id"]
+    coin = 'asset create --class=coin --data={"name":"New"} --key=alice.key'
+    new = cairn(coin)["asset_id"]
+    assert b"\ncairn_history_reads_total" not in fetch(PORT + 2, "/metrics")[1]
     assert fetch(PORT, f"/api/v2/transactions/{new}")[0] == 200
     code, body = fetch(PORT, f"/api/v2/transactions/{asset}")
     assert code == 503 and b"backup" in body, (code, body)
@@ -260,6 +306,10 @@ def main() -> None:
     assert bucket_has(b"Quillfeather")
     back_up()
     assert not bucket_has(b"Quillfeather")
+
+    read_beside_writes(asset)
+    height = cairn("asset create --data={} --key=bob.key")["height"]
+    until("all are level", lambda: all(status(it)["height"] >= height for it in PORTS))
 
     for name in (LATE, FULL, VALIDATOR):
         stop(name)

@@ -7,60 +7,20 @@ S3_FOLDER of the real S3 server. All are on the loopback address.
 import gzip
 import json
 import os
-import re
-import socket
 import subprocess
 import threading
 import time
 import unittest
-from collections.abc import Callable
-from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from socketserver import BaseRequestHandler, ThreadingTCPServer
+from socketserver import ThreadingTCPServer
 from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import ProxyHandler, build_opener
 
-DELAY_S = 0.04
-REQUEST_LINE = re.compile(rb"(?:GET|PUT|HEAD|DELETE|POST) /\S* HTTP/1\.1")
+from slow_bucket import SlowBucket
+
 KEY = os.environ["MEMBER_KEY"]
-
-
-class SlowBucket(ThreadingTCPServer):
-    """Passes each request to the S3 server after a delay."""
-
-    daemon_threads = True
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Relay)
-        # Each function runs once, before the first request that has its text.
-        self.before: dict[str, Callable[[], None]] = {}
-
-
-class Relay(BaseRequestHandler):
-    server: SlowBucket
-
-    def handle(self) -> None:
-        address = ("127.0.0.1", urlsplit(os.environ["AWS_ENDPOINT_URL"]).port or 80)
-        with socket.create_connection(address) as real, suppress(OSError):
-            threading.Thread(target=self.answer, args=(real,), daemon=True).start()
-            while data := self.request.recv(1 << 16):
-                if line := REQUEST_LINE.match(data):
-                    self.note(line[0].decode())
-                real.sendall(data)
-            real.shutdown(socket.SHUT_RDWR)
-
-    def note(self, line: str) -> None:
-        for text in [it for it in self.server.before if it in line]:
-            self.server.before.pop(text)()
-        time.sleep(DELAY_S)
-
-    def answer(self, real: socket.socket) -> None:
-        with suppress(OSError):
-            while data := real.recv(1 << 16):
-                self.request.sendall(data)
-            self.request.shutdown(socket.SHUT_RDWR)
 
 
 class PrunedValidator(ThreadingHTTPServer):
@@ -92,7 +52,7 @@ class AdminRequest(BaseHTTPRequestHandler):
 
 class InUse(unittest.TestCase):
     def setUp(self) -> None:
-        self.bucket = SlowBucket()
+        self.bucket = SlowBucket(urlsplit(os.environ["AWS_ENDPOINT_URL"]).port or 80)
         self.serve(self.bucket)
         stop = threading.Event()
         client = threading.Thread(target=self.write_until, args=(stop,))
