@@ -1,5 +1,8 @@
 //! The vectors that the libraries for Python and TypeScript also run: all three make the same bytes.
 
+#[path = "client_vectors/signing_page.rs"]
+mod signing_page;
+
 use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::Hash,
