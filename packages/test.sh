@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Debian package: the installed program runs, systemd accepts its unit, and only a removal stops it.
+# Checks the Debian package: the installed program runs, systemd accepts its units, and only a removal stops them.
 # Usage: test.sh PATH/TO/cairn
 set -euo pipefail
 cairn=$(realpath "$1")
@@ -13,7 +13,7 @@ trap 'rm -rf "$work"' EXIT
 package=$(packages/deb.sh "$cairn" "$work")
 dpkg-deb --extract "$package" "$work/root"
 test "$("$work/root/usr/bin/cairn" version)" = "$("$cairn" version)"
-for file in lib/systemd/system/cairn.service share/man/man1/cairn-node.1.gz share/bash-completion/completions/cairn; do
+for file in lib/systemd/system/{cairn,cairn-gateway}.service share/man/man1/cairn-node.1.gz share/bash-completion/completions/cairn; do
   test -s "$work/root/usr/$file"
 done
 dpkg-deb --field "$package" Depends | grep -q 'libc6 (>= 2'
@@ -32,16 +32,27 @@ while read -r script action expected; do
   calls=$(sed '/daemon-reload/d; s/^adduser .*/adduser/' "$work/calls" "$work/errors" | paste -sd ';')
   test "$calls" = "$expected" || { echo "$script $action: \"$calls\" instead of \"$expected\"" >&2; exit 1; }
 done <<'TABLE'
-postinst configure adduser
+postinst configure adduser;adduser
 prerm    upgrade
 postrm   upgrade
-prerm    remove    systemctl stop cairn.service;systemctl disable cairn.service
+prerm    remove    systemctl stop cairn-gateway.service cairn.service;systemctl disable cairn-gateway.service cairn.service
 postrm   remove
 postrm   purge
 TABLE
 
-if command -v systemd-analyze >/dev/null; then
-  sed -i "s|/usr/bin/cairn|$work/root/usr/bin/cairn|" "$work/root/usr/lib/systemd/system/cairn.service"
-  systemd-analyze verify --man=no "$work/root/usr/lib/systemd/system/cairn.service"
-fi
+units=$work/root/usr/lib/systemd/system
+sed -i "s|/usr/bin/cairn|$work/root/usr/bin/cairn|; s|/var/lib/cairn-gateway|$work/gateway|" "$units"/*.service
+if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no "$units"/*.service; fi
+
+# An upgrade keeps the gateway's settings. Its unit does not restart a gateway whose secret was replaced.
+grep -qx /etc/default/cairn-gateway "$work/control/conffiles"
+test "$(stat -c %a "$work/root/etc/default/cairn-gateway")" = 600
+mkdir "$work/gateway"
+"$cairn" gateway init --dir "$work/gateway" >/dev/null 2>&1
+printf '%064d\n' 1 >"$work/gateway/gateway.secret"
+read -ra start < <(sed -n 's/^ExecStart=//p' "$units/cairn-gateway.service")
+status=0
+timeout 60 "${start[@]}" 2>"$work/errors" || status=$?
+grep -q fingerprint "$work/errors" || { cat "$work/errors" >&2; exit 1; }
+grep -qE "^RestartPreventExitStatus=.*\b$status\b" "$units/cairn-gateway.service"
 echo "the Debian package holds what it should: $(basename "$package")"
