@@ -33,7 +33,7 @@ tikv:
   networkPolicy:
     enabled: true
 
-# A small Prometheus, for a cluster that has none. It scrapes the validators of these values and the operator, and
+# A small Prometheus, for a cluster that has none. It scrapes the validators, the gateway and the operator, and
 # evaluates their alerts. It keeps two days, and loses them with its pod.
 prometheus:
   enabled: false
@@ -45,4 +45,39 @@ prometheus:
   podSecurityContext:
     runAsNonRoot: true
     runAsUser: 65534
+    seccompProfile: {type: RuntimeDefault}
+
+# `cairn gateway`, which signs plain JSON for your applications. docs/tutorials/kubernetes.md has the steps.
+gateway:
+  enabled: false
+  replicas: 2
+  # Your Secret with the file gateway.secret, and its fingerprint: `cairn gateway init` makes both. The chart never
+  # makes, changes or deletes that Secret.
+  secretName: ""
+  fingerprint: ""
+  # Your Secret with the file api-keys.toml, and what each of these keys may do.
+  keysSecretName: ""
+  grants: []
+  # A Secret of type kubernetes.io/tls.
+  tlsSecretName: ""
+  # Further fields of gateway.toml, such as api.oidc.
+  config: {}
+  # NetworkPolicyPeers that may connect. Default: all.
+  apiFrom: []
+  # How the gateway reaches the validators. The Secrets are {name: …, key: …}.
+  ledger:
+    url: ""
+    apiKeySecret: {}
+    caSecret: {}
+  # Default: spec.image, or the image of this chart's version.
+  image: ""
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  podSecurityContext:
+    runAsNonRoot: true
+    runAsUser: 65532
+    fsGroup: 65532
     seccompProfile: {type: RuntimeDefault}

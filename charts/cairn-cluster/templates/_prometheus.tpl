@@ -16,6 +16,15 @@ scrape_configs:
         labels: {{ dict "namespace" $namespace "pod" (printf "%s-%s-0" $ledger .name) "cairndb_io_cluster" $ledger "cairndb_io_validator" .name | toJson }}
       {{- end }}
       {{- end }}
+  {{- if (.Values.gateway).enabled }}
+  - job_name: cairn-gateway
+    dns_sd_configs:
+      - names: ["_admin._tcp.{{ first $ledgers }}-gateway-replicas.{{ $namespace }}.svc"]
+    relabel_configs:
+      - {target_label: namespace, replacement: {{ quote $namespace }}}
+      - {target_label: cairndb_io_cluster, replacement: {{ first $ledgers | quote }}}
+      - {target_label: cairndb_io_gateway, source_labels: [__address__], regex: '([^.]+)\..*'}
+  {{- end }}
   - job_name: cairn-operator
     dns_sd_configs:
       - names: ["_metrics._tcp.{{ .Values.prometheus.operatorService }}.svc"]

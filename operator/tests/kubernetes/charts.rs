@@ -1,6 +1,7 @@
 //! Tests the charts: lint, golden files, invalid values, and validation of all manifests by a real
 //! API server.
 
+mod gateway;
 mod releases;
 mod tikv;
 
@@ -45,6 +46,9 @@ const RENDERED: &[(&str, &str, &[&str])] = &[
     ]),
     ("cluster-own",        "cairn-cluster", &["--set", "preset=none", "--set", "spec.validators[0].name=alice", "--set", "name=mine"]),
     ("cluster-shards",     "cairn-cluster", &["--set", "sharding.shards=2"]),
+    ("cluster-gateway",    "cairn-cluster", &[
+        "--values", gateway::EVERY_OPTION, "--api-versions", "monitoring.coreos.com/v1/PodMonitor",
+    ]),
     ("tikv-default",       "cairn-tikv", &[]),
     ("tikv-platform",      "cairn-tikv", &[
         "--set", "imageRegistry=mirror.example:5000/all", "--set", "podSecurityContext.runAsUser=null",
@@ -186,11 +190,13 @@ fn the_api_server_accepts_every_manifest_of_the_charts() {
     let others: &[(&str, &str, &[&str])] = &[
         ("dashboards", "cairn-operator", WITH_DASHBOARDS),
         ("prometheus", "cairn-cluster", &["--set=prometheus.enabled=true,sharding.shards=2"]),
+        ("gateway", "cairn-cluster", &["--values", gateway::EVERY_OPTION]),
+        ("small gateway", "cairn-cluster", &[gateway::LEAST, "--set=prometheus.enabled=true"]),
         ("own TiKV", "cairn-cluster", &[tikv::WITH_TIKV, "--set=tikv.antiAffinity=Required"]),
     ];
     for (golden, chart, values) in RENDERED.iter().chain(others) {
-        // Its kind is the Prometheus operator's, which is not here.
-        if *golden == "operator-monitored" {
+        // They have kinds of the Prometheus operator, which is not here.
+        if ["operator-monitored", "cluster-gateway"].contains(golden) {
             continue;
         }
         let rendered = render(servers, chart, values).unwrap();

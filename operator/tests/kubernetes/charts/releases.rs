@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs};
 
 use serde_json::{Value, json};
 
-use super::{folder, root, tikv::WITH_TIKV};
+use super::{folder, gateway, root, tikv::WITH_TIKV};
 use crate::admission::installed;
 
 const EXISTING_TIKV: &str = "--set=preset=tikv,spec.tikv.pdEndpoints={pd:2379},spec.tikv.keyPrefix=a,spec.tikv.plaintext=true";
@@ -141,6 +141,33 @@ fn an_upgrade_does_not_remove_the_tikv_that_a_ledger_uses() {
         let removed = release.apply(&chart, &format!("{leave},tikv.enabled=false"));
         assert_eq!(removed.is_ok(), has_left, "{removed:?}");
     }
+}
+
+#[test]
+fn no_upgrade_or_uninstallation_replaces_the_secret_of_a_gateway() {
+    let (release, chart) = (Release("gateway"), folder("cairn-cluster"));
+    let kubectl = |words: &[&str]| installed().kubectl(&[words, &["-n", release.0]].concat());
+    release.apply(&released("cairn-cluster"), "--reset-values").unwrap();
+    kubectl(&["create", "secret", "generic", "secret", "--from-literal=gateway.secret=1"]).unwrap();
+    let secret = release.get("secret/secret");
+    let upgrade = |flag| release.helm(&["upgrade", "demo", &chart, flag, gateway::LEAST]);
+    let refusal = upgrade("--reuse-values").unwrap_err();
+    assert!(refusal.contains("upgrade with --reset-then-reuse-values"), "{refusal}");
+    upgrade("--reset-then-reuse-values").unwrap();
+
+    // A mistyped fingerprint can be corrected, because no pod serves with it.
+    let other = format!("{},gateway.fingerprint=ffffffffffffffff", gateway::LEAST);
+    release.apply(&chart, &other).unwrap();
+    release.apply(&chart, gateway::LEAST).unwrap();
+    let status = r#"{"status": {"replicas": 2, "readyReplicas": 2, "availableReplicas": 2}}"#;
+    kubectl(&["patch", "deployment/demo-gateway", "--subresource=status", "--patch", status])
+        .unwrap();
+    let refusal = release.apply(&chart, &other).unwrap_err();
+    assert!(refusal.contains("keep gateway.fingerprint"), "{refusal}");
+
+    release.apply(&chart, "--reuse-values").unwrap();
+    release.helm(&["uninstall", "demo", "--wait"]).unwrap();
+    assert_eq!(release.get("secret/secret"), secret);
 }
 
 #[test]

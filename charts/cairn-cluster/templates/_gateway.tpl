@@ -1,0 +1,108 @@
+{{/* Fails for values with which the gateway could not start, or could not pay. */}}
+{{- define "cairn-cluster.checkGateway" -}}
+{{- $gateway := .Values.gateway }}
+{{- $spec := include "cairn-cluster.spec" . | fromYaml }}
+{{- if not (hasKey $gateway "podSecurityContext") }}
+  {{- fail "the defaults of gateway are missing: upgrade with --reset-then-reuse-values" }}
+{{- end }}
+{{- if .Values.sharding }}
+  {{- fail "a gateway serves one ledger, and cannot be used with sharding" }}
+{{- end }}
+{{- range $spec.validators }}
+  {{- if or (eq .name "gateway") (hasPrefix "gateway-" .name) }}
+    {{- fail (printf "the objects of the validator %s would have the names of the gateway's: rename the validator" .name) }}
+  {{- end }}
+{{- end }}
+{{- if not (and $gateway.secretName $gateway.fingerprint) }}
+  {{- fail "a gateway needs gateway.secretName and gateway.fingerprint: run `cairn gateway init`, put the file gateway.secret into a Secret, and keep a copy" }}
+{{- end }}
+{{- if not (or $gateway.keysSecretName ($gateway.config.api).oidc) }}
+  {{- fail "a gateway needs credentials for its callers: set gateway.keysSecretName to a Secret with the file api-keys.toml, or gateway.config.api.oidc" }}
+{{- end }}
+{{- if not $gateway.grants }}
+  {{- fail "gateway.grants is empty, so no caller could do anything: add one such as {key: shop, accounts: ['*'], actions: ['*']}" }}
+{{- end }}
+{{- $access := ($spec.config).api | default dict }}
+{{- $isOpen := or (not (or ($spec.api).keysSecret $access.oidc)) (has "write" ($access.anonymous | default list)) }}
+{{- if not (or $isOpen $gateway.ledger.apiKeySecret) }}
+  {{- fail "the validators ask for credentials: set gateway.ledger.apiKeySecret to a Secret with one of the keys of spec.api.keysSecret" }}
+{{- end }}
+{{- if not $gateway.ledger.url }}
+  {{- if not $spec.validators }}
+    {{- fail "this ledger has no validators here: set gateway.ledger.url" }}
+  {{- end }}
+  {{- with ($spec.api).tls }}
+    {{- if not (or .caBundle $gateway.ledger.caSecret) }}
+      {{- fail "the gateway cannot verify the validators' certificate: set spec.api.tls.caBundle or gateway.ledger.caSecret, or for a public certificate gateway.ledger.url" }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The URL of the ledger's Service, with a host name that its certificate has. */}}
+{{- define "cairn-cluster.ledgerUrl" -}}
+{{- $service := printf "%s-api" (.Values.name | default .Release.Name) }}
+{{- $host := printf "%s.%s.svc" $service .Release.Namespace }}
+{{- $tls := ((include "cairn-cluster.spec" . | fromYaml).api).tls }}
+{{- with ($tls).dnsNames }}
+  {{- $certified := list }}
+  {{- range $name := list $host (print $host ".cluster.local") (trimSuffix ".svc" $host) $service }}
+    {{- if has $name $tls.dnsNames }}{{ $certified = append $certified $name }}{{ end }}
+  {{- end }}
+  {{- $host = first $certified | required (printf "spec.api.tls.dnsNames lacks %s: add it, or set gateway.ledger.url" $host) }}
+{{- end }}
+{{- printf "%s://%s:9984" (ternary "https" "http" (not (empty $tls))) $host }}
+{{- end }}
+
+{{/* The image of the gateway. */}}
+{{- define "cairn-cluster.gatewayImage" -}}
+{{- $image := (include "cairn-cluster.spec" . | fromYaml).image | default dict }}
+{{- $name := $image.repository | default "ghcr.io/cairndb/cairn" }}
+{{- if or $image.tag (not $image.digest) }}{{ $name = print $name ":" ($image.tag | default .Chart.AppVersion) }}{{ end }}
+{{- with $image.digest }}{{ $name = print $name "@" . }}{{ end }}
+{{- .Values.gateway.image | default $name }}
+{{- end }}
+
+{{/* gateway.toml. */}}
+{{- define "cairn-cluster.gatewayConfig" -}}
+{{- $gateway := .Values.gateway }}
+{{- $api := dict }}
+{{- if $gateway.keysSecretName }}
+  {{- $_ := set $api "keys" (dict "file" "/etc/cairn-gateway-keys/api-keys.toml") }}
+{{- end }}
+{{- if $gateway.tlsSecretName }}
+  {{- $_ := set $api "tls" (dict "certificates" "/etc/cairn-gateway-tls/tls.crt" "key" "/etc/cairn-gateway-tls/tls.key") }}
+{{- end }}
+{{- $fixed := dict "secret_file" "/etc/cairn-gateway-secret/gateway.secret" "fingerprint" $gateway.fingerprint "grants" $gateway.grants "api" $api }}
+{{- range $name, $value := mergeOverwrite (dict "listen" "[::]:9980" "admin" "[::]:9981") (deepCopy $gateway.config) $fixed }}
+  {{- printf "%s = %s\n" (toJson $name) (include "cairn-cluster.toml" $value) }}
+{{- end }}
+{{- end }}
+
+{{/* A value as inline TOML. Helm's toToml writes the integers of a values file as fractions. */}}
+{{- define "cairn-cluster.toml" -}}
+{{- $parts := list }}
+{{- if kindIs "map" . }}
+  {{- range $name, $value := . }}
+    {{- $parts = append $parts (printf "%s = %s" (toJson $name) (include "cairn-cluster.toml" $value)) }}
+  {{- end }}
+  {{- printf "{%s}" (join ", " $parts) }}
+{{- else if kindIs "slice" . }}
+  {{- range . }}{{ $parts = append $parts (include "cairn-cluster.toml" .) }}{{ end }}
+  {{- printf "[%s]" (join ", " $parts) }}
+{{- else }}
+  {{- toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The labels that select the gateway's pods, as JSON. */}}
+{{- define "cairn-cluster.gatewaySelector" -}}
+{{- dict "app.kubernetes.io/name" "cairn-gateway" "app.kubernetes.io/instance" (.Values.name | default .Release.Name) | toJson }}
+{{- end }}
+
+{{/* The metadata of an object of the gateway, as JSON, with the arguments (suffix, root). */}}
+{{- define "cairn-cluster.gatewayMetadata" -}}
+{{- $name := printf "%s-gateway%s" (.root.Values.name | default .root.Release.Name) .suffix }}
+{{- $labels := merge (include "cairn-cluster.gatewaySelector" .root | fromJson) .root.Values.labels }}
+{{- dict "name" $name "namespace" .root.Release.Namespace "labels" $labels | toJson }}
+{{- end }}
