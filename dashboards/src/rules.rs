@@ -4,10 +4,11 @@
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
 //! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service`, `observers`,
-//! `retention`, `sinks`, `links` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
+//! `retention`, `sinks`, `gateways`, `links` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
 //! `write` writes the rule files, and `promtool` the unit tests.
 
 mod chain;
+mod gateways;
 mod healthy;
 mod links;
 mod observers;
@@ -211,7 +212,7 @@ fn dedent(text: &str) -> String {
     lines().map(|line| line[least..].trim_end()).collect::<Vec<_>>().join("\n")
 }
 
-/// The rules for clusters: their validators, observers and sinks.
+/// The rules for clusters: their validators, observers, sinks and gateways.
 #[must_use]
 pub fn validators() -> Vec<Group> {
     let group = |name, alerts| Group { name, recordings: vec![], alerts };
@@ -225,6 +226,7 @@ pub fn validators() -> Vec<Group> {
         Group { recordings: service::recordings(), ..group("service", service::ALERTS) },
         group("observers", observers::ALERTS),
         group("sinks", sinks::ALERTS),
+        group("gateways", gateways::ALERTS),
         group("links", links::ALERTS),
     ]
 }

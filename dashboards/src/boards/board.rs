@@ -1,6 +1,6 @@
 //! The model of a dashboard: rows, panels and queries.
 
-use super::promql::{SILENT, only_validators, with_live_rates, with_scope};
+use super::promql::{SILENT, only_validators, with_live_rates, with_scope, without_gateways};
 
 /// One dashboard.
 #[derive(Debug)]
@@ -264,6 +264,13 @@ impl Row {
 
     pub(super) fn without_observers(self) -> Self {
         Self { panels: self.panels.into_iter().map(Panel::without_observers).collect(), ..self }
+    }
+
+    pub(super) fn without_gateways(mut self) -> Self {
+        for query in self.panels.iter_mut().flat_map(|panel| &mut panel.queries) {
+            query.expression = without_gateways(&query.expression);
+        }
+        self
     }
 }
 

@@ -1,6 +1,7 @@
 //! The dashboard of one cluster.
 
 mod consensus;
+mod gateways;
 mod links;
 mod mempool;
 mod mesh;
@@ -55,7 +56,7 @@ pub(super) fn dashboard() -> Dashboard {
         "{{alertname}}",
     ))
     .row(overview::row().without_observers())
-    .row(requests::row())
+    .row(requests::row().without_gateways())
     .row(consensus::row().without_observers())
     .row(consensus::order().without_observers())
     .row(mempool::row().without_observers())
@@ -64,6 +65,7 @@ pub(super) fn dashboard() -> Dashboard {
     .row(store::tikv())
     .row(mesh::row().without_observers())
     .row(readers::row())
+    .row(gateways::row())
     .row(links::row().without_observers())
     .row(process::row())
 }

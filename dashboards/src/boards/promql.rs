@@ -47,9 +47,14 @@ pub(super) fn or_silent(state: &str, up: &str) -> String {
     format!("({state} or {SILENT} + ({up} == 0))")
 }
 
-/// Leaves out observers, and sinks that are processes of their own.
+/// Leaves out gateways, which have the metrics of HTTP and of the process too.
+pub(super) fn without_gateways(expression: &str) -> String {
+    with_scope(expression, r#"@,cairndb_io_gateway="""#)
+}
+
+/// Leaves out observers, gateways, and sinks that are processes of their own.
 pub(super) fn only_validators(expression: &str) -> String {
-    with_scope(expression, r#"@,cairndb_io_observer="",cairndb_io_sink="""#)
+    with_scope(&without_gateways(expression), r#"@,cairndb_io_observer="",cairndb_io_sink="""#)
 }
 
 /// A gauge, by validator.

@@ -20,6 +20,7 @@ const TARGET_LABELS: &[&str] = &[
     "cairndb_io_validator",
     "cairndb_io_observer",
     "cairndb_io_sink",
+    "cairndb_io_gateway",
 ];
 
 /// Metrics that are on no dashboard, with the reason.

@@ -1,7 +1,7 @@
 # Sourced by scripts that need metrics: `start_environment PORT` starts federations under load, two operators if the
 # Kubernetes programs are built, and a Prometheus that scrapes all of them once a second. All end with the script.
 #
-# Each federation has an observer, and a sink into the PostgreSQL that is installed.
+# Each federation has an observer, a gateway, and a sink into the PostgreSQL that is installed.
 #
 # Input:  $programs contains cairn and cairn-load; $TEST is the command that runs cargo's tests.
 # Output: $work is the script's own folder, $prometheus the URL of Prometheus; $operators is empty if no operators
@@ -49,12 +49,29 @@ start_federation() { # PORT FOLDER
     sleep 0.1
   done
   printf '[{"targets": ["127.0.0.1:%s"], "labels": {"cairndb_io_sink": "postgres"}}]' $(($1 + 4)) >"$2/prometheus-sink.json"
+  start_gateway "$1" "$2"
   # Each further federation gets a lower rate.
   mkfifo "$2.fifo"
   "$programs/cairn-load" --rate $((rate / number)) \
     "127.0.0.1:$1" "127.0.0.1:$(($1 + 10))" "127.0.0.1:$(($1 + 20))" "127.0.0.1:$(($1 + 30))" <"$2.fifo" >"$2.load" 2>&1 &
   processes+=("$!")
   exec {held}>"$2.fifo"
+}
+
+# A gateway, through which an asset is created every second.
+start_gateway() { # PORT FOLDER
+  local listen=127.0.0.1:$(($1 + 6)) admin=127.0.0.1:$(($1 + 7))
+  "$programs/cairn" gateway init --dir "$2/gateway" >/dev/null 2>&1
+  "$programs/cairn" gateway --config "$2/gateway/gateway.toml" --url "http://127.0.0.1:$1" \
+    --listen "$listen" --admin "$admin" >"$2/gateway/log" 2>&1 &
+  processes+=("$!")
+  echo "$!" >"$2/gateway/pid"
+  printf '[{"targets": ["%s"], "labels": {"cairndb_io_gateway": "gateway-0"}}]' "$admin" >"$2/prometheus-gateway.json"
+  while sleep 1; do
+    curl --silent --max-time 5 --header 'Content-Type: application/json' "http://$listen/v1/assets" \
+      --data "{\"issuer\": \"shop\", \"data\": {\"second\": $SECONDS}}" || true
+  done >/dev/null 2>&1 &
+  processes+=("$!")
 }
 
 scrape_job() { # FILE NAMESPACE CLUSTER

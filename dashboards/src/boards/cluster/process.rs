@@ -6,11 +6,11 @@ use crate::boards::{
     promql::{VALIDATOR, by_validator, rate_by},
 };
 
-/// A sink that is a process of its own has the second label instead of the first.
-const PROCESS: &str = "{{cairndb_io_validator}}{{cairndb_io_sink}}";
+/// Each process has one of these labels.
+const PROCESS: &str = "{{cairndb_io_validator}}{{cairndb_io_sink}}{{cairndb_io_gateway}}";
 
 fn by_process(expression: &str) -> String {
-    format!("max by (cairndb_io_validator, cairndb_io_sink) ({expression})")
+    format!("max by (cairndb_io_validator, cairndb_io_sink, cairndb_io_gateway) ({expression})")
 }
 
 pub(super) fn row() -> Row {

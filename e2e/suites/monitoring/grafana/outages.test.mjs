@@ -87,6 +87,7 @@ const becomeHealthy = () =>
       'API certificate expires in': 'plain: none reported',
       'Sinks / postgres / State': 'green: running',
       'Observers / observer-0 / Ready': 'green: yes',
+      'Gateway replicas / gateway-0 / Reaches the ledger': 'green: yes',
     },
     {
       'Without a quorum': 'green: 0',
@@ -170,6 +171,9 @@ test('the validators come back, and their starts are marked', async () => {
 });
 
 test('two scrapes after all validators have died at once, only the observer and the sink look healthy', async () => {
+  // The gateway goes first, because it would notice only at its next check.
+  process.kill(Number(readFileSync(`${process.env.CAIRN_FEDERATION}/gateway/pid`, 'utf8')), 'SIGKILL');
+  await secondFailedScrape('cairndb_io_gateway="gateway-0"');
   // One of them hangs, so `cairn dev` keeps the observer and the sink running.
   kill(0, 'SIGSTOP');
   for (const index of [1, 2, 3]) kill(index);
@@ -205,6 +209,7 @@ test('two scrapes after every process has died, no panel looks healthy and every
   await shows(cluster, time, {
     'Sinks / postgres / State': 'red: no answer',
     'Observers / observer-0 / Ready': 'red: no answer',
+    'Gateway replicas / gateway-0 / Reaches the ledger': 'red: no answer',
   });
 });
 
