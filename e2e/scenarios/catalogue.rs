@@ -140,7 +140,7 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "tikv",
-        title: "the guide to TiKV, up to its loss and a restore; each PD is stopped, and the leading store is killed",
+        title: "the guide to TiKV, with a gateway, up to its loss and a restore; each PD is stopped, and the leading store is killed",
         alone: true,
         run: tikv::run,
     },

@@ -1,7 +1,8 @@
 //! Follows the guide to a ledger on TiKV while a client writes. Between its sections, each PD is
-//! stopped in turn, and the leading store is killed.
+//! stopped in turn, and the leading store is killed. Payments through the gateway are repeated afterwards.
 
 mod faults;
+mod gateway;
 
 use std::time::{Duration, Instant};
 
@@ -27,12 +28,16 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     guide.follow(scenario, "Install the ledger")?;
     let client = Client::start(&federation.service(scenario)?, 1);
     guide.follow(scenario, "Create an asset")?;
+    guide.follow(scenario, "Pay with curl")?;
+    let gateway = gateway::Gateway::of(scenario, &guide)?;
+    let payments = gateway.pay_while_a_replica_is_replaced()?;
     guide.follow(scenario, "Watch it")?;
 
     let runs = pod_runs(scenario, &federation)?;
     faults::stop_each_pd(scenario, &client)?;
     faults::kill_leading_store(scenario, &client)?;
     ensure!(pod_runs(scenario, &federation)? == runs, "a validator was restarted");
+    gateway.check_each_is_paid_once(&payments)?;
 
     let backup_begun = Instant::now();
     guide.follow(scenario, "Back up")?;
