@@ -9,7 +9,9 @@ import re
 from dataclasses import dataclass, field
 
 ID = re.compile(r"([0-9A-Za-z]{32,})")
-HEIGHT = re.compile(r'(\b[Bb]lock +|\bheight +|"as_of":)\d+|\b\d+(?= blocks)')
+HEIGHT = re.compile(
+    r'(\b[Bb]lock +|\bheight +|"(?:as_of|height)":)\d+|\b\d+(?= blocks)'
+)
 TIME = re.compile(
     r"\d{4}-\d\d-\d\dT[\d:.]+Z|\w{3}, \d+ \w{3} \d{4} [\d:]+ GMT|[+-]\d+\.\ds"
 )

@@ -23,7 +23,7 @@ from page import Command, Ids, Listing, compare, read_steps, with_real_ids
 from terminal import Job, Terminal
 
 ROOT = Path(__file__).resolve().parents[3]
-TUTORIALS = ["first-steps", "first-application", "federation"]
+TUTORIALS = ["first-steps", "first-application", "loyalty-points", "federation"]
 # Commands that only look, which a reader repeats until they show what the page does.
 REPEATABLE = (
     "cairn status",
