@@ -1,8 +1,10 @@
 // Sends many signed transactions in few requests.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
-import { InvalidAnswer, OutcomeUnknown } from './errors.js'
-import type { ApiRequest, Http } from './http.js'
+import { markInputs } from './drafts.js'
+import { OutcomeUnknown } from './errors.js'
+import type { Http } from './http.js'
+import { listRequest, reportsIn } from './lists.js'
 import type { Wait } from './sending.js'
 import type { Signed } from './signed.js'
 
@@ -11,19 +13,14 @@ const COUNT_MAX = 1000 - 16
 const BYTES_MAX = 2 << 20
 
 export async function sendAll(http: Http, transactions: readonly Signed[], wait: Wait): Promise<Api['Report'][]> {
+  markInputs(http, transactions)
   const reports: Api['Report'][] = []
   for (const batch of batches(transactions)) {
-    const body = `[${batch.map((it) => it.text).join(',')}]`
-    const request: ApiRequest = { path: 'transactions', query: { wait }, body, isLost: reports.length > 0 }
+    const request = { ...listRequest(batch, wait), isLost: reports.length > 0 }
     try {
       const answer = await http.request(request)
-      request.isLost ||= answer.isSuccess
-      const found = answer.json<Api['Report'][]>()
-      const isOwn = ({ id, status }: Api['Report'], at: number) => (id ? id === batch[at]?.id : status === 'refused')
-      if (found.length !== batch.length || !found.every(isOwn))
-        throw new InvalidAnswer(`${answer.url} does not report each transaction`)
+      reports.push(...reportsIn(answer, batch, request))
       http.advanceTo(answer.height)
-      reports.push(...found)
     } catch (error) {
       throw request.isLost ? new OutcomeUnknown(batch[0] as Signed, error) : error
     }

@@ -4,6 +4,7 @@ import { canonical, isObject } from './json.js'
 import type { Protection } from './protection.js'
 import type { Reads } from './reads.js'
 import { type ClassReference, type RegisterRules, uniquePaths } from './registers.js'
+import { hashOf } from './transaction.js'
 
 interface Wanted {
   class: ClassReference
@@ -11,20 +12,30 @@ interface Wanted {
   data: object | null
   /** The record that is updated. */
   record?: string
+  /** The `uniqueHash` of its last revision, if the caller has just read that. */
+  formerHash?: string
 }
 
 /** The term `claims`. Only the unique fields are sent, and no sealed one, whatever a validator has called unique. */
 export async function claimsOf(client: Reads, wanted: Wanted, protection: Protection): Promise<number[] | undefined> {
-  const paths = uniquePaths({ ...wanted.rules, unique: wanted.class.unique })
+  const rules = { ...wanted.rules, unique: wanted.class.unique }
+  const paths = uniquePaths(rules)
   if (!wanted.rules.records || paths.length === 0) return undefined
   for (const sealed of protection.readers.keys()) {
     const path = paths.find((it) => `data.${it}.`.startsWith(`${sealed}.`) || sealed.startsWith(`data.${it}.`))
     if (path) throw new RangeError(`${path} is unique, so it cannot be sealed: its hash could be guessed`)
   }
+  // An update without the term keeps its values.
+  if (wanted.formerHash && wanted.formerHash === uniqueHash(rules, wanted.data)) return undefined
   const data = only(wanted.data, paths) ?? {}
   const body = canonical({ class: wanted.class.name, record: wanted.record, data }, 'written')
-  const query = { min_height: await client.currentHeight() }
+  const query = { min_height: wanted.formerHash ? client.http.state.seenHeight : await client.currentHeight() }
   return (await client.http.request({ path: 'claims', query, body })).json<Api['Claims']>().claims
+}
+
+/** Equal if two revisions have the same unique values, as they are written. */
+export function uniqueHash(rules: RegisterRules & { unique?: string[] }, data: object | null): string {
+  return hashOf(canonical(only(data, uniquePaths(rules))))
 }
 
 /** What lies at these paths of a value. */

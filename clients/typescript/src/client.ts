@@ -2,6 +2,7 @@ import { checkedReassignment, checkedWithdrawal, prepareAct, type Reassignment, 
 import type { Api } from './api.js'
 import { sendAll } from './batches.js'
 import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
+import { resendAncestors } from './chain.js'
 import { type ClassDefinition, type Create, creationOf } from './create.js'
 import { type ClassChanges, nextVersion, prepareClass } from './declarations.js'
 import {
@@ -27,6 +28,7 @@ import { open } from './opening.js'
 import { type Deadline, deadlineMs } from './options.js'
 import { prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
+import { provenAt } from './proven-reads.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { readerKey } from './readers.js'
 import { Reads } from './reads.js'
@@ -43,6 +45,7 @@ export class Client extends Reads {
   /** Each URL is the root of a validator's API. A string may have several, separated by commas. */
   constructor(urls: string | readonly string[] | Http, settings: Settings = {}) {
     super(urls instanceof Http ? urls : Http.of(urls, settings))
+    this.http.state.provenAt = provenAt
   }
 
   /** The same client, whose calls end with the signal. A write that has begun ends with `OutcomeUnknown`. */
@@ -63,6 +66,7 @@ export class Client extends Reads {
   /** Sending a transaction again is safe. */
   async send(transaction: Signed, wait?: Wait): Promise<Sent> {
     if (typeof transaction.text !== 'string') throw new TypeError('send takes a Signed, such as new Signed(text)')
+    await resendAncestors(this.http, transaction)
     return (await new Submission(this.http, [transaction], wait).sent())[0] as Sent
   }
 
@@ -93,7 +97,7 @@ export class Client extends Reads {
     return protection.apply(clear)
   }
 
-  /** Chooses outputs of the owners, and reserves nothing: two equal calls can give one transaction. */
+  /** Two equal calls are two payments. They get different outputs while the owners have enough of them. */
   prepareTransfer(transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
     return prepareTransfer(this, transfer, owners)
   }

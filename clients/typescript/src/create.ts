@@ -14,6 +14,7 @@ import { classOfAsset, creation, currentIfAbsent, Reads } from './reads.js'
 import { type ClassReference, type RegisterRules, repeatedRules } from './registers.js'
 import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
+import { sharedRead } from './sharing.js'
 import { idempotencyKey, type Subject, type Terms, withTerms } from './terms.js'
 import { type Share, sharesOf } from './transaction.js'
 import { sleep } from './waiting.js'
@@ -147,7 +148,7 @@ async function classOf(
   if (issue && !name)
     throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
   if (name === undefined) return undefined
-  const listed = await newestClass(client, name)
+  const listed = await sharedRead(client.http, `class ${name}`, (http) => newestClass(new Reads(http), name))
   // A further issue is sealed by the version of its asset.
   const hasData = !issue && [asset.data, asset.metadata].some((it) => Object.keys(it ?? {}).length > 0)
   const { version, definition } = hasData ? await confirmedCurrent(client, name, listed) : listed

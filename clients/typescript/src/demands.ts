@@ -3,9 +3,13 @@ import type { Api } from './api.js'
 import type { ClassDefinition } from './create.js'
 import { unlessStoreUnavailable } from './errors.js'
 import type { Content } from './fields.js'
+import type { Http } from './http.js'
 import type { PublicKey } from './keys.js'
-import { agreed, classOfAsset, creation, currentIfAbsent, type Reads } from './reads.js'
-import { repeatedRules } from './registers.js'
+import { perClient, Recent } from './memory.js'
+import { originOf } from './origins.js'
+import { agreed, classOfAsset, currentIfAbsent, Reads } from './reads.js'
+import { type ClassReference, repeatedRules } from './registers.js'
+import { sharedRead } from './sharing.js'
 
 const REMEMBERED_MAX = 10_000
 
@@ -15,20 +19,22 @@ const CURRENT_FOR_MS = 60_000
 /** The readers of each path. */
 type Demands = Record<string, PublicKey[]>
 
-/** By the state that the copies of a client share. An asset keeps its version of a class, so they never change. */
-const remembered = new WeakMap<object, Map<string, Demands>>()
-
 type Version = Pick<Api['ClassVersion'], 'version' | 'definition'>
 
-/** By the same state and the name of a class: its current version, and the time of the confirmation. */
-const currentVersions = new WeakMap<object, Map<string, Version & { since: number }>>()
+/** By an asset, or a version of a class. An asset keeps its version, so they never change. */
+const rememberedBy = perClient(() => new Recent<string, Demands>(REMEMBERED_MAX))
+
+/** By the name of a class: its current version, and the time of the confirmation. */
+const currentVersionsOf = perClient(() => new Recent<string, Version & { since: number }>(REMEMBERED_MAX))
 
 /** The current version of a class. One validator alone could list a version from before a demand. */
 export async function confirmedCurrent(client: Reads, name: string, listed: Version): Promise<Version> {
-  const { state } = client.http
-  if (state.urls.length === 1) return listed
-  const known = currentVersions.get(state) ?? new Map<string, Version & { since: number }>()
-  currentVersions.set(state, known)
+  if (client.http.state.urls.length === 1) return listed
+  return sharedRead(client.http, `current ${listed.version} ${name}`, (http) => confirm(new Reads(http), name, listed))
+}
+
+async function confirm(client: Reads, name: string, listed: Version): Promise<Version> {
+  const known = currentVersionsOf(client.http)
   const last = known.get(name)
   if (last && last.version >= listed.version && performance.now() - last.since < CURRENT_FOR_MS) return last
   const current = async (at: Reads) => {
@@ -41,40 +47,48 @@ export async function confirmedCurrent(client: Reads, name: string, listed: Vers
     Object(it.definition).unique ?? [],
     repeatedRules(Object(it.definition)) ?? null,
   ])
-  if (known.size >= REMEMBERED_MAX) known.clear()
   known.set(name, { ...found, since: performance.now() })
   return found
 }
 
 export async function demandsOf(client: Reads, { asset, metadata }: Content): Promise<Demands> {
-  const known = remembered.get(client.http.state) ?? new Map<string, Demands>()
-  remembered.set(client.http.state, known)
-  const [id, named] = [asset?.id ?? metadata?.$cairn?.issue, metadata?.$cairn?.class]
-  const name = id ?? `${named?.name} ${named?.version}`
-  if (known.has(name)) return known.get(name) as Demands
-  const demands = await (id ? unlessStoreUnavailable(ofAsset(client, id)) : ofVersion(client, named))
+  const id = asset?.id ?? metadata?.$cairn?.issue
+  if (!id) return ofVersion(client, metadata?.$cairn?.class)
+  const demands = await unlessStoreUnavailable(remembered(client, id, (at) => ofAsset(at, id)))
   // This is not remembered, because the asset may not exist yet.
-  if (!demands) return demandsIn(await classOfAsset(client, name))
-  if (known.size >= REMEMBERED_MAX) known.clear()
-  known.set(name, demands)
-  return demands
+  return demands ?? demandsIn(await classOfAsset(client, id))
 }
 
 async function ofAsset(client: Reads, id: string): Promise<Demands> {
-  const origin = await creation(client, id)
-  if (origin) return ofVersion(client, origin.terms.class)
+  const origin = await originOf(client, id)
+  if (origin) return ofVersion(client, origin.class, id)
   // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
   await client.voucher(id)
   return demandsIn(await classOfAsset(client, id))
 }
 
 /** One validator alone could add a reader, or hide a demand to get the value in clear. */
-async function ofVersion(client: Reads, reference?: { name: string; version: number }): Promise<Demands> {
+async function ofVersion(client: Reads, reference?: ClassReference, asset?: string): Promise<Demands> {
   if (!reference) return {}
   const { name, version } = reference
-  return agreed(client, `version ${version} of ${name}`, (at) =>
-    currentIfAbsent(at, () => at.class(name, { version })).then((it) => demandsIn(Object(it.definition))),
-  )
+  const read = async (at: Reads) =>
+    demandsIn(Object((await currentIfAbsent(at, () => at.class(name, { version }))).definition))
+  const what = `version ${version} of ${name}`
+  return remembered(client, what, (at) => agreed(at, what, read, undefined, asset))
+}
+
+/** Concurrent calls read the demands once. */
+async function remembered(client: Reads, what: string, read: (client: Reads) => Promise<Demands>): Promise<Demands> {
+  const { http } = client
+  // A proof holds only for its chain, and the client forgets a false one.
+  const name = `${await client.chainForTerms()} ${what}`
+  const known = rememberedBy(http)
+  const readOnce = async (shared: Http) => {
+    const demands = known.get(name) ?? (await read(new Reads(shared)))
+    known.set(name, demands)
+    return demands
+  }
+  return known.get(name) ?? sharedRead(http, `demands ${name}`, readOnce)
 }
 
 function demandsIn({ sealed }: Partial<ClassDefinition>): Demands {

@@ -3,6 +3,7 @@ import { Answer } from './answer.js'
 import { hasCode, InvalidAnswer, Transient } from './errors.js'
 import { bareKey } from './keys.js'
 import { checkOptions, ownMembers } from './options.js'
+import type { Trust } from './receipts.js'
 import { either, sleep } from './waiting.js'
 
 export interface Settings {
@@ -16,6 +17,8 @@ export interface Settings {
   decisionTimeoutMs?: number
   /** How often a request is repeated after an answer with `Retry-After`. The default is 5. */
   retries?: number
+  /** For the proofs that replace a second validator. The default is the genesis of the chain that a validator names. */
+  trust?: Trust
 }
 
 /** A GET, or with a body a POST. */
@@ -23,6 +26,8 @@ export interface ApiRequest {
   path: string
   query?: object
   body?: string | ArrayBuffer
+  /** Set for a POST that changes nothing, and has the timeout of a read. */
+  isRead?: boolean
   /** Becomes true when an attempt may have had an effect that no response shows. */
   isLost?: boolean
 }
@@ -33,6 +38,10 @@ interface State {
   chain?: string
   /** A chain never returns to an earlier protocol. */
   hasRegisters?: boolean
+  /** Gives a client of one validator whose reads are proven. A `Client` sets it, so that `Reads` needs no verifier. */
+  provenAt?: (http: Http, url: string, chain: string) => Promise<Http>
+  /** Answers in place of the validators. */
+  relay?: (request: ApiRequest) => Promise<Answer>
   /** Its entry in a list of shards. The first shard has no `first`. */
   shard?: { name: string; chain?: string; first?: State }
 }
@@ -53,7 +62,7 @@ export class Http {
   }
 
   static of(urls: string | readonly string[], settings: Settings): Http {
-    checkOptions(settings, ['apiKey', 'fetch', 'requestTimeoutMs', 'decisionTimeoutMs', 'retries'])
+    checkOptions(settings, ['apiKey', 'fetch', 'requestTimeoutMs', 'decisionTimeoutMs', 'retries', 'trust'])
     const given = (typeof urls === 'string' ? urls.split(',') : urls).map((it) => it.trim()).filter(Boolean)
     if (given.length === 0 || !given.every((it) => /^https?:\/\/[^?#@ ]+$/.test(it))) {
       throw new TypeError('each URL must be the root of an API, such as https://alice.example:9984')
@@ -71,6 +80,10 @@ export class Http {
     return this.#settings.requestTimeoutMs ?? 30_000
   }
 
+  get trust(): Trust | undefined {
+    return this.#settings.trust
+  }
+
   /** The shard with the classes and the reader keys. Without shards it is this ledger. */
   get firstShard(): Http {
     const first = this.state.shard?.first
@@ -81,14 +94,19 @@ export class Http {
     return new Http(this.state, this.#settings, this.signal ? either(this.signal, signal) : signal)
   }
 
+  /** For requests that several calls share, which the signal of one must not end. */
+  withOnlySignal(signal: AbortSignal): Http {
+    return new Http(this.state, this.#settings, signal)
+  }
+
   /** For one attempt at one validator, whose answers change nothing in this state. */
   only(url: string, decisionTimeoutMs: number): Http {
     return new Http({ urls: [url], seenHeight: 0 }, { ...this.#settings, decisionTimeoutMs, retries: 0 }, this.signal)
   }
 
   /** For the opinion of one validator, whose answers change nothing in this state. */
-  alone(url: string): Http {
-    return new Http({ ...this.state, urls: [url] }, this.#settings, this.signal)
+  alone(url: string, retries = this.#settings.retries): Http {
+    return new Http({ ...this.state, urls: [url] }, { ...this.#settings, retries }, this.signal)
   }
 
   /** The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another. */
@@ -130,6 +148,7 @@ export class Http {
 
   /** The first answer that is served, or else the last answer. Throws `Transient` without any. */
   async request(request: ApiRequest): Promise<Answer> {
+    if (this.state.relay) return this.state.relay(request)
     let retries = this.#settings.retries ?? 5
     let last: Answer | undefined
     const failures: Transient[] = []
@@ -180,7 +199,7 @@ export class Http {
     const [path, headers] = [target(request), await this.headers(request)]
     this.signal?.throwIfAborted()
     const timeout = new AbortController()
-    const ms = request.body ? (this.#settings.decisionTimeoutMs ?? 150_000) : this.requestTimeoutMs
+    const ms = request.body && !request.isRead ? (this.#settings.decisionTimeoutMs ?? 150_000) : this.requestTimeoutMs
     const timer = setTimeout(() => timeout.abort(new Error(`timeout after ${ms} ms`)), ms)
     try {
       const response = await this.#fetch(url + path, request, headers, timeout.signal)

@@ -1,11 +1,13 @@
 // A call that is repeated finds the transaction of its first run.
+import type { Api } from './api.js'
 import { uriOf } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
-import { route } from './http.js'
+import { type Http, route } from './http.js'
 import { canonical } from './json.js'
 import type { PublicKey } from './keys.js'
-import { type Reads, transactionIn } from './reads.js'
+import { Reads, transactionIn } from './reads.js'
 import { type Sent, sentOf } from './sending.js'
+import { batchedRead } from './sharing.js'
 import type { Signed } from './signed.js'
 import { type IdempotencyKey, idempotencyKey, type Metadata, repeatable } from './terms.js'
 import type { Share } from './transaction.js'
@@ -18,7 +20,8 @@ export async function findEarlier(
   min_height = 0,
 ): Promise<Sent | undefined> {
   if (!metadata?.$cairn?.idempotency) return undefined
-  const use = await useOf(client, metadata.$cairn.idempotency, min_height)
+  const { idempotency } = metadata.$cairn
+  const use = await (min_height ? useOf(client, idempotency, min_height) : sharedUseOf(client, idempotency))
   if (!use) return undefined
   const { answer, earlier } = use
   const [theirs, own] = [earlier.terms, metadata.$cairn].map((it) => canonical(repeatable(it, Boolean(earlier.erased))))
@@ -49,4 +52,29 @@ export async function useOf(client: Reads, { payer, key }: IdempotencyKey, min_h
     throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
   }
   return { answer, earlier }
+}
+
+/** The same, but concurrent calls learn from one request which of their keys are new. */
+async function sharedUseOf(client: Reads, key: IdempotencyKey): ReturnType<typeof useOf> {
+  const read = async (http: Http, keys: IdempotencyKey[]): Promise<{ isKnown: boolean; use?: Use }[]> => {
+    if (keys.length === 1) return [{ isKnown: true, use: await useOf(new Reads(http), keys[0] as IdempotencyKey) }]
+    return (await areUnused(http, keys)).map((isKnown) => ({ isKnown }))
+  }
+  const { isKnown, use } = await batchedRead(client.http, 'keys', key, read)
+  return isKnown ? use : useOf(client, key)
+}
+
+type Use = Awaited<ReturnType<typeof useOf>>
+
+/** An earlier release lacks the route, so a rejection leaves each key open. */
+async function areUnused(http: Http, keys: IdempotencyKey[]): Promise<boolean[]> {
+  const body = JSON.stringify({ idempotency_keys: keys.map(({ payer, key }) => ({ payer, key })) })
+  const answer = await http.request({
+    path: 'lookups',
+    query: { min_height: http.state.seenHeight },
+    body,
+    isRead: true,
+  })
+  const found = answer.isSuccess ? answer.json<Api['LookupResult']>().idempotency_keys : undefined
+  return keys.map((_, at) => found?.[at] === null)
 }

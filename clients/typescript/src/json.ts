@@ -2,6 +2,9 @@
 
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/
 const TOKEN = new RegExp(`"[^"\\\\]*(?:\\\\.[^"\\\\]*)*"?|${NUMBER.source}`, 'g')
+const SMALL_INTEGER = /^\d{1,15}$/
+/** Printable ASCII without a quote and a backslash. */
+const PLAIN_TEXT = /^[ !#-[\]-~]*$/
 
 /** A number with a spelling that JavaScript would lose, such as `1.0`. */
 export class JsonNumber {
@@ -78,6 +81,8 @@ function isRoundedInteger(token: string): boolean {
 
 /** Node.js 20 does not show the source of a number to a reviver. So each number is replaced by its index. */
 function parseWith(text: string, number: (token: string) => unknown): unknown {
+  // A reviver is slow, and most texts have only small integers.
+  if (text.match(TOKEN)?.every((it) => it[0] === '"' || SMALL_INTEGER.test(it))) return JSON.parse(text)
   const numbers: unknown[] = []
   const indexed = text.replace(TOKEN, (token) => (token[0] === '"' ? token : ` ${numbers.push(number(token)) - 1} `))
   return JSON.parse(indexed, (_, value) => (typeof value === 'number' ? numbers[value] : value))
@@ -100,6 +105,7 @@ function float(value: number): string {
 }
 
 function quoted(text: string): string {
+  if (PLAIN_TEXT.test(text)) return `"${text}"`
   if (/\p{Surrogate}/u.test(text)) throw new TypeError('a string has half of a surrogate pair')
   return JSON.stringify(text).replace(/\\(?:u(....)|.)/g, (all, digits) =>
     digits ? `\\u${digits.toUpperCase()}` : all,
@@ -108,6 +114,6 @@ function quoted(text: string): string {
 
 function byCodePoint(left: string, right: string): number {
   let at = 0
-  while (at < left.length && left[at] === right[at]) at++
+  while (at < left.length && left.charCodeAt(at) === right.charCodeAt(at)) at++
   return (left.codePointAt(at) ?? -1) - (right.codePointAt(at) ?? -1)
 }

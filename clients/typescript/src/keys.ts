@@ -3,11 +3,18 @@ import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { base58, bech32m } from '@scure/base'
+import { Recent } from './memory.js'
+import { PrivateKey, verify } from './platform.js'
 
 /** An Ed25519 public key in Base58. An argument can also be its address. */
 export type PublicKey = string
 
 const BARE_LENGTH_MAX = 44
+
+/** Base58 is slow, and a payment needs the bytes of its keys many times. */
+const decodedKeys = new Recent<PublicKey, Uint8Array>(1000)
+
+const privateKeys = new WeakMap<Signer, PrivateKey>()
 
 /** Signs with one key, which may be in a KMS, an HSM or WebCrypto. */
 export interface Signer {
@@ -20,10 +27,13 @@ export interface Signer {
 export class SigningKey implements Signer {
   readonly publicKey: PublicKey
   readonly #seed: Uint8Array
+  readonly #key: PrivateKey
 
   constructor(seed: Uint8Array) {
     this.publicKey = publicKeyOf(ed25519.getPublicKey(seed))
     this.#seed = Uint8Array.from(seed)
+    this.#key = new PrivateKey(this.#seed)
+    privateKeys.set(this, this.#key)
   }
 
   /** The public key with a checksum. */
@@ -52,13 +62,19 @@ export class SigningKey implements Signer {
   }
 
   sign(message: Uint8Array): Uint8Array {
-    return ed25519.sign(message, this.#seed)
+    return this.#key.sign(message)
   }
 
   /** The HMAC-SHA256 of these lines, whose key is the seed. */
   mac(...lines: string[]): string {
     return bytesToHex(hmac(sha256, this.#seed, utf8ToBytes(lines.join('\n'))))
   }
+}
+
+/** The signature of a signer, by the fastest means. */
+export async function signatureBy(signer: Signer, message: Uint8Array): Promise<Uint8Array> {
+  const key = signer.sign === SigningKey.prototype.sign ? privateKeys.get(signer) : undefined
+  return key ? key.signAsync(message) : signer.sign(message)
 }
 
 /** The public key with these 32 bytes. */
@@ -75,18 +91,24 @@ export function addressOf(key: PublicKey): string {
 /** The bare key of an address or a key. It throws for a mistyped address. */
 export function bareKey(key: PublicKey): PublicKey {
   // An address that was cut can be valid Base58.
-  return base58.encode(/^cairn1/i.test(key) ? addressBytes(key) : keyBytes(key))
+  if (/^cairn1/i.test(key) || key?.length > BARE_LENGTH_MAX) return base58.encode(addressBytes(key))
+  keyBytes(key)
+  return key
 }
 
+/** The caller must not change the bytes. */
 export function keyBytes(key: PublicKey): Uint8Array {
   if (typeof key === 'string' && key.length > BARE_LENGTH_MAX) return addressBytes(key)
-  const bytes = decoded(key)
+  const known = decodedKeys.get(key)
+  if (known) return known
+  const bytes = typeof key === 'string' && decoded(key)
   if (!bytes) throw new TypeError('a public key must be a string with 32 bytes in Base58')
+  decodedKeys.set(key, bytes)
   return bytes
 }
 
 export function isSignature(signature: Uint8Array, message: Uint8Array, key: PublicKey): boolean {
-  return signature.length === 64 && ed25519.verify(signature, message, keyBytes(key))
+  return signature.length === 64 && verify(signature, message, keyBytes(key))
 }
 
 /** The decoder's own error would quote a part of a secret. */

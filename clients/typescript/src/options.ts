@@ -17,7 +17,7 @@ export function ownMembers<T>(options: T): T {
   if (Object.prototype.toString.call(options) !== '[object Object]')
     throw new TypeError(`expected an object with named options, not ${String(options)}`)
   const names: string[] = []
-  for (let owner = options; owner; owner = Object.getPrototypeOf(owner)) {
+  for (let owner = options; owner && owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
     for (const [name, it] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
       if (it.enumerable || (it.get && name !== '__proto__')) names.push(name)
     }

@@ -1,53 +1,131 @@
-// Chooses outputs, signs and sends, until the payment is made once. A payment that chooses has an idempotency key, so
-// signing it again is safe whatever a validator says.
-import { withLeastMetadata } from './blank.js'
+// Lets a payment take turns in its queue until it is made once, and finds it if an earlier call has made it.
+import { isConflict } from './chain.js'
 import type { Template } from './create.js'
-import { hasCode, PaymentError } from './errors.js'
+import { hasCode, OutcomeUnknown, PaymentError } from './errors.js'
 import { findEarlier } from './idempotency.js'
 import { canonical } from './json.js'
 import type { Signer } from './keys.js'
-import { type Payment, tooMany } from './payment.js'
+import type { Payment } from './payment.js'
 import { Prepared } from './prepared.js'
-import { derived, hasData, Protection } from './protection.js'
+import { derived, hasData } from './protection.js'
+import { Call, type Queue, queueOf } from './queue.js'
 import type { Reads } from './reads.js'
-import type { Reservations } from './reservations.js'
-import type { Seal } from './seal-paths.js'
-import { mergeable } from './selection.js'
 import { type Sent, Submission } from './sending.js'
-import type { Signed } from './signed.js'
 import { withTerms } from './terms.js'
-import type { Unspent } from './transaction.js'
+import { abortable } from './waiting.js'
 
 /** How often a payment chooses its outputs. Each time another payment of the same owner was committed. */
 const CHOICES_MAX = 1000
 
-export async function pay(payment: Payment, signers: [Signer, ...Signer[]], reservations: Reservations): Promise<Sent> {
-  const { http } = payment.client
-  const spend = async (outputs: Unspent[]) => {
-    if (!payment.fits(outputs)) return merge(payment, outputs, signers)
-    if (payment.transfer.spend && payment.transfer.idempotencyKey === undefined)
-      return sendNamed(
-        payment.client,
-        { clear: await payment.inClear(outputs), protection: payment.protection },
-        signers,
-      )
-    const signed = (await (await payment.prepare(outputs)).sign(...signers)).signed()
-    return payment.transfer.spend ? (await new Submission(http, [signed]).sent())[0] : attempt(payment, signed)
+export async function pay(payment: Payment, signers: [Signer, ...Signer[]]): Promise<Sent> {
+  const { client, keys, transfer } = payment
+  if (transfer.spend) return payNamed(payment, signers)
+  const queue = queueOf(client.http, transfer.asset, keys)
+  const key = transfer.idempotencyKey
+  if (key === undefined) return new Payer(queue, new Call(payment, signers)).pay(false)
+  const before = queue.recentKeys.get(key)
+  // In a run of new payments, the refusal of a used key replaces the lookup. But erased data must not be sent again.
+  const isExpectedNew = !before && !payment.hasData && queue.wasKeyNew && (queue.isRunning || queue.remembered > 0n)
+  // The block would refuse the second of two calls with one key, and all payments behind it.
+  const paying = abortable(before ?? Promise.resolve(), client.http.signal).then(() =>
+    new Payer(queue, new Call(payment, signers)).pay(!isExpectedNew),
+  )
+  const ended = Promise.allSettled([before, paying]).then(() => {})
+  queue.recentKeys.set(key, ended)
+  return paying
+}
+
+class Payer {
+  /** Whether a transaction with the key may exist. That of a drawn key must have been sent by this call. */
+  #mayBeCommitted: boolean
+  /** An earlier transaction of this call, which only one validator has refused. */
+  #doubt?: OutcomeUnknown
+
+  constructor(
+    private readonly queue: Queue,
+    private readonly call: Call,
+  ) {
+    this.#mayBeCommitted = this.#hasCallersKey
   }
-  for (let choices = 0; choices < CHOICES_MAX; choices++) {
-    const earlier = await payment.earlier()
+
+  get #hasCallersKey(): boolean {
+    return this.call.payment.transfer.idempotencyKey !== undefined
+  }
+
+  async pay(looksUpFirst: boolean): Promise<Sent> {
+    const { payment } = this.call
+    const { http } = payment.client
+    const earlier = looksUpFirst && (await this.#lookUp())
     if (earlier) return earlier
     const asked = http.url
     try {
-      const sent = await reservations.use((reserved) => payment.choose(reserved), spend, http.signal)
-      if (sent) return sent
-    } catch (error) {
+      return await this.#takeTurns()
+    } catch (cause) {
+      const open = this.call.signed ?? this.#doubt?.transaction
+      const error = open && !(cause instanceof OutcomeUnknown) ? new OutcomeUnknown(open, cause) : cause
+      if (http.signal?.aborted || !this.#mayBeCommitted) throw error
       // That validator may hide the earlier payment.
       http.failOver(asked)
-      return earlierDespite(error, payment.earlier())
+      const sent = await this.#lookUp().catch((failure) => {
+        // Without any lookup, a refusal could pass off a payment that was made as failed.
+        const isUnchecked = this.#hasCallersKey && !looksUpFirst && !(error instanceof OutcomeUnknown)
+        throw isUnchecked || hasCode(failure, 'IDEMPOTENCY_KEY_USED') ? failure : error
+      })
+      if (sent) return sent
+      throw error
     }
   }
-  throw new PaymentError(`other payments took the outputs ${CHOICES_MAX} times`, { code: 'CONTENDED' })
+
+  async #takeTurns(): Promise<Sent> {
+    const { payment } = this.call
+    for (let choices = 0; choices < CHOICES_MAX; ) {
+      const outcome = await this.queue.takeTurn(this.call)
+      if (outcome?.is === 'committed') return outcome.sent
+      if (outcome && outcome.is !== 'unsent') this.#mayBeCommitted = true
+      if (outcome && 'height' in outcome) payment.height = Math.max(payment.height, outcome.height)
+      if (outcome?.is === 'orphan') {
+        // The payments behind a repeated one are probably repeated too.
+        if (!hasCode(outcome.error, 'IDEMPOTENCY_KEY_USED') || !this.#hasCallersKey) continue
+      } else {
+        if (outcome && !isConflict(outcome)) throw outcome.error
+        if (outcome?.is === 'unknown') this.#doubt = outcome.error
+        choices++
+      }
+      const earlier = this.#mayBeCommitted && (await this.#lookUp())
+      if (earlier) return earlier
+    }
+    throw new PaymentError(`other payments took the outputs ${CHOICES_MAX} times`, { code: 'CONTENDED' })
+  }
+
+  async #lookUp(): Promise<Sent | undefined> {
+    let isNew = false
+    try {
+      const earlier = await this.call.payment.earlier()
+      isNew = !earlier
+      return earlier
+    } finally {
+      if (this.#hasCallersKey) this.queue.wasKeyNew = isNew
+    }
+  }
+}
+
+/** Spends the outputs that the caller names, so the same call makes the same transaction. */
+async function payNamed(payment: Payment, signers: [Signer, ...Signer[]]): Promise<Sent> {
+  const { client, protection, transfer } = payment
+  const send = async () => {
+    const clear = await payment.inClear(await payment.choose())
+    if (transfer.idempotencyKey === undefined) return sendNamed(client, { clear, protection }, signers)
+    const signed = (await (await protection.apply(clear)).sign(...signers)).signed()
+    return (await new Submission(client.http, [signed]).sent())[0] as Sent
+  }
+  const earlier = await payment.earlier()
+  if (earlier) return earlier
+  const asked = client.http.url
+  return send().catch((error) => {
+    // That validator may hide the earlier payment.
+    client.http.failOver(asked)
+    return earlierDespite(error, payment.earlier())
+  })
 }
 
 /** Sends a statement, or a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
@@ -73,34 +151,4 @@ export async function earlierDespite<T>(error: unknown, earlier: Promise<T | und
   const sent = await earlier.catch(() => undefined)
   if (sent) return sent
   throw error
-}
-
-/** Returns `undefined` if another transaction has taken an input. */
-async function attempt(payment: Payment, signed: Signed): Promise<Sent | undefined> {
-  const submission = new Submission(payment.client.http, [signed])
-  const outcome = await submission.outlast()
-  if (Array.isArray(outcome)) return outcome[0]
-  payment.height = Math.max(payment.height, submission.height)
-  if (!hasCode(outcome, 'DOUBLE_SPEND')) throw outcome
-  return undefined
-}
-
-/** Turns many outputs into one of the same owners, so that the payment is one transaction. */
-async function merge(payment: Payment, outputs: Unspent[], signers: Signer[]): Promise<undefined> {
-  const listed = mergeable(outputs, payment.room)
-  if (!listed) throw tooMany(outputs)
-  const spent = await payment.confirm(listed)
-  const send = async (metadata?: object, seal?: Seal) => {
-    const clear = Prepared.transfer(payment.transfer.asset, spent, { shares: payment.changeOf(spent, 0n), metadata })
-    const prepared = await (await Protection.of(payment.client, clear.fields, seal)).apply(clear)
-    await attempt(payment, (await prepared.sign(...signers)).signed())
-  }
-  try {
-    await withLeastMetadata(payment.client, payment.transfer, send)
-  } catch (cause) {
-    throw new PaymentError(`nothing was paid, because a merge of outputs failed: ${cause}`, {
-      code: 'MERGE_FAILED',
-      cause,
-    })
-  }
 }

@@ -1,19 +1,21 @@
 // A transfer whose fields agree, the outputs that can pay it, and its transaction.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
-import { allOf, type Condition, canSpend, conditionOf, keysOf, uriOf } from './conditions.js'
+import { allOf, type Condition, keysOf, uriOf } from './conditions.js'
 import { metadataOf, type Template, type WriteOptions } from './create.js'
-import { InvalidAnswer, PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
+import { isDrafted, markDrafted } from './drafts.js'
+import { PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_TRANSFERS, ownMetadata } from './options.js'
+import { confirm, type Held, holdings } from './outputs.js'
 import { Prepared } from './prepared.js'
-import { Protection } from './protection.js'
+import { hasData, Protection } from './protection.js'
 import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
-import { idempotencyKey, type Metadata, type MoveTerm, type Terms, withTerms } from './terms.js'
+import { idempotencyKey, type Metadata, type MoveTerm, randomSalt, type Terms, withTerms } from './terms.js'
 import {
   AMOUNT_MAX,
   nameOf,
@@ -50,7 +52,8 @@ export class Payment {
   readonly #shares: Share[]
   readonly #terms: Terms = {}
   /** `undefined` for everything. */
-  readonly #amount?: bigint
+  readonly amount?: bigint
+  #room?: number
 
   private constructor(
     readonly client: Reads,
@@ -74,7 +77,7 @@ export class Payment {
     if (amount === 'everything' && shares.length > 1) throw new TypeError('everything goes to one recipient')
     if (sum(shares) > AMOUNT_MAX) throw new RangeError(`a transfer moves at most ${AMOUNT_MAX}`)
     this.#shares = shares
-    this.#amount = amount === 'everything' ? undefined : sum(shares)
+    this.amount = amount === 'everything' ? undefined : sum(shares)
   }
 
   /** With `isDistinct`, a payment that neither a key nor its outputs name gets a random idempotency key. */
@@ -82,7 +85,7 @@ export class Payment {
     client: Reads,
     given: Transfer,
     keys: PublicKey[],
-    how: { isDistinct?: boolean; signer?: Signer; move?: MoveTerm },
+    how: { isDistinct?: boolean; signer?: Signer; move?: MoveTerm; salt?: string },
   ): Promise<Payment> {
     const transfer = checkedTransfer(given)
     const payment = new Payment(client, transfer, keys)
@@ -93,6 +96,7 @@ export class Payment {
     const idempotency = hasKey ? idempotencyKey(keys[0] ?? '', text, request) : undefined
     const metadata = withTerms(await metadataOf(client, transfer, { ...payment.#terms, move: how.move }), {
       idempotency,
+      salt: how.salt,
     })
     payment.#metadata = metadata
     payment.protection = await Protection.of(
@@ -106,18 +110,28 @@ export class Payment {
 
   /** Checks a transfer, and returns its amount; `undefined` for everything. */
   static amountOf(client: Reads, transfer: Transfer, keys: PublicKey[]): bigint | undefined {
-    return new Payment(client, checkedTransfer(transfer), keys).#amount
+    return new Payment(client, checkedTransfer(transfer), keys).amount
   }
 
   /** The amount that the keys can spend. It may stop counting at `enough`. */
   static async spendable(client: Reads, asset: string, keys: PublicKey[], enough?: bigint): Promise<bigint> {
-    const payment = new Payment(client, { asset, to: keys[0], amount: enough || 'everything' }, keys)
-    const { own, shared } = await payment.#holdings(new Set(), Infinity)
+    const { own, shared } = await read(client, asset, keys, (own) => Boolean(enough && sum(own) >= enough))
     return sum(own) + sum(shared)
   }
 
   get room(): number {
-    return roomBeside(utf8ToBytes(canonical(this.#metadata)).length + this.protection.addedBytes, this.#shares)
+    this.#room ??= roomBeside(utf8ToBytes(canonical(this.#metadata)).length + this.protection.addedBytes, this.#shares)
+    return this.#room
+  }
+
+  /** Whether it can follow undecided payments. Everything and the tally of a link depend on their outcomes. */
+  get isChainable(): boolean {
+    return this.amount !== undefined && !this.#metadata?.$cairn?.move?.tally
+  }
+
+  /** Whether it has metadata or files, which an erasure would remove. */
+  get hasData(): boolean {
+    return hasData({ asset: null, metadata: this.#metadata })
   }
 
   fits(outputs: Unspent[]): boolean {
@@ -134,36 +148,37 @@ export class Payment {
     )
   }
 
-  /** Outputs that cover the amount. It returns none if it has to wait for reserved ones. */
-  async choose(reserved: ReadonlySet<string> = new Set()): Promise<Unspent[]> {
-    const { asset, spend } = this.transfer
-    if (spend) return this.#enough(await madeOutputs(this.client, asset, spend))
-    if (this.#amount) {
-      const chosen = select((await this.#holdings(reserved)).own, this.#amount, this.room)
-      if (chosen.length > 0) return chosen
+  /** Outputs that cover the amount, if possible none of a prepared payment. With `isDraft` they become such outputs. */
+  async choose(isDraft = false): Promise<Unspent[]> {
+    const { client, keys, amount, room, transfer } = this
+    const { asset, spend } = transfer
+    if (spend) return this.#enough(await madeOutputs(client, asset, spend))
+    const taken = (chosen: Unspent[]) => {
+      const outputs = chosen.map((it) => it.output)
+      if (isDraft && this.fits(chosen)) markDrafted(client.http, outputs)
+      return chosen
     }
-    if (reserved.size > 0) return []
+    if (amount) {
+      let all: Unspent[] = []
+      for await (const { own } of holdings(client, asset, keys, this.height)) {
+        all = own
+        const free = own.filter((it) => !isDrafted(client.http, it))
+        const chosen = select(this.height > 0 ? rotated(free) : free, amount, room)
+        if (chosen.length > 0 && this.fits(chosen)) return taken(chosen)
+      }
+      if (sum(all) >= amount) return taken(select(all, amount, room))
+    }
     // A validator that lags could show a part as everything, or too little.
-    await this.client.currentHeight()
-    const { own, shared } = await this.#holdings(reserved)
-    if (own.length + shared.length === 0) await unlessStoreUnavailable(creation(this.client, asset))
-    const held = this.#enough(this.#amount && sum(own) >= this.#amount ? own : [...own, ...shared])
-    return select(held, this.#amount ?? sum(held), this.room)
+    await client.currentHeight()
+    const covers = (own: Unspent[]) => amount !== undefined && sum(fitting(own, room)) >= amount
+    const { own, shared } = await read(client, asset, keys, covers, this.height)
+    if (own.length + shared.length === 0) await unlessStoreUnavailable(creation(client, asset))
+    const held = this.#enough(amount && sum(own) >= amount ? own : [...own, ...shared])
+    return taken(select(held, amount ?? sum(held), room))
   }
 
-  /** Compares listed outputs with their transactions, so that no validator can redirect the change. */
-  async confirm(listed: Unspent[]): Promise<Made[]> {
-    const outputs = listed.map((it) => it.output)
-    const made = await unlessStoreUnavailable(unlessPruned(madeOutputs(this.client, this.transfer.asset, outputs)))
-    if (!made) return listed.map((it) => ({ ...it, terms: {}, isUnproven: true }))
-    const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.terms, it.output))
-    if (other)
-      throw new InvalidAnswer(`the validator lists the output ${nameOf(other.output)} otherwise than it was made`)
-    return made
-  }
-
-  /** A single validator could add a key of its own to the owners of the change. */
-  changeOf(spent: Made[], amount: bigint): Share[] {
+  /** The rest of these outputs. A single validator could add a key of its own to the owners of the change. */
+  changeOf(spent: Made[], amount = this.amount ?? sum(spent)): Share[] {
     const rest = change(spent, amount)
     const shared = rest.filter(({ to }) => keysOf(to).some((it) => !this.keys.includes(it))).map(({ to }) => uriOf(to))
     const doubtful = spent.find((it) => it.isUnproven && shared.includes(uriOf(it.to)))
@@ -176,62 +191,35 @@ export class Payment {
   }
 
   async inClear(chosen: Unspent[]): Promise<Prepared> {
-    const { asset, spend, escrow } = this.transfer
+    const { asset, spend } = this.transfer
+    const spent = spend ? (chosen as Made[]) : await confirm(this.client, asset, chosen)
+    return this.spending(spent, this.changeOf(spent))
+  }
+
+  /** Its transaction in clear, whose last outputs are this change. */
+  spending(spent: Made[], change: Share[]): Prepared {
+    const { asset, escrow } = this.transfer
     if (escrow) checkFuture(escrow.until)
-    const spent = spend ? (chosen as Made[]) : await this.confirm(chosen)
-    const shares = this.#sharesFor(sum(spent))
-    return Prepared.transfer(asset, spent, {
-      shares: [...shares, ...this.changeOf(spent, sum(shares))],
-      metadata: this.#metadata,
-    })
+    const shares = [...this.#sharesFor(sum(spent)), ...change]
+    return Prepared.transfer(asset, spent, { shares, metadata: this.#metadata })
   }
 
   /** Its transaction without inputs and change, which the outbox chooses. */
   template(): Template {
-    if (this.transfer.spend || !this.#amount)
+    if (this.transfer.spend || !this.amount)
       throw new TypeError('the outbox chooses outputs for an amount: sign this transfer yourself')
     const clear = Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata: this.#metadata })
     return { clear, protection: this.protection }
   }
 
   #sharesFor(everything: bigint): Share[] {
-    return this.#amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
+    return this.amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
   }
 
   #enough(held: Unspent[]): Unspent[] {
-    if (sum(held) >= (this.#amount ?? 1n)) return held
-    const message = `${this.keys.join(', ')} can spend ${sum(held)} of asset ${this.transfer.asset}, not ${this.#amount ?? 'any'}`
+    if (sum(held) >= (this.amount ?? 1n)) return held
+    const message = `${this.keys.join(', ')} can spend ${sum(held)} of asset ${this.transfer.asset}, not ${this.amount ?? 'any'}`
     throw new PaymentError(message, { code: 'INSUFFICIENT' })
-  }
-
-  /** Reads outputs until the own ones cover the amount. Other keys can spend the shared ones too. */
-  async #holdings(reserved: ReadonlySet<string>, room = this.room): Promise<{ own: Unspent[]; shared: Unspent[] }> {
-    const [own, shared]: [Unspent[], Unspent[]] = [[], []]
-    const seen = new Set(reserved)
-    const query = { asset_id: this.transfer.asset, spent: false, limit: 1000, min_height: this.height }
-    for (const public_key of this.keys) {
-      for await (const page of this.client.outputs({ ...query, public_key }).pages()) {
-        for (const output of page.items) {
-          // A node that has pruned an output lacks the details of a nested condition.
-          if (!output.condition.details) continue
-          const to = conditionOf(output.condition.details)
-          if (
-            seen.has(nameOf(output)) ||
-            output.escrow ||
-            !isFree(output.metadata?.$cairn ?? {}, output) ||
-            !canSpend(to, this.keys)
-          )
-            continue
-          seen.add(nameOf(output))
-          const list = keysOf(to).every((it) => this.keys.includes(it)) ? own : shared
-          list.push({ output, to, amount: output.amount })
-        }
-        if (this.#amount && sum(fitting(own, room)) >= this.#amount) break
-      }
-    }
-    // After a conflict, payments at the same moment begin at different outputs.
-    const first = this.height > 0 && this.keys.length === 1 ? Math.floor(Math.random() * own.length) : 0
-    return { own: [...own.slice(first), ...own.slice(0, first)], shared }
   }
 
   async #isPaidBy({ fields, asset }: Signed): Promise<boolean> {
@@ -255,12 +243,27 @@ export function checkedTransfer(transfer: Transfer): Transfer {
   return checked
 }
 
-export async function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
-  // Equal payments with one deadline would have one body, which the ledger commits once.
-  const payment = await Payment.of(client, transfer, owners.map(bareKey), { isDistinct: transfer.until !== undefined })
-  const earlier = await payment.earlier()
+/** A payment that the caller signs and sends. Two equal calls are two payments, unless a key or the outputs name them. */
+export function prepareTransfer(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
+  return prepare(client, transfer, owners, true)
+}
+
+/** A payment for a group of this library, which tells equal ones apart by itself. */
+export function prepareMember(client: Reads, transfer: Transfer, owners: PublicKey[]): Promise<Prepared> {
+  return prepare(client, transfer, owners, false)
+}
+
+async function prepare(client: Reads, transfer: Transfer, owners: PublicKey[], isDraft: boolean): Promise<Prepared> {
+  const isNamed = transfer.idempotencyKey !== undefined || transfer.spend !== undefined
+  const payment = await Payment.of(client, transfer, owners.map(bareKey), {
+    // Equal payments with one deadline would have one body, which the ledger commits once.
+    isDistinct: transfer.until !== undefined,
+    // The payer of an idempotency key would have to sign, and may be one of several who can.
+    salt: isDraft && !isNamed ? randomSalt() : undefined,
+  })
+  const earlier = transfer.idempotencyKey === undefined ? undefined : await payment.earlier()
   if (earlier) throw new PaymentError(`the payment is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
-  const chosen = await payment.choose()
+  const chosen = await payment.choose(isDraft)
   if (!payment.fits(chosen)) throw tooMany(chosen)
   return payment.prepare(chosen)
 }
@@ -277,7 +280,20 @@ export function checkFuture(deadline: Deadline): void {
   throw new PaymentError(`the deadline ${until}, in milliseconds since 1970, has passed`, { code: 'DEADLINE_PASSED' })
 }
 
-/** Whether an output has shares outside an escrow. */
-function isFree({ about, declares, escrow }: Terms, output: OutputReference): boolean {
-  return !about && !declares && !escrow?.some((it) => it.output === output.output_index)
+async function read(
+  client: Reads,
+  asset: string,
+  keys: PublicKey[],
+  isEnough: (own: Unspent[]) => boolean,
+  height = 0,
+) {
+  let held: Held = { own: [], shared: [] }
+  for await (held of holdings(client, asset, keys, height)) if (isEnough(held.own)) break
+  return held
+}
+
+/** After a conflict, payments at the same moment begin at different outputs. */
+function rotated(outputs: Unspent[]): Unspent[] {
+  const first = Math.floor(Math.random() * outputs.length)
+  return [...outputs.slice(first), ...outputs.slice(0, first)]
 }

@@ -10,7 +10,7 @@ import {
 } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { canonical, copiedObject, parseExact } from './json.js'
-import { bareKey, isSignature, type PublicKey, type Signer, SigningKey } from './keys.js'
+import { bareKey, isSignature, type PublicKey, type Signer, SigningKey, signatureBy } from './keys.js'
 import { Signed } from './signed.js'
 import { type Terms, withTerms } from './terms.js'
 import {
@@ -73,7 +73,7 @@ export class Prepared {
   async sign(...signers: Signer[]): Promise<this> {
     for (const { condition, message, signatures } of this.#inputs) {
       for (const signer of signers.filter((it) => keysOf(condition).includes(it.publicKey))) {
-        const signature = await signer.sign(message.slice())
+        const signature = await signatureBy(signer, message.slice())
         if (!(signer instanceof SigningKey)) checkSignature(signature, message, signer.publicKey)
         signatures.set(signer.publicKey, signature)
       }

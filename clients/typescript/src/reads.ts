@@ -19,9 +19,11 @@ import { bareKey, type PublicKey } from './keys.js'
 import { ownMembers } from './options.js'
 import { Pages } from './pages.js'
 import type { Standing } from './registers.js'
+import { sharedRead } from './sharing.js'
 import type { Signed } from './signed.js'
 import { type Terms, voucherId } from './terms.js'
 import type { OutputReference, Unspent } from './transaction.js'
+import { HEDGE_AFTER_MS, within } from './waiting.js'
 
 /** A revision of a record. Its data is `null` if it deletes the record, or is erased. */
 export type Revision<T = Record<string, unknown>> = Omit<Api['Record'], 'data'> & { data: T | null }
@@ -153,7 +155,8 @@ export class Reads {
   /** The scale of an asset's amounts. A false one would multiply a payment, so two validators must have any but 0. */
   async decimals(asset: string): Promise<Decimals> {
     const places = async (at: Reads) => (await at.standing(asset)).rules.decimals ?? 0
-    return new Decimals((await places(this)) && (await agreed(this, `the decimal places of ${asset}`, places)))
+    const confirmed = () => agreed(this, `the decimal places of ${asset}`, places, undefined, asset)
+    return new Decimals((await places(this)) && (await confirmed()))
   }
 
   /** What this ledger knows of a move, by its id or that of its lock. */
@@ -195,13 +198,17 @@ export class Reads {
 
   /** Makes later reads see everything that was committed before, by any client. */
   async currentHeight(): Promise<number> {
-    const { height } = await this.status({ current: true })
+    const { height } = await sharedRead(this.http, 'height', (http) => new Reads(http).status({ current: true }))
     this.http.advanceTo(height)
     return height
   }
 
   /** The id of the chain. Throws `PROTOCOL` before protocol 3. */
   async chainForTerms(): Promise<string> {
+    return this.http.state.chain ?? sharedRead(this.http, 'chain', (http) => new Reads(http).#readChain())
+  }
+
+  async #readChain(): Promise<string> {
     if (this.http.state.chain) return this.http.state.chain
     const { protocol, chain_id } = await statusFor(this, 3)
     if (!(protocol >= 3))
@@ -213,6 +220,7 @@ export class Reads {
       throw new ShardError(message, { code: 'SHARD_LIST' })
     }
     this.http.state.chain = chain_id
+    this.http.state.hasRegisters ||= protocol >= 4
     return chain_id
   }
 
@@ -286,38 +294,86 @@ export async function creation(client: Reads, asset: string): Promise<Signed | u
 
 /** The definition that an asset has, as two validators know it also without its CREATE. It is empty without a class. */
 export function classOfAsset(client: Reads, asset: string): Promise<Partial<ClassDefinition>> {
-  return agreed(client, `the class of ${asset}`, async (at) =>
-    Object((await unlessAbsent(currentIfAbsent(at, () => at.class(asset))))?.definition),
-  )
+  const read = async (at: Reads) => Object((await unlessAbsent(currentIfAbsent(at, () => at.class(asset))))?.definition)
+  return agreed(client, `the class of ${asset}`, read, undefined, asset)
 }
 
 /** The essence of a result that a signature proves, so that it needs no second validator. */
 export const PROVEN = Symbol()
 
-/** A result whose essence two validators give, or the only one. `ask` gets a client of each. */
+/** What one validator says. */
+type Opinion<T> = { url: string; found: T; essence: string | typeof PROVEN } | { url: string; error: CairnError }
+
+/**
+ * A result whose essence two validators give, or the only one, or that one proves. `ask` gets a client of each.
+ * A result about an `asset` needs a proof from the chain of that asset.
+ */
 export async function agreed<T>(
-  { http }: Reads,
+  client: Reads,
   what: string,
   ask: (at: Reads) => Promise<T>,
-  essence = (it: T): unknown => it,
+  essenceOf = (it: T): unknown => it,
+  asset?: string,
 ): Promise<T> {
-  const [seen, errors] = [new Set<string>(), [] as CairnError[]]
-  for (const url of http.state.urls) {
+  const ended = new AbortController()
+  const http = client.http.withSignal(ended.signal)
+  const opinionAt = async (url: string, at: Http | Promise<Http>): Promise<Opinion<T>> => {
     try {
-      const found = await ask(new Reads(http.alone(url)))
-      if (essence(found) === PROVEN) return found
-      const text = canonical(essence(found))
-      if (seen.has(text) || http.state.urls.length === 1) return found
-      seen.add(text)
+      const found = await ask(new Reads(await at))
+      const essence = essenceOf(found)
+      return { url, found, essence: essence === PROVEN ? essence : canonical(essence) }
     } catch (cause) {
-      http.signal?.throwIfAborted()
-      errors.push(cause instanceof CairnError ? cause : new InvalidAnswer(`${url}: ${cause}`, { cause }))
+      return { url, error: cause instanceof CairnError ? cause : new InvalidAnswer(`${url}: ${cause}`, { cause }) }
     }
   }
+  const unasked = [...http.state.urls]
+  const open = new Map<string, Promise<Opinion<T>>>()
+  const [seen, unproven, errors] = [new Set<string>(), [] as string[], [] as CairnError[]]
+  const withoutProof: string[] = []
+  try {
+    while (unasked.length + open.size > 0) {
+      const url = unasked.shift()
+      if (url) open.set(url, opinionAt(url, http.alone(url)))
+      const next = await within(HEDGE_AFTER_MS, Promise.race(open.values()), client.http.signal)
+      if (next) open.delete(next.url)
+      if (next && 'error' in next) errors.push(next.error)
+      else if (next) {
+        if (next.essence === PROVEN || seen.has(next.essence) || http.state.urls.length === 1) return next.found
+        seen.add(next.essence)
+        unproven.push(next.url)
+      }
+      if (unasked.length > 0 || (next && open.size > 0)) continue
+      for (const url of unproven.splice(0)) {
+        const proof = await opinionAt(url, provingHttp(client, url, asset))
+        if ('found' in proof) return proof.found
+        withoutProof.push(`${url} gave no proof: ${proof.error.message}`)
+      }
+    }
+  } finally {
+    ended.abort()
+  }
+  client.http.signal?.throwIfAborted()
   if (seen.size === 0) throw errors.find((it) => !(it instanceof Transient)) ?? errors[0]
-  const message = [`no second validator confirms ${what}`, ...errors.map((it) => it.message)].join('; ')
+  const reasons = [...errors.map((it) => it.message), ...withoutProof]
+  const message = [`no second validator confirms ${what}`, ...reasons].join('; ')
   const pruned = seen.size === 1 && errors.every((it) => hasCode(it, 'PRUNED')) && errors[0]
   throw pruned ? Object.assign(pruned, { message }) : new Transient(message)
+}
+
+/**
+ * The proofs must be of the chain that this client writes into its terms. So a liar that invents a federation gets only
+ * transactions that the real ledger refuses. The id of an asset proves the chain in its CREATE.
+ */
+async function provingHttp(client: Reads, url: string, asset?: string): Promise<Http> {
+  const { http } = client
+  if (!http.state.provenAt) throw new Transient('this client verifies none')
+  const chain = await client.chainForTerms()
+  if (asset && !http.trust && !http.state.shard?.chain) {
+    const created = (await http.alone(url).read(route`transactions/${asset}`)).transaction()
+    if (created.id !== asset || created.erased || (created.terms.chain ?? chain) !== chain)
+      throw new InvalidAnswer(`nothing shows that ${asset} is of chain ${chain}: give the client the setting trust`)
+  }
+  return http.state.provenAt(http, url, chain)
 }
 
 /** Repeats a read that a lagging validator may have answered with `NOT_FOUND`. */

@@ -1,12 +1,14 @@
 // Sends a signed transaction or a group, and reports its outcome.
 import { Answer } from './answer.js'
 import type { Api } from './api.js'
+import { markInputs } from './drafts.js'
 import { CairnError, hasCode, InvalidAnswer, OutcomeUnknown, Rejected, Transient } from './errors.js'
 import type { ApiRequest, Http } from './http.js'
 import type { Signer } from './keys.js'
+import { senderOf } from './lists.js'
 import type { Prepared } from './prepared.js'
 import type { Signed } from './signed.js'
-import { sleep, within } from './waiting.js'
+import { HEDGE_AFTER_MS, sleep, within } from './waiting.js'
 
 /** The state that a call waits for. An accepted transaction can still be refused. */
 export type Wait = 'accepted' | 'committed'
@@ -22,17 +24,21 @@ export interface Sent {
   resubmitted: boolean
 }
 
-/** The time that a validator has for a second opinion, before the next one is asked too. */
-const HEDGE_AFTER_MS = 2000
 /** For so long a pending transaction may hold the inputs. */
 const PENDING_WITHIN_MS = 60_000
-const PAUSE_MS_MAX = 500
+/** Longer pauses would let another process with the same key take each new output first. */
+const PAUSE_MS_MAX = 70
+/** How long one validator may call an input pending, before the next is asked. */
+const PENDING_AT_ONE_MS = 1000
 
 /** The same bytes, sent as often as needed. */
 export class Submission {
   /** The least height of the last rejections. */
   height = 0
+  /** Set if the caller can sign again after an unconfirmed `DOUBLE_SPEND`, and so waits for no slow validator. */
+  canSignAgain = false
   readonly #request: ApiRequest
+  #mayShare: boolean
 
   constructor(
     readonly http: Http,
@@ -41,12 +47,25 @@ export class Submission {
   ) {
     const texts = members.map((it) => it.text).join(',')
     this.#request = { path: 'transactions', query: { wait }, body: members.length > 1 ? `[${texts}]` : texts }
+    markInputs(http, members)
+    this.#mayShare = wait === 'committed' && members.length === 1 && !members[0]?.terms.group
+  }
+
+  /** Continues after a list that has not committed the transaction. With `isLost` it may do so yet. */
+  after(list: { isLost: boolean }): this {
+    this.#request.isLost ||= list.isLost
+    this.#mayShare = false
+    return this
   }
 
   /** Returns the refusal of the ledger, and throws any other error. */
   async send(): Promise<Sent[] | CairnError> {
     try {
-      const first = await this.http.request(this.#request)
+      const [{ http }, member] = [this, this.members[0] as Signed]
+      const shared = this.#mayShare ? await senderOf(http).attempt(http, member, this.#request) : {}
+      this.#mayShare = false
+      if (shared.commit) return [committed(http, shared.commit, member)]
+      const first = shared.answer ?? (await http.request(this.#request))
       if (first.isDenied || first.status >= 500) throw first.error()
       const outcome = this.#outcome(first)
       if (Array.isArray(outcome) || first.problem.code === 'INPUT_PENDING') return outcome
@@ -71,12 +90,16 @@ export class Submission {
     const { http, members } = this
     const deadline = performance.now() + PENDING_WITHIN_MS
     let outcome = await this.send()
+    let changedAt = performance.now()
     try {
       // The rival can still lose, and a validator that was asked before may hold these bytes.
       for (let pause = 20; hasCode(outcome, 'INPUT_PENDING'); pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
         if (performance.now() > deadline) throw outcome
         await sleep(pause * (0.5 + Math.random()), http.signal)
-        if (pause === PAUSE_MS_MAX) http.failOver(http.url)
+        if (performance.now() - changedAt > PENDING_AT_ONE_MS) {
+          http.failOver(http.url)
+          changedAt = performance.now()
+        }
         outcome = await this.send()
       }
     } catch (error) {
@@ -103,7 +126,8 @@ export class Submission {
   async #crossCheck(first: Answer, error: CairnError): Promise<Sent[] | CairnError> {
     this.height = first.height
     const errors = [error]
-    for await (const answer of this.#secondOpinions(first.url)) {
+    const patienceMs = this.canSignAgain && error.code === 'DOUBLE_SPEND' ? 0 : this.http.requestTimeoutMs
+    for await (const answer of this.#secondOpinions(first.url, patienceMs)) {
       const outcome = this.#outcome(answer)
       if (Array.isArray(outcome)) {
         this.http.failOver(first.url)
@@ -121,7 +145,7 @@ export class Submission {
   }
 
   /** The answers of the other validators as they arrive. A slow one does not hold up the next. */
-  async *#secondOpinions(first: string): AsyncGenerator<Answer> {
+  async *#secondOpinions(first: string, patienceMs: number): AsyncGenerator<Answer> {
     const ended = new AbortController()
     const http = this.http.withSignal(ended.signal)
     const unasked = http.others(first)
@@ -137,7 +161,7 @@ export class Submission {
       while (unasked.length + open.size > 0) {
         const url = unasked.shift()
         if (url) open.set(url, ask(url))
-        const next = await within(url ? HEDGE_AFTER_MS : http.requestTimeoutMs, Promise.race(open.values()))
+        const next = await within(url ? HEDGE_AFTER_MS : patienceMs, Promise.race(open.values()))
         if (next) open.delete(next.url)
         else if (url) http.failOver(url)
         else return
@@ -175,6 +199,13 @@ export class Submission {
 /** Signs with all keys, and waits until the transaction is committed or refused. */
 export async function signAndSend(http: Http, prepared: Prepared, signers: Signer[]): Promise<Sent> {
   return (await new Submission(http, [(await prepared.sign(...signers)).signed()]).decided())[0] as Sent
+}
+
+/** The result for the report of a commit. Later reads see it. */
+export function committed(http: Http, report: Api['Report'], signed: Signed): Sent {
+  const sent = sentOf(report, signed)
+  http.advanceTo(sent.height ?? 0)
+  return sent
 }
 
 export function sentOf(report: Api['Report'] | undefined, { id, asset }: Signed, wait: Wait = 'committed'): Sent {

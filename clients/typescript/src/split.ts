@@ -6,7 +6,7 @@ import { PaymentError } from './errors.js'
 import type { Signer } from './keys.js'
 import { OF_TRANSFERS, ownOptions } from './options.js'
 import { earlierDespite } from './payer.js'
-import { checkedTransfer, Payment, type Transfer } from './payment.js'
+import { checkedTransfer, Payment, prepareMember, type Transfer } from './payment.js'
 import { classOfAsset, type Reads } from './reads.js'
 import { RULES, uniquePaths } from './registers.js'
 import { folded } from './seal-paths.js'
@@ -47,7 +47,7 @@ export async function split(client: Client, described: Split, signers: [Signer, 
   }
   const send = async () => {
     const made = await Promise.all(creations.map((it) => it.protection.apply(it.clear)))
-    const members = [await client.prepareTransfer(parent, owners), ...made]
+    const members = [await prepareMember(client, parent, owners), ...made]
     const group = await client.bind(members, Date.now() + DEADLINE_MS)
     return client.sendGroup((await group.sign(...new Set([...signers, issuer]))).signed())
   }

@@ -1,10 +1,10 @@
 // The format of a transaction, and its hashes.
-import { sha3_256 } from '@noble/hashes/sha3.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import type { Api } from './api.js'
 import { bareCondition, type Condition, conditionOf, detailsOf, keysOf, uriOf } from './conditions.js'
 import { canonical, type Spelling } from './json.js'
 import type { PublicKey } from './keys.js'
+import { beginSha3, sha3 } from './platform.js'
 import type { Metadata } from './terms.js'
 
 export const AMOUNT_MAX = 9_000_000_000_000_000_000n
@@ -54,7 +54,7 @@ export function nameOf(output: OutputReference): string {
 }
 
 export function hashOf(text: string): string {
-  return bytesToHex(sha3_256(utf8ToBytes(text)))
+  return bytesToHex(sha3(utf8ToBytes(text)))
 }
 
 export function idOf(transaction: Transaction, spelling?: Spelling): string {
@@ -68,9 +68,9 @@ export function bodyOf(transaction: Transaction, spelling?: Spelling): string {
 
 /** The inputs, each with the message that its owners sign. */
 export function withMessages<F>(transaction: Transaction<F>, spelling?: Spelling) {
-  const body = sha3_256.create().update(utf8ToBytes(bodyOf(transaction, spelling)))
+  const body = beginSha3(utf8ToBytes(bodyOf(transaction, spelling)))
   return transaction.inputs.map((input) => {
     const spent = input.fulfills ? `${input.fulfills.transaction_id}${input.fulfills.output_index}` : ''
-    return { input, message: body.clone().update(utf8ToBytes(spent)).digest() }
+    return { input, message: body.digestWith(utf8ToBytes(spent)) }
   })
 }

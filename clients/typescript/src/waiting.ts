@@ -1,6 +1,10 @@
 // Waits that an AbortSignal ends.
 
+/** The time that a validator has for a second opinion, before the next one is asked too. */
+export const HEDGE_AFTER_MS = 2000
+
 export function abortable<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
+  if (!signal) return promise
   // A derived signal keeps the listeners of many calls off the caller's one.
   const own = either(signal)
   return new Promise((resolve, reject) => {

@@ -20,14 +20,14 @@ import { type PublicKey, publicKeys, type Signer } from './keys.js'
 import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
 import { checkOptions, type Deadline, ownMembers, ownMetadata } from './options.js'
+import { rememberOrigin } from './origins.js'
 import { earlierDespite, pay, sendNamed } from './payer.js'
-import { checkFuture, Payment, type Transfer } from './payment.js'
+import { checkFuture, Payment, prepareMember, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { nextPublication } from './readers.js'
 import { changeRecord, checkedDeletion, checkedUpdate, type Deletion, type Update } from './records.js'
-import { Reservations } from './reservations.js'
 import { checkSide, checkSwap, type Expected, type Side } from './review.js'
 import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
@@ -46,13 +46,12 @@ export interface Swap extends Side {
   seal?: Record<string, Seal>
 }
 
-/** Writes with some keys. It stores nothing, so any number of processes may use the same keys. */
+/** Writes with some keys. It needs no storage, and any number of processes may use the same keys. */
 export class Wallet {
   /** The key of the first signer, which is the payer of idempotency keys. */
   readonly publicKey: PublicKey
   readonly #signers: [Signer, ...Signer[]]
   readonly #keys: PublicKey[]
-  #reservations = new Map<string, Reservations>()
 
   constructor(
     readonly client: Client,
@@ -65,9 +64,7 @@ export class Wallet {
 
   /** The same wallet, whose calls end with the signal. A write that has begun ends with `OutcomeUnknown`. */
   withSignal(signal: AbortSignal): Wallet {
-    const wallet = new Wallet(this.client.withSignal(signal), ...this.#signers)
-    wallet.#reservations = this.#reservations
-    return wallet
+    return new Wallet(this.client.withSignal(signal), ...this.#signers)
   }
 
   /** Creates an asset, or issues more of one. Two equal calls are two creations, unless they have an idempotency key. */
@@ -76,7 +73,14 @@ export class Wallet {
     const earlier = asset.idempotencyKey === undefined ? undefined : await earlierCreate(this.client, creation)
     if (earlier) return earlier
     const prepared = await creation.protection.apply(creation.clear)
-    return this.#send(prepared).catch((error) => earlierDespite(error, earlierCreate(this.client, creation)))
+    try {
+      const signed = (await prepared.sign(...this.#signers)).signed()
+      const sent = await this.client.send(signed)
+      rememberOrigin(this.client.http, signed)
+      return sent
+    } catch (error) {
+      return earlierDespite(error, earlierCreate(this.client, creation))
+    }
   }
 
   /** Pays once, and returns the change. Two equal calls are two payments, unless they have an idempotency key. */
@@ -210,7 +214,7 @@ export class Wallet {
       throw new TypeError('seal of a swap is by asset, as its metadata is')
     const legs = (amounts: Side['gives'], from: PublicKey, to: PublicKey) =>
       Object.entries(amounts).map(([asset, amount]) =>
-        this.client.prepareTransfer({ asset, to, amount, metadata: swap.metadata?.[asset], seal: swap.seal?.[asset] }, [
+        prepareMember(this.client, { asset, to, amount, metadata: swap.metadata?.[asset], seal: swap.seal?.[asset] }, [
           from,
         ]),
       )
@@ -247,20 +251,12 @@ export class Wallet {
   }
 
   async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {
-    const { asset } = transfer
     const payment = await Payment.of(this.client, transfer, this.#keys, {
       isDistinct: true,
       move,
       signer: this.#signers[0],
     })
-    const reservations = this.#reservations.get(asset) ?? new Reservations()
-    this.#reservations.set(asset, reservations)
-    reservations.users++
-    try {
-      return await pay(payment, this.#signers, reservations)
-    } finally {
-      if (--reservations.users === 0) this.#reservations.delete(asset)
-    }
+    return pay(payment, this.#signers)
   }
 
   async #endEscrow(role: 'receiver' | 'sender', named: string | OutputReference, metadata?: object): Promise<Sent> {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Client, Wallet } from 'cairn-client'
 import { readKeyFile } from 'cairn-client/node'
-import { account, cairn, client, newOwner, until, urls } from './harness.mjs'
+import { account, cairn, client, newOwner, problem, until, urls } from './harness.mjs'
 
 test('batches keep groups whole, and report each transaction', async () => {
   const { key, owner } = await account(1n)
@@ -30,7 +30,10 @@ test('a split happens once', async () => {
 test('a change of a class keeps the other fields', async () => {
   const [{ wallet }, changes] = [await account(1n), { issuers: [newOwner()], description: null }]
   await wallet.declareClass({ name: 'gem', unique: ['serial'], description: 'old' })
-  await assert.rejects(new Client([urls[0], `${urls[1]}/absent`]).nextVersion('gem', changes), /no second validator/)
+  const next = (settings) => new Client([urls[0], `${urls[1]}/absent`], settings).nextVersion('gem', changes)
+  const withoutProof = (url, init) => (url.includes('certified') ? problem(503, 'NOT_CERTIFIED') : fetch(url, init))
+  await assert.rejects(next({ fetch: withoutProof }), /no second validator/)
+  assert.equal((await next({ retries: 100 })).version, 2)
   assert.ok((await wallet.changeClass('gem', changes)) && !(await wallet.changeClass('gem', changes)))
   const { version, unique, issuers, description } = (await client.class('gem')).definition
   assert.deepEqual([version, unique, issuers, description], [2, ['serial'], changes.issuers, undefined])

@@ -114,9 +114,10 @@ test('a version keeps its rules whatever protocol one validator reports', async 
   }
   const without = changing(/classes/, (it) => ({ ...it, definition: { name } }))
   await assert.rejects(declare(without), /one_share.* needs protocol 4/)
-  await assert.rejects(declare(without, ['liar', 'b']), /no second validator confirms version 1/)
+  // The honest one proves its answer.
+  await assert.rejects(declare(without, ['liar', 'b']), /one_share.* needs protocol 4/)
   const denied = ({ pathname }) => pathname.includes('/classes/') && problem(403, 'FORBIDDEN')
-  await assert.rejects(declare(denied, ['liar', 'b']), /no second validator confirms version 1/)
+  await assert.rejects(declare(denied, ['liar', 'b']), /one_share.* needs protocol 4/)
 })
 
 test('a false height does not hide the protocol of other validators', async () => {
@@ -124,6 +125,7 @@ test('a false height does not hide the protocol of other validators', async () =
   const ask = async (asked, init) => {
     if (asked.startsWith('http://liar.invalid'))
       return Response.json(asked.includes('/classes/') ? { definition: {} } : { ...status, protocol: 3, height: 1e9 })
+    if (asked.includes('certified')) return problem(503, 'NOT_CERTIFIED')
     return asked.includes(`min_height=${1e9}`) ? problem(503, 'HEIGHT_NOT_REACHED') : fetch(asked, init)
   }
   const faulty = new Client(['http://liar.invalid', url], { fetch: ask })
@@ -154,6 +156,26 @@ test('eight workers each add one to a record', async () => {
   await client.currentHeight()
   const counts = (await client.recordHistory(counter).toArray()).map((it) => it.data.count)
   assert.deepEqual(counts, [0, 1, 2, 3, 4, 5, 6, 7, 8])
+})
+
+test('an update takes two requests, and three if it changes a unique value or another client made the record', async () => {
+  const { key, name, create } = await register({ records: true, unique: ['vin'] })
+  const others = await create({ vin: 'C', km: 0 })
+  const routes = []
+  const counting = (asked, init) => routes.push(new URL(asked).pathname.split('/')[3]) && fetch(asked, init)
+  const wallet = new Wallet(new Client(url, { fetch: counting, retries: 100 }), key)
+  const { id: own } = await wallet.create({ class: name, data: { vin: 'A', km: 0 } })
+  const update = async (record, revision, data) => {
+    routes.length = 0
+    await wallet.updateRecord({ record, revision, data })
+    return routes.join(' ')
+  }
+  assert.equal(await update(own, 1, { vin: 'A', km: 1 }), 'outputs transactions')
+  assert.equal(await update(own, 2, { vin: 'B', km: 1 }), 'outputs claims transactions')
+  assert.equal(await update(own, 3, { vin: 'B', km: 2 }), 'outputs transactions')
+  assert.equal(await update(others, 1, { vin: 'C', km: 1 }), 'outputs transactions transactions')
+  await assert.rejects(update(others, 2, { vin: 'B' }), { code: 'CLASS_UNIQUE' })
+  await update(others, 2, { vin: 'A' })
 })
 
 test('a transaction reads its own changes', async () => {
@@ -214,7 +236,7 @@ test('a revision seals what its class demands, whatever one validator calls uniq
   const bodies = []
   const lie = changing(/standing/, (it) => ({ ...it, class: { ...it.class, unique: ['price'] } }))
   const lied = withLiar((request) => bodies.push(request.body) && lie(request))
-  await assert.rejects(new Wallet(lied, key).updateRecord(update), /price is unique, so it cannot be sealed/)
+  await assert.rejects(lied.prepareUpdate(update, [key.publicKey]), /price is unique, so it cannot be sealed/)
   assert.doesNotMatch(bodies.join(), /secret/)
 
   const { id } = await wallet.updateRecord({

@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { Client, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
 import { writeKeyFile } from 'cairn-client/node'
-import { cairn, newOwner, run, sparePort, until } from './harness.mjs'
+import { cairn, newOwner, problem, run, sparePort, until } from './harness.mjs'
 import { candidates } from './node_modules/cairn-client/dist/shards/placement.js'
 
 const start = `dev --data cairn-shards --validators 1 --shards 3 --base-port ${sparePort + 30}`
@@ -134,8 +134,26 @@ test('one validator does not decide where a creation has run', async () => {
   const [key, alone] = [SigningKey.generate(), structuredClone(list)]
   const idempotencyKey = [...Array(1000).keys()].map(String).find((it) => candidates(key.publicKey, it, 3).length > 1)
   alone.shards[0].urls.push(`http://127.0.0.1:${sparePort + 39}`)
-  const wallet = new ShardedWallet(new Shards(alone, { retries: 0 }), key)
-  await assert.rejects(wallet.create({ idempotencyKey }), /no second validator/)
+  const withoutProof = (url, init) => (url.includes('certified') ? problem(503, 'NOT_CERTIFIED') : fetch(url, init))
+  const create = (settings) => new ShardedWallet(new Shards(alone, settings), key).create({ idempotencyKey })
+  await assert.rejects(create({ retries: 0, fetch: withoutProof }), /no second validator/)
+  await create({ retries: 0 })
+})
+
+test('further payments share one request, also of a voucher', async () => {
+  for (const shard of ['shard-0', 'shard-1']) {
+    const [{ key, wallet, owner, asset }, to] = [await account('shard-0'), newOwner()]
+    if (shard === 'shard-0') await wallet.transfer({ asset, to: owner, amount: 'everything' })
+    else await wallet.move({ asset, toLedger: shard, to: owner, amount: 'everything' })
+    let requests = 0
+    const counting = (url, init) => ++requests && fetch(url, init)
+    const payer = new ShardedWallet(new Shards(list, { fetch: counting, retries: 100 }), key)
+    await payer.transfer({ asset, to, amount: 1n })
+    requests = 0
+    const all = await Promise.all(Array.from({ length: 20 }, () => payer.transfer({ asset, to, amount: 1n })))
+    assert.deepEqual([requests, all[19].shard, all[19].value.asset], [1, shard, asset])
+    assert.equal((await shards.balance(to, asset)).total, 21n)
+  }
 })
 
 test('a wrong list gives no sum', async () => {

@@ -8,10 +8,12 @@ import { hasUsed } from '../idempotency.js'
 import { bareKey, type PublicKey } from '../keys.js'
 import { type Move, together } from '../moves.js'
 import { Payment, type Transfer } from '../payment.js'
-import { agreed } from '../reads.js'
+import { rememberedChange } from '../queue.js'
+import { agreed, Reads } from '../reads.js'
+import { sharedRead } from '../sharing.js'
 import { sum } from '../transaction.js'
 import type { Swap } from '../wallet.js'
-import { having, locate } from './finding.js'
+import { having, idOn, locate } from './finding.js'
 import { Holdings, scattered } from './holdings.js'
 import { needed, type Shard, type ShardSet } from './list.js'
 
@@ -49,6 +51,19 @@ export async function forTransfer(set: ShardSet, transfer: Transfer, keys: Publi
   for (const shard of [home, ...set.others(home)])
     if (await unlessTransient(holdings.cover(shard, amount))) return shard
   return home
+}
+
+/** A shard that may make the payment, and where the client remembers enough change. It needs no read. */
+export async function withChange(set: ShardSet, transfer: Transfer, keys: PublicKey[]): Promise<Shard | undefined> {
+  const amount = Payment.amountOf(set.first, transfer, keys)
+  if (!amount || transfer.spend) return undefined
+  const [home] = await locate(set, transfer.asset)
+  const others = transfer.idempotencyKey !== undefined || transfer.retire ? [] : set.others(home)
+  for (const shard of [home, ...others]) {
+    const id = await unlessTransient(idOn(set, shard, transfer.asset))
+    if (id && rememberedChange(shard.http, id, keys) >= amount) return shard
+  }
+  return undefined
 }
 
 export async function forSwap(set: ShardSet, swap: Swap, own: PublicKey): Promise<Shard> {
@@ -118,7 +133,8 @@ function hasRun(shard: Shard, payer: PublicKey, text: string | undefined, isCurr
 
 async function anyThatAnswers({ all, first }: ShardSet): Promise<Shard> {
   const at = Math.floor(Math.random() * all.length)
-  for (const shard of [...all.slice(at), ...all.slice(0, at)]) if (await unlessTransient(shard.status())) return shard
+  const statusOf = (shard: Shard) => sharedRead(shard.http, 'status', (http) => new Reads(http).status())
+  for (const shard of [...all.slice(at), ...all.slice(0, at)]) if (await unlessTransient(statusOf(shard))) return shard
   return first
 }
 

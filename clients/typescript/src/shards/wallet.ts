@@ -22,7 +22,7 @@ import type { Shards } from './client.js'
 import { idOn, locate } from './finding.js'
 import { Holdings, scattered } from './holdings.js'
 import { answered, type OnShard, type Shard, type ShardSet } from './list.js'
-import { earlierSource, forCreate, forMove, forSwap, forTransfer } from './placement.js'
+import { earlierSource, forCreate, forMove, forSwap, forTransfer, withChange } from './placement.js'
 
 /** How often a payment chooses its shard. Each time another payment of the same keys has taken the shares. */
 const CHOICES_MAX = 20
@@ -43,7 +43,7 @@ export class ShardedWallet {
   readonly #set: ShardSet
   readonly #signers: [Signer, ...Signer[]]
   readonly #keys: PublicKey[]
-  #wallets: Wallet[]
+  readonly #wallets: Wallet[]
 
   constructor(
     readonly shards: Shards,
@@ -58,9 +58,7 @@ export class ShardedWallet {
 
   /** The same wallet, whose calls end with the signal. */
   withSignal(signal: AbortSignal): ShardedWallet {
-    const wallet = new ShardedWallet(this.shards.withSignal(signal), ...this.#signers)
-    wallet.#wallets = this.#wallets.map((it) => it.withSignal(signal))
-    return wallet
+    return new ShardedWallet(this.shards.withSignal(signal), ...this.#signers)
   }
 
   /** The wallet of one shard, for all other calls. */
@@ -88,6 +86,17 @@ export class ShardedWallet {
   async transfer(given: Transfer): Promise<Gathered<Sent>> {
     const transfer = checkedTransfer(given)
     const [[, asset], moves] = [await locate(this.#set, transfer.asset), [] as Moved[]]
+    const ready = await withChange(this.#set, transfer, this.#keys)
+    if (ready) {
+      try {
+        const local = { ...transfer, asset: await idOn(this.#set, ready, transfer.asset) }
+        const sent = await this.on(ready).transfer(local)
+        return { ...answered(ready, { ...sent, asset }), moves }
+      } catch (error) {
+        // The change is spent, or another shard may be able to pay.
+        if (!hasCode(error, 'INSUFFICIENT') && !(error instanceof Transient)) throw error
+      }
+    }
     for (let choices = 0; choices < CHOICES_MAX; choices++) {
       const shard = await forTransfer(this.#set, transfer, this.#keys)
       const local = await this.gather(transfer, shard.name)
