@@ -10,6 +10,7 @@ import {
   parseExact,
   ShardedWallet,
   Shards,
+  SigningKey,
   Trust,
   Wallet,
 } from 'cairn-client'
@@ -149,23 +150,46 @@ const reads = (client) => ({
     (await client.verifyFile(fileOf(file), new Trust(readFileSync(trust)), by)).map((it) => it.proven.transaction_id),
 })
 
-async function perform({ do: name, kms, ...step }) {
+const failure = (error) => ({ error: `${error.code ?? ''} ${error}` })
+
+async function cancellable({ cancel_ms, ...step }) {
+  const signal = cancel_ms === undefined ? undefined : AbortSignal.timeout(cancel_ms)
+  return perform(step, signal).catch((error) => (signal?.aborted ? { error: 'cancelled' } : failure(error)))
+}
+
+async function prepareAll({ by, steps }) {
+  const [key, signed] = [await readKeyFile(by), []]
+  const client = ledger instanceof Shards ? await ledger.home(steps[0].asset) : ledger
+  for (const step of steps) {
+    const prepared = await client.prepareTransfer(await transfer(step), [key.publicKey])
+    signed.push((await prepared.sign(key)).signed())
+  }
+  const reports = await client.sendAll(signed)
+  return reports.map(({ id, status, reason }) => (status === 'committed' ? { ids: [id] } : { error: reason.code }))
+}
+
+async function perform({ do: name, kms, ...step }, signal) {
+  if (name === 'together') return { results: await Promise.all(step.steps.map(cancellable)) }
+  if (name === 'prepare_all') return { results: await prepareAll(step) }
   if (name === 'connect') {
     ledger = step.shards ? new Shards(JSON.parse(readFileSync(step.shards))) : new Client(step.urls)
     return {}
   }
   if (!step.by) return { value: await reads(await having(step.asset))[name](step) }
-  const key = await readKeyFile(step.by)
+  // Without a wait for the file, the steps of `together` begin at once.
+  const key = SigningKey.fromText(readFileSync(step.by, 'utf8'))
   // A stand-in for a KMS: the library sees only these two members.
   const external = {
     publicKey: key.publicKey,
     sign: async (it) => (kms ? key.sign(it) : Promise.reject(new Error('the KMS is down'))),
   }
   const signer = kms === undefined ? key : external
-  const local = new Wallet(await having(step.id), signer)
-  return writes(ledger instanceof Shards ? new ShardedWallet(ledger, signer) : local, local)[name](await inShares(step))
+  const ending = (it) => (signal ? it.withSignal(signal) : it)
+  const local = ending(new Wallet(await having(step.id), signer))
+  const wallet = ledger instanceof Shards ? ending(new ShardedWallet(ledger, signer)) : local
+  return writes(wallet, local)[name](await inShares(step))
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
-  console.log(canonical(await perform(parseExact(line)).catch((error) => ({ error: `${error.code ?? ''} ${error}` }))))
+  console.log(canonical(await perform(parseExact(line)).catch(failure)))
 }
