@@ -2,7 +2,7 @@
 
 SIMULATION_SEEDS ?= 100
 # `make test` runs what `cargo test` runs, except these tests, which need TiKV's servers.
-export TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv
+export TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv a_key_is_replaced_in_four_round_trips
 # It adds these tests of the program `processes`. The suite `outages` runs the others.
 export QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
   everyday:: joining:: machines:: members:: payments:: released:: restores:: tables::

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tikv_client::{
     Backoff, CheckLevel, RetryOptions, Snapshot, TransactionClient, TransactionOptions,
     backoff::OPTIMISTIC_BACKOFF, transaction::HeartbeatOption,
@@ -29,6 +30,7 @@ use crate::{
     pd::Pd,
     reachability::{ReachabilityTracker, Reachable},
     regions::BoundaryCache,
+    replace::Prepared,
     runtime::OwnedRuntime,
     settings::{CALLS_MAX, KIB_UNDER_WAY_MAX},
 };
@@ -51,6 +53,8 @@ pub(crate) struct Shared {
     pub(crate) calls: Arc<Semaphore>,
     pub(crate) kib: Arc<Semaphore>,
     pub(crate) observer: Option<Observer>,
+    /// For the next [`Client::replace`].
+    pub(crate) prepared: Mutex<Option<Prepared>>,
     closing: watch::Sender<bool>,
     probing: AtomicBool,
     /// The runtime for timers and waiting. Requests to TiKV run on the runtime of their connection.
@@ -94,6 +98,7 @@ impl Client {
             calls: Arc::new(Semaphore::new(CALLS_MAX)),
             kib: Arc::new(Semaphore::new(KIB_UNDER_WAY_MAX)),
             observer,
+            prepared: Mutex::default(),
             closing: watch::Sender::new(false),
             probing: AtomicBool::new(false),
             runtime,

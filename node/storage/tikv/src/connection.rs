@@ -132,6 +132,11 @@ impl ConnectionManager {
         connected.inspect_err(|failure| self.replace(number, &failure.message))
     }
 
+    /// Changes whenever the connection is replaced.
+    pub(crate) fn number(&self) -> u64 {
+        self.current.lock().number
+    }
+
     /// Records an answer, of the stores or only of PD.
     pub(crate) fn record_success(&self, connection: Arc<Connection>, of_stores: bool) {
         connection.worked.store(true, Ordering::Relaxed);

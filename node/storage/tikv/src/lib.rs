@@ -5,16 +5,17 @@
 //! configured time, is retried where that is safe, and fails with one of three errors:
 //! [`CallError`].
 //!
-//! There are four kinds of writes. Each may be repeated with the same arguments after
+//! There are five kinds of writes. Each may be repeated with the same arguments after
 //! [`CallError::Unreachable`]:
 //!
 //! * [`Client::insert`] writes one key that has no value yet, such as an entry of the ordered log.
 //! * [`Client::put_each`] writes rows that never change later. Not atomic.
 //! * [`Client::write`] writes several keys atomically, whatever their values were.
 //! * [`Client::update`] reads keys, computes new values and writes them, as one transaction.
+//! * [`Client::replace`] does that for one key with a single writer, such as the tip of a store.
 //!
-//! Inserts and rows use one-phase commit, which TiKV offers for transactions that fit into one
-//! request. Transactions that read before they write never use it. Async commit is never used,
+//! Inserts, rows and replacements use one-phase commit, which TiKV offers for transactions that fit into one
+//! request. Async commit is never used,
 //! because the locks of a dead writer would remain.
 //!
 //! `docs/internals/tikv.md` lists what this crate assumes of TiKV, PD and `tikv-client`.
@@ -33,6 +34,7 @@ mod pd;
 mod reachability;
 mod reads;
 mod regions;
+mod replace;
 mod runtime;
 mod scan;
 mod settings;

@@ -211,9 +211,10 @@ async fn put_once(
     finish(&client, transaction, count, CommitProof::Last(last)).await
 }
 
-type DecideFn<T, E> = dyn Fn(&[Option<Vec<u8>>]) -> Result<(Vec<Write>, T), E> + Send + Sync;
+pub(crate) type DecideFn<T, E> =
+    dyn Fn(&[Option<Vec<u8>>]) -> Result<(Vec<Write>, T), E> + Send + Sync;
 
-async fn update<T, E>(
+pub(crate) async fn update<T, E>(
     client: TransactionClient,
     keys: Vec<Vec<u8>>,
     decide: Arc<DecideFn<T, E>>,
@@ -246,7 +247,10 @@ async fn update<T, E>(
     Ok(Ok(decided))
 }
 
-async fn begin(client: &TransactionClient, one_phase: bool) -> Result<Transaction, AttemptError> {
+pub(crate) async fn begin(
+    client: &TransactionClient,
+    one_phase: bool,
+) -> Result<Transaction, AttemptError> {
     let options = if one_phase { options().try_one_pc() } else { options() };
     Ok(client.begin_with_options(options).await?)
 }
@@ -276,7 +280,7 @@ async fn commit(
 }
 
 /// What must be read back before a commit counts as successful.
-enum CommitProof {
+pub(crate) enum CommitProof {
     /// All written values.
     All(Vec<Write>),
     /// The last key of sorted rows, because unsent keys are always those after some key. This
@@ -285,16 +289,27 @@ enum CommitProof {
     Last(Vec<u8>),
 }
 
-/// Commits the transaction and reads the result back. When the commit has certainly failed, its
-/// locks are released, because they would block others for seconds.
+/// Commits the transaction and reads the result back.
 async fn finish(
     client: &TransactionClient,
-    mut transaction: Transaction,
+    transaction: Transaction,
     keys: usize,
     proof: CommitProof,
 ) -> Result<(), AttemptError> {
+    let at = commit_transaction(client, transaction, keys).await?;
+    read_back(client, at, proof).await
+}
+
+/// Returns the time of the commit, which only [`read_back`] proves. When the commit has certainly failed, its
+/// locks are released, because they would block others for seconds.
+pub(crate) async fn commit_transaction(
+    client: &TransactionClient,
+    mut transaction: Transaction,
+    keys: usize,
+) -> Result<Timestamp, AttemptError> {
     let error = match transaction.commit().await {
-        Ok(at) => return verify_commit(client, at, proof).await,
+        Ok(Some(at)) => return wait_for_pd(client, at).await,
+        Ok(None) => return Err(AttemptError::new(RetryAction::Reconnect, "a commit has no time")),
         Err(error) => error,
     };
     let one_phase_failed = matches!(error, tikv_client::Error::OnePcFailure);
@@ -308,6 +323,15 @@ async fn finish(
     Err(error.into())
 }
 
+/// A store gives a one-phase commit the timestamp after the latest read that it has served. A read at
+/// that timestamp would push the next commit beyond PD's clock, where a new snapshot misses it.
+async fn wait_for_pd(client: &TransactionClient, at: Timestamp) -> Result<Timestamp, AttemptError> {
+    while client.current_timestamp().await?.version() < at.version() {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    Ok(at)
+}
+
 /// Checks that a commit has written what `tikv-client` reports, by reading at the commit's
 /// timestamp.
 ///
@@ -316,18 +340,11 @@ async fn finish(
 /// `transaction/requests.rs`). When PD becomes unreachable at that moment, for example together
 /// with the leading store, the commit is reported as successful although some keys, or all, were
 /// never sent. Its answer does not show the difference.
-async fn verify_commit(
+pub(crate) async fn read_back(
     client: &TransactionClient,
-    at: Option<Timestamp>,
+    at: Timestamp,
     proof: CommitProof,
 ) -> Result<(), AttemptError> {
-    let unproven = |message: &str| Err(AttemptError::new(RetryAction::Reconnect, message));
-    let Some(at) = at else { return unproven("a commit has no time") };
-    // A store gives a one-phase commit the timestamp after the latest read that it has served. A read at
-    // that timestamp would push the next commit beyond PD's clock, where a new snapshot misses it.
-    while client.current_timestamp().await?.version() < at.version() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
     let mut snapshot = client.snapshot(at, options());
     let is_in = match proof {
         CommitProof::All(writes) => {
@@ -350,7 +367,7 @@ async fn verify_commit(
     tracing::warn!(
         "a commit was reported as successful but is incomplete: PD could not name all regions"
     );
-    unproven("a commit was called done and is not")
+    Err(AttemptError::new(RetryAction::Reconnect, "a commit was called done and is not"))
 }
 
 #[cfg(test)]

@@ -163,13 +163,8 @@ async fn update(
     decide: Update,
     name: String,
 ) -> Result<(), StoreError> {
-    let written = key.clone();
-    let decide = move |values: &[Option<Vec<u8>>]| {
-        let value = values.first().and_then(Option::as_deref);
-        let writes = decide(value)?.map(|value| Write::Put(written.clone(), value));
-        Ok((writes.into_iter().collect(), ()))
-    };
-    client.update(vec![key], decide).await.map_err(failed("updating a key", name))?
+    let decide = move |value: Option<&[u8]>| decide(value);
+    client.replace(key, decide).await.map_err(failed("updating a key", name))?
 }
 
 impl RemoteKeys for TikvKeys {

@@ -1,0 +1,184 @@
+//! Changes one key again and again, in four round trips instead of seven: the read, a one-phase commit, PD's time, and
+//! the read that proves the commit.
+//!
+//! The transaction was begun during the last of these steps of the call before. So its read may be out of date, and
+//! counts only if the commit succeeds, which proves that nobody has written the key since. In all other cases the call
+//! starts over as [`Client::update`].
+
+use std::{sync::Arc, time::Duration};
+
+use tikv_client::{Transaction, TransactionClient};
+use tokio::time::Instant;
+
+use crate::{
+    CallError, Client, Write,
+    call::CallKind,
+    error::AttemptError,
+    limits::{check_key, check_pair},
+    orphaned_locks::span,
+    writes::{CommitProof, DecideFn, begin, commit_transaction, read_back, update},
+};
+
+/// An older transaction is not used. Garbage collection stays minutes behind that.
+const PREPARED_AGE_MAX: Duration = Duration::from_secs(30);
+
+/// A transaction that has read and written nothing, so TiKV does not know it.
+pub(crate) struct Prepared {
+    transaction: Transaction,
+    since: Instant,
+    /// The number of the connection on which it was begun.
+    connection: u64,
+}
+
+impl Client {
+    /// Does [`Client::update`] for one key, and is faster if this client is its only writer. `decide` gets the
+    /// key's value and returns the new one; `None` leaves it unchanged.
+    ///
+    /// # Errors
+    /// As [`Client::update`].
+    pub async fn replace<E: Send + 'static>(
+        &self,
+        key: Vec<u8>,
+        decide: impl Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, E> + Send + Sync + 'static,
+    ) -> Result<Result<(), E>, CallError> {
+        let call = self.begin(CallKind::Update, 0, Some(span([&key[..]].into_iter()))).await?;
+        let decide = Arc::new(decide);
+        let replaced = async {
+            check_key(&key)?;
+            let since = Instant::now();
+            let connection = self.shared.connection.number();
+            let prepared = self.take_prepared(connection);
+            let decide_once = Arc::clone(&decide);
+            let new_value = move |value: Option<&[u8]>| decide_once(value).ok().flatten();
+            let once = |client| replace_once(client, prepared, key.clone(), new_value);
+            if let Ok(Replaced::Yes(next)) = call.attempt(once).await {
+                let next = next.map(|it| Prepared { transaction: *it, since, connection });
+                *self.shared.prepared.lock() = next;
+                return Ok(Ok(()));
+            }
+            let written = key.clone();
+            let decide: Arc<DecideFn<(), E>> = Arc::new(move |values: &[Option<Vec<u8>>]| {
+                let value = decide(values.first().and_then(Option::as_deref))?;
+                Ok((Vec::from_iter(value.map(|value| Write::Put(written.clone(), value))), ()))
+            });
+            call.retry(|client| update(client, vec![key.clone()], Arc::clone(&decide))).await
+        };
+        let replaced = replaced.await;
+        call.report(replaced)
+    }
+
+    fn take_prepared(&self, connection: u64) -> Option<Transaction> {
+        let prepared = self.shared.prepared.lock().take()?;
+        let is_usable =
+            prepared.connection == connection && prepared.since.elapsed() < PREPARED_AGE_MAX;
+        is_usable.then_some(prepared.transaction)
+    }
+}
+
+enum Replaced {
+    /// The value is written and was read back. Has the transaction for the next call, if PD gave one.
+    Yes(Option<Box<Transaction>>),
+    /// Nothing was sent, so the value that was read is not proven to be the newest.
+    No,
+}
+
+async fn replace_once(
+    client: TransactionClient,
+    prepared: Option<Transaction>,
+    key: Vec<u8>,
+    new_value: impl FnOnce(Option<&[u8]>) -> Option<Vec<u8>>,
+) -> Result<Replaced, AttemptError> {
+    let mut transaction = match prepared {
+        Some(transaction) => transaction,
+        None => begin(&client, true).await?,
+    };
+    let old = transaction.get(key.clone()).await?;
+    let Some(value) = new_value(old.as_deref()).filter(|it| check_pair(&key, it).is_ok()) else {
+        return Ok(Replaced::No);
+    };
+    transaction.put(key.clone(), value.clone()).await?;
+    let at = commit_transaction(&client, transaction, 1).await?;
+    let proof = CommitProof::All(vec![Write::Put(key, value)]);
+    let (proven, next) = tokio::join!(read_back(&client, at, proof), begin(&client, true));
+    proven.map(|()| Replaced::Yes(next.ok().map(Box::new)))
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::{
+        Scratch,
+        tikv::{Servers, skipped},
+    };
+
+    use super::*;
+    use crate::Settings;
+
+    /// The requests for keys and for timestamps that `tikv-client` has sent in this process. No other test may send any.
+    fn requests() -> [u64; 2] {
+        let families = prometheus_of_tikv::gather();
+        let count = |name: &str, kind: &str| {
+            let family = families.iter().filter(|family| family.get_name() == name);
+            let series = family.flat_map(|family| family.get_metric());
+            let of_kind = series.filter(|it| it.get_label()[0].get_value().starts_with(kind));
+            of_kind.map(|it| it.get_counter().get_value()).sum::<f64>() as u64
+        };
+        [count("tikv_request_total", "kv_"), count("pd_request_total", "get_timestamp")]
+    }
+
+    /// The fewest requests that a call needs. A busy server makes it repeat some.
+    async fn fewest_requests(mut call: impl AsyncFnMut(u8)) -> [u64; 2] {
+        let mut fewest = [u64::MAX; 2];
+        for number in 0..20 {
+            let before = requests();
+            call(number).await;
+            let after = requests();
+            fewest = fewest.min([after[0] - before[0], after[1] - before[1]]);
+        }
+        fewest
+    }
+
+    /// Compares and sets. The error is the value that was found instead.
+    async fn advance(client: &Client, from: u8) -> Result<(), Option<Vec<u8>>> {
+        let decide = move |value: Option<&[u8]>| match value {
+            Some([found]) if *found == from => Ok(Some(vec![from + 1])),
+            Some([found]) if *found == from + 1 => Ok(None),
+            other => Err(other.map(<[u8]>::to_vec)),
+        };
+        client.replace(b"tip".to_vec(), decide).await.unwrap()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_key_is_replaced_in_four_round_trips_and_other_writers_are_noticed() {
+        if skipped() {
+            return;
+        }
+        let scratch = Scratch::new("replace");
+        let servers = Servers::with_one_store(&scratch.0, &[]);
+        let within = Duration::from_secs(60);
+        let open = || Client::open(Settings { within, ..Settings::of(servers.endpoints()) });
+        let (client, other) = (open().unwrap(), open().unwrap());
+        let put = |value: u8| Write::Put(b"tip".to_vec(), vec![value]);
+
+        let update = async |_: u8| {
+            let decide = move |_: &[Option<Vec<u8>>]| Ok::<_, ()>((vec![put(0)], ()));
+            client.update(vec![b"tip".to_vec()], decide).await.unwrap().unwrap();
+        };
+        assert_eq!(fewest_requests(update).await, [4, 3], "one after the other");
+        let replace = async |number: u8| advance(&client, number).await.unwrap();
+        assert_eq!(fewest_requests(replace).await, [3, 2], "the last two at the same time");
+
+        // Each of these calls first reads a value that is out of date.
+        other.write(vec![put(7)]).await.unwrap();
+        assert_eq!(advance(&client, 20).await, Err(Some(vec![7])));
+        assert_eq!(advance(&client, 7).await, Ok(()));
+        other.write(vec![put(50)]).await.unwrap();
+        assert_eq!(advance(&client, 50).await, Ok(()), "an old value refuses nothing");
+        assert_eq!(advance(&client, 51).await, Ok(()));
+        other.write(vec![Write::Delete(b"tip".to_vec())]).await.unwrap();
+        assert_eq!(advance(&client, 51).await, Err(None), "an old value confirms nothing");
+        other.write(vec![put(60)]).await.unwrap();
+        assert_eq!(advance(&client, 60).await, Ok(()));
+        other.write(vec![Write::Delete(b"tip".to_vec())]).await.unwrap();
+        assert_eq!(advance(&client, 61).await, Err(None), "a removal is a write");
+    }
+}
