@@ -32,6 +32,12 @@ pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
     bytes.max(texts.len() * (CHECK_LOAD / BATCH_TRANSACTIONS_MAX))
 }
 
+/// Checks work on this thread, for a caller that has too little for waking another one.
+pub fn check_here(works: Vec<Work>) {
+    // After a panic, which the hook has printed, other work still needs this thread.
+    let _ = catch_unwind(AssertUnwindSafe(|| work::check(works)));
+}
+
 /// Where transactions come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lane {
@@ -81,8 +87,7 @@ impl CheckQueue {
     fn run(self: &Arc<Self>, first: Check) {
         let mut next = Some(first);
         while let Some(Check { lane, works }) = next {
-            // After a panic, which the hook has printed, the waiting work still needs this thread.
-            let _ = catch_unwind(AssertUnwindSafe(|| work::check(works)));
+            check_here(works);
             next = self.scheduler.lock().begin_after(lane);
             self.wake();
         }

@@ -103,6 +103,7 @@ impl Host for ProcessHost {
 
     fn stored(&mut self, stored: &Stored, times: &DecisionTimes, waiting_bytes: usize) {
         self.bodies.clear();
+        self.direct.iter().for_each(direct::tasks::DirectTasks::block_stored);
         self.ahead.store(waiting_bytes, Ordering::Relaxed);
         self.tip.send_replace(stored.tip.clone());
         self.mempool.decided(&stored.block, &stored.ids, times);

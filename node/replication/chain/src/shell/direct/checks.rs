@@ -3,18 +3,25 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Weak},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use cairn_consensus::direct::{BatchId, SignedBatch};
 use cairn_ledger::execution::Candidate;
-use cairn_mempool::checks::{CheckQueue, Finish, Lane, Source, Work};
+use cairn_mempool::checks::{CheckQueue, Finish, Lane, Source, Work, check_here};
 use cairn_mesh::Peer;
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 
 use super::DirectEvent;
 use crate::shell::{Event, Inbox};
+
+/// The first batch of at most this load after each block is checked on the chain's thread. Handing it to another thread
+/// and back costs about as much as the check, and a lone client's block has no other batch.
+const SMALL_LOAD: usize = 4 << 10;
 
 type Queue = VecDeque<Weak<SignedBatch>>;
 
@@ -75,6 +82,8 @@ impl Waiting {
 /// The source of the peers' batches.
 pub(super) struct Checks {
     waiting: Mutex<Waiting>,
+    /// Whether no small batch has come since the last block.
+    is_first_small: AtomicBool,
     queue: Arc<CheckQueue>,
     inbox: Inbox,
     metrics: Arc<Metrics>,
@@ -82,31 +91,34 @@ pub(super) struct Checks {
 
 impl Checks {
     pub(super) fn new(queue: Arc<CheckQueue>, inbox: Inbox, metrics: Arc<Metrics>) -> Arc<Self> {
-        let checks = Arc::new(Self { waiting: Mutex::default(), queue, inbox, metrics });
+        let checks = Arc::new(Self {
+            waiting: Mutex::default(),
+            is_first_small: AtomicBool::new(true),
+            queue,
+            inbox,
+            metrics,
+        });
         checks.queue.register(Lane::Peers, &checks);
         checks
     }
 
     pub(super) fn push(&self, batch: &Arc<SignedBatch>) {
+        if batch.load() <= SMALL_LOAD && self.is_first_small.swap(false, Ordering::Relaxed) {
+            return check_here(vec![self.work_for(vec![Arc::clone(batch)])]);
+        }
         self.waiting.lock().push(batch);
         self.queue.wake();
+    }
+
+    pub(super) fn block_stored(&self) {
+        self.is_first_small.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn move_to_front(&self, id: BatchId) {
         self.waiting.lock().move_to_front(id);
     }
-}
 
-impl Source for Checks {
-    fn load(&self) -> usize {
-        self.waiting.lock().load()
-    }
-
-    fn take(&self, room: usize) -> Vec<Work> {
-        let batches = self.waiting.lock().take(room);
-        if batches.is_empty() {
-            return Vec::new();
-        }
+    fn work_for(&self, batches: Vec<Arc<SignedBatch>>) -> Work {
         let texts = batches.iter().flat_map(|batch| batch.transactions()).cloned().collect();
         let (inbox, metrics) = (self.inbox.clone(), Arc::clone(&self.metrics));
         let finish: Finish = Box::new(move |verdicts, seconds| {
@@ -117,7 +129,18 @@ impl Source for Checks {
             });
             inbox.put(Event::Direct(DirectEvent::Checked(each.collect()), None));
         });
-        vec![Work { texts, is_suspect: false, finish }]
+        Work { texts, is_suspect: false, finish }
+    }
+}
+
+impl Source for Checks {
+    fn load(&self) -> usize {
+        self.waiting.lock().load()
+    }
+
+    fn take(&self, room: usize) -> Vec<Work> {
+        let batches = self.waiting.lock().take(room);
+        if batches.is_empty() { Vec::new() } else { vec![self.work_for(batches)] }
     }
 }
 

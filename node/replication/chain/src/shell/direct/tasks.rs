@@ -27,6 +27,10 @@ pub(in crate::shell) struct DirectTasks {
 }
 
 impl DirectTasks {
+    pub(in crate::shell) fn block_stored(&self) {
+        self.checks.block_stored();
+    }
+
     pub(in crate::shell) fn run(&self, action: Action) {
         match action {
             Action::Note(to, note) => _ = self.mesh.send(to, Channel::Chain, note.encode().into()),
