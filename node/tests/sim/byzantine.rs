@@ -1,5 +1,5 @@
 //! A malicious validator: it runs the real chain and changes its messages. It votes and proposes
-//! twice, differently to each peer, claims blocks and votes that it lacks, and serves blocks with invalid
+//! twice, differently to each peer, forges votes, claims blocks and votes that it lacks, and serves blocks with invalid
 //! certificates and false bodies. It withholds and repeats batches, names false ones, and blames other proposers.
 //! Its member lies too: see `proposals` and `recovery`.
 
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cairn_consensus::direct::{BatchId, Note, SignedBatch};
 use cairn_ledger::{
     block::{Block, Body},
-    ids::{Hash, Height},
+    ids::{BlockId, Hash, Height},
     signature::SigningKey,
     vote::{proposal_sign_bytes, vote_sign_bytes},
 };
@@ -74,12 +74,29 @@ pub(crate) fn twist(
         })),
         _ => None,
     };
-    match (other, network.random.below(4)) {
+    let forged = forge(&message, network);
+    let sent = match (other, network.random.below(4)) {
         (Some(other), 0) => vec![other],
         (Some(other), 1) => vec![message, other],
         (Some(_), 2) => Vec::new(),
         _ => vec![message],
+    };
+    forged.into_iter().chain(sent).collect()
+}
+
+/// Sometimes makes a vote with an invalid signature from a valid one: in the name of any validator, and for the same block
+/// or another one.
+fn forge(message: &Message, network: &mut Network) -> Option<Message> {
+    let Message::Vote(vote) = message else { return None };
+    if !network.random.permille(300) {
+        return None;
     }
+    let anybody = Peer::try_from(network.random.below(network.faults.validators.into())).unwrap();
+    let mut forged = vote.clone();
+    forged.validator = network.random.pick(&[vote.validator, anybody]);
+    forged.block = network.random.pick(&[vote.block, Some(BlockId([7; 32]))]);
+    forged.signature[32] ^= 1;
+    Some(Message::Vote(forged))
 }
 
 /// Whether a message has a signature of the malicious validator that is not in its journal. Its chain

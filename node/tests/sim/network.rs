@@ -126,8 +126,6 @@ pub(crate) enum Event {
         to: Peer,
         from: Peer,
         message: Message,
-        /// The height at which the validators of the sender were elected.
-        epoch: Height,
     },
     /// A deadline of a chain has come.
     Wake {

@@ -39,9 +39,9 @@ use crate::{
         chain::{
             ValidatorIndex,
             executor::{Executor, prepare},
-            identity::{NewestSignatures, SignatureCheck},
+            identity::SignatureCheck,
             journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
-            message::{self, Message},
+            message::{CheckCounts, Message},
             reports::ReportResponse,
             role::{Role, Signer},
             shell::{
@@ -121,7 +121,6 @@ struct Process {
     batches: direct::Batches,
     /// The answers of peers, until there are enough.
     check: Option<SignatureCheck>,
-    newest_signatures: NewestSignatures,
 }
 
 impl Node {
@@ -221,6 +220,16 @@ impl Node {
         self.stored
     }
 
+    /// The syncs of its journal so far.
+    pub(crate) fn syncs(&self) -> u64 {
+        self.disk.syncs()
+    }
+
+    /// The checks of votes by its process so far.
+    pub(crate) fn checks(&self) -> CheckCounts {
+        self.process.as_ref().expect("it is up").chain.intake().verified().checks()
+    }
+
     /// Returns up to `count` blocks for a peer.
     pub(crate) fn blocks_from(&self, height: Height, count: u64) -> Vec<Block> {
         let store = &self.process.as_ref().expect("it is up").store;
@@ -279,8 +288,6 @@ impl Node {
         scene.planted.plant_in_chain(&mut chain);
         let replayed = chain.replay().iter().filter_map(|record| record.signed_by(me));
         self.durable.extend(replayed.map(|signed| signed.signature));
-        let newest_signatures = NewestSignatures::default();
-        newest_signatures.remember_journal(chain.replay());
         let set = Arc::clone(&self.roster.set);
         let asking = ValidatorIndex::of_peer(&set, me).filter(|_| chain.awaits_signatures());
         self.process = Some(Process {
@@ -293,7 +300,6 @@ impl Node {
             started_at: tip.height,
             history,
             store,
-            newest_signatures,
         });
         scene.network.at(0, Event::AskReports { node: self.me, life: self.life });
         self.run(Chain::start, scene);
@@ -389,7 +395,7 @@ impl Node {
         let process = self.process.as_ref()?;
         let asking = self.roster.validator(peer);
         let index_at = |height| process.history.at(height).index_of(&asking?.consensus_key);
-        let (newest, index) = (&process.newest_signatures, self.roster.index(peer));
+        let (newest, index) = (process.chain.intake().newest_signatures(), self.roster.index(peer));
         let message = newest.of(index, &*process.store, &index_at);
         Some(message.map(|message| message.encode()).unwrap_or_default())
     }
@@ -566,22 +572,9 @@ impl Node {
     }
 
     /// Handles a message from a peer.
-    pub(crate) fn receive(
-        &mut self,
-        (from, epoch): (Peer, Height),
-        message: Message,
-        scene: &mut Scene<'_>,
-    ) {
+    pub(crate) fn receive(&mut self, from: Peer, message: Message, scene: &mut Scene<'_>) {
         let Some(process) = &self.process else { return };
-        // Signatures of correct validators of the same set are valid, and verifying them again
-        // would be slow.
-        let is_valid = scene.invariants.byzantine != Some(from)
-            && epoch == process.history.epoch().made
-            && self.roster.validator(from).is_some();
         let from = self.roster.index(from);
-        if !is_valid && message::verify(&self.roster.set, &message, from).is_err() {
-            return;
-        }
         if let Message::Proposal(proposal) = &message {
             scene.network.last_proposed = Some((proposal.header.height, proposal.header.id()));
             let latest_ms = scene.network.unix_ms(self.me) + CLOCK_DRIFT_MS_MAX;
@@ -594,11 +587,16 @@ impl Node {
         {
             return;
         }
-        process.newest_signatures.remember(&message);
-        let claimed =
-            if let Message::Status(status) = &message { Some(status.height) } else { None };
-        self.write_diary("in", &(from, &message), scene);
-        self.handle(ChainEvent::Message { from, message }, scene);
+        let messages = process.chain.intake().receive(from, message);
+        if messages.is_empty() {
+            return;
+        }
+        let claimed = messages.iter().find_map(|received| match &received.message {
+            Message::Status(status) => Some(status.height),
+            _ => None,
+        });
+        self.write_diary("in", &messages, scene);
+        self.handle(ChainEvent::Messages(messages), scene);
         if let (Some(claimed), Some(process)) = (claimed, &self.process) {
             let believed = scene.planted.believed_height(process.chain.status().best_peer, claimed);
             // A validator may have crashed between storing a block and showing it to the invariants.

@@ -65,13 +65,16 @@ pub(crate) enum Planted {
 
 #[cfg(feature = "planted-bugs")]
 impl Planted {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Chain(Plant::NoLock),
         Self::Chain(Plant::QuorumMinusOne),
         Self::Chain(Plant::CountNil),
         Self::Chain(Plant::SkipLastSignature),
         Self::Chain(Plant::SendBeforeFsync),
         Self::Chain(Plant::NoSyncBeforeSend),
+        Self::Chain(Plant::NoSyncForPrecommit),
+        Self::Chain(Plant::RememberedVoteCoversOthers),
+        Self::Chain(Plant::OneVoteProvesItsBatch),
         Self::Chain(Plant::VoteBeforeBody),
         Self::Executor(ExecutorPlant::TrustOutcomes),
         Self::StateFileReset,

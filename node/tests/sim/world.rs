@@ -1,6 +1,8 @@
 //! One run: clients, the log, the validators and the faults. First it checks safety; then the
 //! faults end, and it checks liveness.
 
+#[path = "world/costs.rs"]
+mod costs;
 #[path = "world/direct.rs"]
 mod direct;
 #[path = "world/trading.rs"]
@@ -134,26 +136,7 @@ fn run_in(
 ) -> Report {
     planted.plant_in_ledger();
     let federation = federation(&network.faults);
-    let count = network.faults.validators;
-    let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
-    let mut invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
-    invariants.terms = network
-        .faults
-        .has_terms
-        .then(|| Model::new(&federation.genesis, planted == Planted::Nothing));
-    let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
-    let mut world = World {
-        federation,
-        nodes,
-        log,
-        logged: Vec::new(),
-        network,
-        invariants,
-        changes,
-        market: Market::default(),
-        planted,
-        healed: false,
-    };
+    let mut world = World::new(federation, network, planted, volumes, backend);
     world.prepare();
     world.run_for(FAULTS_MS);
     world.heal();
@@ -178,6 +161,35 @@ fn run_in(
 }
 
 impl World {
+    fn new(
+        federation: &'static Federation,
+        network: Network,
+        planted: Planted,
+        volumes: &mut Volumes<'_>,
+        backend: Rc<dyn LogBackend>,
+    ) -> Self {
+        let count = network.faults.validators;
+        let nodes = (0..count.into()).map(|me| Node::new(federation, me, count, volumes)).collect();
+        let mut invariants = Invariants::new(&federation.genesis, network.faults.byzantine);
+        invariants.terms = network
+            .faults
+            .has_terms
+            .then(|| Model::new(&federation.genesis, planted == Planted::Nothing));
+        let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
+        Self {
+            federation,
+            nodes,
+            log,
+            logged: Vec::new(),
+            network,
+            invariants,
+            changes,
+            market: Market::default(),
+            planted,
+            healed: false,
+        }
+    }
+
     fn run_for(&mut self, duration_ms: u64) {
         let end = self.network.now_ms + duration_ms;
         while self.network.now_ms < end && self.turn() {}
@@ -425,8 +437,8 @@ impl World {
                     node.wake(scene);
                 }
             }
-            Event::Message { to, from, message, epoch } => {
-                nodes[usize::from(to)].receive((from, epoch), message, scene);
+            Event::Message { to, from, message } => {
+                nodes[usize::from(to)].receive(from, message, scene);
             }
             Event::Signature { node, life, from, answer } => {
                 if let Some(node) = in_life(nodes, node, life) {

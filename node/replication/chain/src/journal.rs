@@ -2,7 +2,7 @@
 //! validator signs once for each height and round, also across a crash.
 //!
 //! The chain appends the inputs of the voting rules, each own signature together with the
-//! input that led to it, and calls [`Journal::sync`] before anything leaves the process.
+//! input that led to it. While [`Journal::must_sync`], it calls [`Journal::sync`] before anything leaves the process.
 //! After a crash [`Journal::open`] gives the inputs back, to be replayed, and the
 //! [guard](SignRefused) remembers what was signed.
 //!
@@ -10,7 +10,8 @@
 //!
 //! # Why losing what was not synced is safe
 //!
-//! No message leaves before its record is synced. So a crash may keep or lose any unsynced part, and
+//! No own signature leaves before its record and all earlier ones are synced. Later records are messages of peers,
+//! which they send again, and inputs that have led to no signature. So a crash may keep or lose any unsynced part, and
 //! [`Journal::open`] may drop it. Two values show what *was* synced: every record holds how far the area was
 //! synced when it was written, and so does a slot that is written after each sync (and becomes durable with
 //! the next one). If records are missing that were synced by either value, they are damaged, not torn: the
@@ -21,7 +22,7 @@
 //! The records of height h are overwritten only once block h is durable in the store, and nothing is ever
 //! signed at or below the store's tip. If a crash loses the slot that begins height h + 1, the older slot
 //! remains, and all signatures in it are at or below the tip. If the slot is durable and the records are
-//! not, they were not synced, so no message of h + 1 was sent. One whole slot always remains, because the
+//! not, they were not synced, so no signature of h + 1 was sent. One whole slot always remains, because the
 //! other one is not written twice between two syncs.
 
 use std::{io, path::Path};
@@ -179,6 +180,8 @@ pub struct Journal {
     page_is_dirty: bool,
     /// Appended records that are not written yet.
     pending: Vec<u8>,
+    /// Whether an own signature or a body is among them.
+    must_sync: bool,
     /// How far the area is written, and synced: the same outside of [`Journal::sync`].
     synced: u64,
     grow: u64,
@@ -243,8 +246,18 @@ impl Journal {
         let owner = Owner { chain, key };
         let (page, page_is_dirty, pending, synced) = (0, true, Vec::new(), 0);
         let maybe_torn = Height(0);
-        let mut journal =
-            Self { disk, owner, slot, page, page_is_dirty, pending, synced, grow, maybe_torn };
+        let mut journal = Self {
+            disk,
+            owner,
+            slot,
+            page,
+            page_is_dirty,
+            pending,
+            must_sync: false,
+            synced,
+            grow,
+            maybe_torn,
+        };
         journal.write(0, &journal.owner.header())?;
         journal.write(PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
         journal.write(2 * PAGE_BYTES, &journal.owner.slot(&journal.slot))?;
@@ -312,6 +325,7 @@ impl Journal {
             page,
             page_is_dirty: false,
             pending: Vec::new(),
+            must_sync: false,
             synced: end,
             grow: 0,
             maybe_torn,
@@ -458,11 +472,17 @@ impl Journal {
         let Slot { generation, height, .. } = self.slot;
         let stamp = Stamp { generation, height, synced: self.synced };
         self.owner.write_record(&mut self.pending, stamp, kind, fill);
+        self.must_sync |= kind != KIND_INPUT;
     }
 
     /// Whether there are appended records that are not synced.
     pub fn has_unsynced(&self) -> bool {
         !self.pending.is_empty()
+    }
+
+    /// Whether an own signature or a body is not synced. Other records may wait for the next signature.
+    pub fn must_sync(&self) -> bool {
+        self.must_sync
     }
 
     /// Makes all appended records durable with one fdatasync, or with none if there are none. After an error
@@ -480,6 +500,7 @@ impl Journal {
         self.pending.shrink_to(RECORDS_BYTES);
         self.sync_disk()?;
         self.synced = end;
+        self.must_sync = false;
         self.attest()
     }
 
@@ -495,6 +516,7 @@ impl Journal {
     fn begin(&mut self, height: Height) -> Result<(), JournalError> {
         assert!(height >= self.slot.height, "the height of the journal never decreases");
         self.pending.clear();
+        self.must_sync = false;
         self.synced = 0;
         self.slot.generation += 1;
         self.slot.height = height;

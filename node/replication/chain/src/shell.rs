@@ -21,7 +21,7 @@ use cairn_consensus::{
     ValidatorIndex,
     direct::DirectPath,
     machine::{Effect, Input, Machine, Record, Timeouts, Verdict},
-    message::Message,
+    message::{Message, VerifiedVotes},
     reports::MissedBlocks,
     turns::Turns,
 };
@@ -48,7 +48,6 @@ use tokio::{
 
 use super::{
     executor::{CommitError, Executor, Prepared},
-    identity::NewestSignatures,
     journal::{self, Journal, JournalError, OwnSignature, SignRefused},
     role::{Role, Signer},
 };
@@ -60,6 +59,7 @@ mod certified;
 mod direct;
 mod effects;
 mod host;
+mod intake;
 mod pace;
 mod peer_reports;
 mod peers;
@@ -78,6 +78,7 @@ pub use abstention::{AbstainError, AbstentionRequest, Precommitted};
 pub use cairn_consensus::direct::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
 pub use direct::DirectEvent;
 pub use host::{Clock, Host};
+pub use intake::{Intake, Received};
 pub use peer_reports::PeerReports;
 pub use peers::ProposedBodies;
 pub use purge::PurgeRequest;
@@ -105,13 +106,8 @@ const LOG_GRACE: Duration = Duration::from_millis(150);
 
 /// Something that happened outside of a [`Chain`].
 pub enum Event {
-    /// A verified message from a peer.
-    Message {
-        /// The sender.
-        from: Peer,
-        /// The message.
-        message: Message,
-    },
+    /// Messages from peers, as [`Intake::receive`] returns them.
+    Messages(Vec<Received>),
     /// A peer was connected or disconnected.
     Peer(PeerEvent),
     /// New entries of the log, checked.
@@ -331,6 +327,8 @@ pub struct Shell {
     me: Peer,
     status: watch::Receiver<ChainStatus>,
     thread: std::thread::JoinHandle<Result<End, Fatal>>,
+    /// Closed when the thread ends. It never changes, so no block wakes those that wait for the end.
+    running: watch::Receiver<()>,
     tasks: Vec<JoinHandle<()>>,
     store: Arc<RetryingStore>,
     reports: Arc<PeerReports>,
@@ -422,16 +420,12 @@ impl Shell {
         let reports = chain.reports().clone();
         let (status_sender, status) = watch::channel(chain.status());
         chain.host.status = Some(status_sender.clone());
-        let newest_signatures = NewestSignatures::default();
-        newest_signatures.remember_journal(chain.replay());
         let waiting = Arc::new(peers::QueuedMessages::default());
 
         let messages = peers::Messages {
-            set: parts.set().clone(),
+            intake: chain.intake.clone(),
             inbox: inbox.clone(),
             waiting: waiting.clone(),
-            metrics: parts.metrics.clone(),
-            newest_signatures: newest_signatures.clone(),
         };
         parts.mesh.serve(Channel::Chain, Arc::new(messages));
         let blocks = peers::Blocks {
@@ -439,7 +433,7 @@ impl Shell {
             store: parts.store.clone(),
             bodies: chain.host.bodies.clone(),
             status: status.clone(),
-            newest_signatures,
+            intake: chain.intake.clone(),
             reports: reports.clone(),
             sign_consent: parts.sign_consent.clone(),
             snapshots: snapshots::SnapshotServer::new(parts.store.clone(), parts.history.clone()),
@@ -469,8 +463,9 @@ impl Shell {
             Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {}
         }
         let thread = ChainThread { chain, waiting, status: status_sender };
-        let thread = thread.spawn(receiver, inbox.closed.clone());
-        Self { inbox, me: parts.me, status, thread, tasks, store, reports }
+        let (runs, running) = watch::channel(());
+        let thread = thread.spawn(receiver, inbox.closed.clone(), runs);
+        Self { inbox, me: parts.me, status, thread, running, tasks, store, reports }
     }
 
     /// The status of the chain. Receivers are notified of every change.
@@ -491,9 +486,7 @@ impl Shell {
     /// Waits until the chain's thread has ended. Without [`Shell::stop`], that happens only after an
     /// error, and when the validators change.
     pub async fn ended(&self) {
-        // The thread owns the sender.
-        let mut status = self.status.clone();
-        while status.changed().await.is_ok() {}
+        let _ = self.running.clone().changed().await;
     }
 
     /// Stops after the current event. Returns the reason if the chain had ended before.
@@ -552,6 +545,7 @@ pub struct Chain<H> {
     history: Arc<History>,
     set: Arc<ValidatorSet>,
     me: Option<ValidatorIndex>,
+    intake: Arc<Intake>,
     machine: Machine,
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
@@ -612,9 +606,12 @@ impl<H: Host> Chain<H> {
         });
         let turns = first_turns(&history, tip.height, &executor);
         metrics.duplicate_identity.set(0);
+        let verified = VerifiedVotes::new(set.clone());
         Self {
+            intake: Arc::new(Intake::new(verified.clone(), me, signing.replay(), metrics.clone())),
             machine: Machine::new(set.clone(), me, signer, tip, Timeouts::default())
-                .with_turns(turns),
+                .with_turns(turns)
+                .with_verified(verified),
             reports: Arc::new(PeerReports::new(&set, me, signing.is_active(), clock.clone())),
             host,
             history,
@@ -643,6 +640,11 @@ impl<H: Host> Chain<H> {
     /// Its surroundings.
     pub fn host(&mut self) -> &mut H {
         &mut self.host
+    }
+
+    /// Where the messages of peers go first.
+    pub fn intake(&self) -> &Intake {
+        &self.intake
     }
 
     /// The executor, with the part of the log that is in no block yet.
@@ -701,6 +703,7 @@ impl<H: Host> Chain<H> {
     pub fn plant(&mut self, plant: cairn_consensus::machine::Plant) {
         self.plant = Some(plant);
         self.machine.plant(plant);
+        self.intake.verified().plant(plant);
         self.direct.iter_mut().for_each(|direct| direct.plant(plant));
     }
 }

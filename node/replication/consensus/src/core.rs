@@ -31,7 +31,9 @@ use malachite_types::{
 
 use super::{
     ValidatorIndex,
-    message::{Message, PolkaCertificate, RoundCertificate, SignedProposal, SignedVote},
+    message::{
+        Message, PolkaCertificate, RoundCertificate, SignedProposal, SignedVote, VerifiedVotes,
+    },
     record::{Record, RoundStep},
 };
 
@@ -81,7 +83,7 @@ pub(crate) enum RulesInput {
 /// An output of the voting rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RulesOutput {
-    /// A record that must be durable before any later message is sent.
+    /// A record that must be durable before an own signature in it or in a later record is sent.
     Record(Record),
     /// A message to all other validators.
     Send(Message),
@@ -109,6 +111,7 @@ pub(crate) struct Core {
     state: State<Context>,
     signer: Option<SigningKey>,
     validators: Arc<validator_set::ValidatorSet>,
+    verified: VerifiedVotes,
     set: ValidatorSet,
     poisoned: bool,
     #[cfg(feature = "planted-bugs")]
@@ -148,12 +151,19 @@ impl Core {
         Self {
             state,
             signer,
+            verified: VerifiedVotes::new(Arc::clone(&validators)),
             validators,
             set,
             poisoned: false,
             #[cfg(feature = "planted-bugs")]
             bug: plant::Bug::default(),
         }
+    }
+
+    /// Shares the votes that were verified when they arrived.
+    pub(crate) fn set_verified(&mut self, verified: VerifiedVotes) {
+        assert!(Arc::ptr_eq(verified.set(), &self.validators), "they are of these validators");
+        self.verified = verified;
     }
 
     /// Sets the proposers for the next [`RulesInput::StartHeight`], round by round.
@@ -247,6 +257,7 @@ impl Core {
         let answerer = Answerer {
             signer: self.signer.as_ref(),
             validators: &self.validators,
+            verified: &self.verified,
             #[cfg(feature = "planted-bugs")]
             bug: self.bug,
         };
@@ -268,6 +279,7 @@ impl Core {
 struct Answerer<'a> {
     signer: Option<&'a SigningKey>,
     validators: &'a validator_set::ValidatorSet,
+    verified: &'a VerifiedVotes,
     #[cfg(feature = "planted-bugs")]
     bug: plant::Bug,
 }
@@ -339,7 +351,11 @@ impl Answerer<'_> {
         if self.bug.believes() {
             return Ok(());
         }
-        convert::certificate_back(certificate).verify_by(self.validators).map_err(|error| {
+        let certificate = convert::certificate_back(certificate);
+        if self.verified.is_valid(&certificate) {
+            return Ok(());
+        }
+        certificate.verify_by(self.validators).map_err(|error| {
             let error: Box<dyn std::error::Error + Send + Sync> = Box::new(error);
             CertificateError::VerificationError(Some(error.into()))
         })

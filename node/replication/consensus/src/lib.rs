@@ -60,7 +60,7 @@
 //! | duty | otherwise |
 //! |---|---|
 //! | Check each message with [`message::verify`] before it becomes an input | forged votes count |
-//! | Sync each [`Journal`](machine::Effect::Journal) effect before a later message leaves | a restart can sign twice |
+//! | Sync the [`Journal`](machine::Effect::Journal) effects up to an own signature before a later message leaves | a restart can sign twice |
 //! | Give the records back in [`Start`](machine::Input::Start) | a restart forgets the lock |
 //! | Give the key to no machine whose journal may lack a signature | a restored copy can sign twice |
 //!

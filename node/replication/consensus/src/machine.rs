@@ -35,7 +35,12 @@ use self::{
     repair::PeerView,
 };
 pub use super::record::{Record, RoundStep, Signed, SignedKind};
-use super::{ValidatorIndex, core::Core, message::SignedProposal, turns::Turns};
+use super::{
+    ValidatorIndex,
+    core::Core,
+    message::{SignedProposal, VerifiedVotes},
+    turns::Turns,
+};
 use cairn_ledger::ids::Peer;
 
 /// The phase of the machine.
@@ -142,6 +147,16 @@ impl Machine {
             plant: None,
         };
         machine.with_turns(None)
+    }
+
+    /// The same machine, which does not verify these votes again in its certificates. No effect depends on them.
+    ///
+    /// # Panics
+    /// When they are not of the machine's own validators.
+    #[must_use]
+    pub fn with_verified(mut self, verified: VerifiedVotes) -> Self {
+        self.core.set_verified(verified);
+        self
     }
 
     /// Processes one input completely.

@@ -8,6 +8,8 @@ mod codec;
 #[cfg(test)]
 mod tests;
 mod validation;
+mod verified;
+mod waiting;
 
 use cairn_ledger::{
     block::Header,
@@ -18,7 +20,9 @@ pub(crate) use codec::{
     put_polka, put_proposal, put_round_option, put_vote, take_flag, take_polka, take_proposal,
     take_round_number, take_round_option, take_validator, take_vote,
 };
-pub use validation::verify;
+pub use validation::{INVALID_VOTE, verify};
+pub use verified::{CheckCounts, VerifiedVotes};
+pub use waiting::WaitingVotes;
 
 use cairn_ledger::ids::Peer;
 

@@ -15,6 +15,12 @@ pub enum Plant {
     SendBeforeFsync,
     /// The shell sends without syncing the journal.
     NoSyncBeforeSend,
+    /// The shell takes an own precommit for a record that needs no sync.
+    NoSyncForPrecommit,
+    /// A verified vote stands for every vote of its validator in that step.
+    RememberedVoteCoversOthers,
+    /// Votes that are verified together all count if one is valid.
+    OneVoteProvesItsBatch,
     /// Accepts a block before its body was examined.
     VoteBeforeBody,
     /// Accepts any scores of the proposers in a header.

@@ -94,7 +94,7 @@ impl Node {
     }
 
     fn send(&mut self, to: Peer, message: Message, scene: &mut Scene<'_>) {
-        let (from, epoch) = (self.me, self.process.as_ref().unwrap().history.epoch().made);
+        let from = self.me;
         if self.is(Silence::Lost, scene) && !matches!(message, Message::Status(_)) {
             return;
         }
@@ -111,7 +111,7 @@ impl Node {
                         cairn_consensus::direct::Note::Contents(proposal.header.id(), batches);
                     scene.network.send(from, to, Event::Note { to, from, note });
                 }
-                scene.network.send(from, to, Event::Message { to, from, message, epoch });
+                scene.network.send(from, to, Event::Message { to, from, message });
             }
             return;
         }
@@ -128,6 +128,6 @@ impl Node {
                 );
             }
         }
-        scene.network.send(from, to, Event::Message { to, from, message, epoch });
+        scene.network.send(from, to, Event::Message { to, from, message });
     }
 }

@@ -467,3 +467,17 @@ fn a_packed_text_at_the_limit_is_read_and_a_longer_one_is_corrupt() {
         assert_eq!(matches!(opened, Err(JournalError::Corrupt { .. })), excess == 1);
     }
 }
+
+#[test]
+fn only_an_own_signature_or_a_body_must_be_synced() {
+    let (disk, mut journal) = new();
+    journal.append(b"the vote of a peer", None).unwrap();
+    assert!(!journal.must_sync());
+    journal.append(b"own", Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+    journal.append(b"another vote", None).unwrap();
+    assert!(journal.must_sync());
+    journal.sync().unwrap();
+    assert!(!journal.must_sync() && disk.holds_durably(b"the vote of a peer"));
+    journal.append_body(BlockId([4; 32]), &vec![b"one".as_slice().into()]);
+    assert!(journal.must_sync());
+}

@@ -1,5 +1,5 @@
 //! A turn of the chain: takes an event, passes the resulting inputs to the machine, and runs their
-//! effects in order. Syncs the journal before it sends a message.
+//! effects in order. Syncs the journal before a message follows an own signature.
 
 use cairn_ledger::{recovery::is_recovery, vote::VoteKind};
 
@@ -26,13 +26,22 @@ impl<H: Host> Chain<H> {
     /// # Errors
     /// When continuing could violate a guarantee. The chain must not be used again.
     pub fn turn(&mut self, event: Option<Event>) -> Result<(), Fatal> {
+        let has_event = event.is_some();
         if let Some(event) = event {
             self.take(event)?;
             self.drain()?;
         }
+        self.end_wait_of_votes()?;
         self.fire_timers()?;
         self.catch_up()?;
-        self.drain()
+        self.drain()?;
+        // Only after an event, so that a stalled chain sleeps.
+        if has_event {
+            let is_first_round = self.machine.round() == Some(0);
+            let deciding = is_first_round.then(|| self.machine.tip().height.next());
+            self.intake.begin_wait(deciding, self.timers.now());
+        }
+        Ok(())
     }
 
     /// The time until the next turn is due without an event.
@@ -40,21 +49,15 @@ impl<H: Host> Chain<H> {
         let (timer, log) = (self.timers.next(), self.proposals.next());
         let turn = self.pace.turn.map(|(at, ..)| at);
         let direct = self.direct.as_ref().and_then(|direct| direct.deadline(self.announced_work));
-        let at = [timer, log, self.decided.retry_at, turn, direct].into_iter().flatten().min()?;
+        let votes = self.intake.deadline();
+        let at =
+            [timer, log, self.decided.retry_at, turn, direct, votes].into_iter().flatten().min()?;
         Some(at.saturating_sub(self.timers.now()))
     }
 
     fn take(&mut self, event: Event) -> Result<(), Fatal> {
         match event {
-            Event::Message { from, message } => {
-                if let Message::Status(status) = &message {
-                    self.reports.claimed(from, status.height);
-                }
-                self.reports.received(&message);
-                self.relay(from, &message);
-                self.queue_input(Input::Received { from, message });
-                Ok(())
-            }
+            Event::Messages(messages) => self.receive(messages),
             Event::Peer(event) => {
                 self.peer_changed(event);
                 Ok(())
@@ -81,6 +84,30 @@ impl<H: Host> Chain<H> {
             Event::Purge(request) => self.purge(&request),
             Event::Stop | Event::DuplicateGone => Ok(()),
         }
+    }
+
+    fn receive(&mut self, messages: Vec<Received>) -> Result<(), Fatal> {
+        for Received { from, message } in messages {
+            if let Message::Status(status) = &message {
+                self.reports.claimed(from, status.height);
+            }
+            self.reports.received(&message);
+            self.relay(from, &message);
+            self.queue_input(Input::Received { from, message });
+            self.drain()?;
+        }
+        Ok(())
+    }
+
+    /// Handles the waiting votes at their deadline, and before any timer: a timeout must not overtake them, and a status
+    /// without them would make peers send them again.
+    fn end_wait_of_votes(&mut self) -> Result<(), Fatal> {
+        let Some(deadline) = self.intake.deadline() else { return Ok(()) };
+        if self.timers.next().map_or(deadline, |timer| timer.min(deadline)) > self.timers.now() {
+            return Ok(());
+        }
+        self.intake.end_wait();
+        self.receive(self.intake.take_due())
     }
 
     /// Queues an input for the machine, to be handled after the current effects.
@@ -147,6 +174,7 @@ impl<H: Host> Chain<H> {
     fn record_own_vote(&mut self, message: &Message) {
         let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
         self.signing.precommits.add(vote);
+        self.intake.voted(vote);
         self.reports.voted(*height);
         if block.is_some() {
             self.missed.voted(*height);
@@ -176,13 +204,19 @@ impl<H: Host> Chain<H> {
         Ok(written?)
     }
 
-    /// A signature leaves only when its record is durable.
+    /// A signature leaves only when its record is durable. A status or a repeated vote needs no sync of its own.
     fn sync_before_sending(&mut self) -> Result<(), Fatal> {
+        let must_sync = self.signing.journal.as_ref().is_some_and(Journal::must_sync);
         #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(cairn_consensus::machine::Plant::NoSyncBeforeSend) {
-            return Ok(());
-        }
-        self.sync()
+        let must_sync = must_sync && !self.skips_sync();
+        if must_sync { self.sync() } else { Ok(()) }
+    }
+
+    #[cfg(feature = "planted-bugs")]
+    fn skips_sync(&self) -> bool {
+        use cairn_consensus::machine::Plant;
+        self.plant == Some(Plant::NoSyncBeforeSend)
+            || self.plant == Some(Plant::NoSyncForPrecommit) && !self.precommitted().is_empty()
     }
 
     pub(super) fn sync(&mut self) -> Result<(), Fatal> {

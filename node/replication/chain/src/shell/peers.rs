@@ -6,7 +6,7 @@
 //! | message | gain |
 //! |---|---|
 //! | proposal | its own rounds fail. Two different ones are evidence |
-//! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence |
+//! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence. A forged one makes the votes that wait with it twice as expensive |
 //! | status | it is asked for blocks for its share of the time, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
 //! | note, batch | see [`cairn_consensus::direct`] |
 //! | many messages | it fills its own share of the queue |
@@ -36,19 +36,18 @@ use cairn_ledger::{
         BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX, FRAME_BYTES_MAX, TRANSACTION_BYTES_MAX,
         VALIDATORS_MAX,
     },
-    validator_set::ValidatorSet,
 };
 use cairn_mesh::{AskError, Channel, FORMER_MEMBER, Mesh, Peer, Service};
 use cairn_store::Store;
-use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    ChainStatus, DirectEvent, Event, Inbox, PeerReports, SignConsent, certified, quorum_height,
+    ChainStatus, DirectEvent, Event, Inbox, Intake, PeerReports, SignConsent, certified,
+    quorum_height,
     snapshots::{SnapshotRequest, SnapshotServer},
 };
-use crate::identity::{self, NewestSignatures};
+use crate::identity;
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 
@@ -87,20 +86,15 @@ impl QueuedMessages {
 
 /// Receives proposals, votes and statuses, and the notes of the direct path.
 pub(super) struct Messages {
-    pub(super) set: Arc<ValidatorSet>,
+    pub(super) intake: Arc<Intake>,
     pub(super) inbox: Inbox,
     pub(super) waiting: Arc<QueuedMessages>,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) newest_signatures: NewestSignatures,
 }
 
 #[async_trait::async_trait]
 impl Service for Messages {
     fn notify(&self, from: Peer, bytes: Bytes) {
-        let drop = |why: &'static str| {
-            tracing::debug!(target: LOG_TARGET, from, why, "a message was dropped");
-            self.metrics.frames_dropped.with_label_values(&[why]).inc();
-        };
+        let drop = |why: &'static str| self.intake.count_dropped(from, why);
         if Note::is_note(&bytes) {
             let Ok(note) = Note::decode(&bytes) else { return drop("malformed") };
             if !self.waiting.add(from, note.weight()) {
@@ -112,14 +106,17 @@ impl Service for Messages {
         let Ok(message) = message::Message::decode(&bytes, VALIDATORS_MAX) else {
             return drop("malformed");
         };
-        if let Err(why) = message::verify(&self.set, &message, from) {
-            return drop(why);
+        let mut messages = self.intake.receive(from, message);
+        messages.retain(|received| {
+            let has_room = self.waiting.add(received.from, 1);
+            if !has_room {
+                self.intake.count_dropped(received.from, "full");
+            }
+            has_room
+        });
+        if !messages.is_empty() {
+            self.inbox.put(Event::Messages(messages));
         }
-        self.newest_signatures.remember(&message);
-        if !self.waiting.add(from, 1) {
-            return drop("full");
-        }
-        self.inbox.put(Event::Message { from, message });
     }
 
     async fn answer(&self, _from: Peer, _request: Bytes) -> Result<Bytes, String> {
@@ -220,7 +217,7 @@ pub(super) struct Blocks {
     pub(super) store: Arc<dyn Store>,
     pub(super) bodies: ProposedBodies,
     pub(super) status: watch::Receiver<ChainStatus>,
-    pub(super) newest_signatures: NewestSignatures,
+    pub(super) intake: Arc<Intake>,
     pub(super) reports: Arc<PeerReports>,
     pub(super) sign_consent: SignConsent,
     pub(super) snapshots: SnapshotServer,
@@ -259,10 +256,10 @@ impl Service for Blocks {
                 serde_json::to_vec(&consent).map(Bytes::from).map_err(|error| error.to_string())
             }
             Request::OwnSignature => {
-                let (newest, store) = (self.newest_signatures.clone(), self.store.clone());
+                let (intake, store) = (self.intake.clone(), self.store.clone());
                 let history = self.history.clone();
                 tokio::task::spawn_blocking(move || {
-                    identity::answer(&newest, from, store.as_ref(), &history)
+                    identity::answer(intake.newest_signatures(), from, store.as_ref(), &history)
                 })
                 .await
                 .map_err(|_| "reading blocks failed".to_owned())

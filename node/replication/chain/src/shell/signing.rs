@@ -92,6 +92,10 @@ impl SigningState {
         self.is_active
     }
 
+    pub(super) fn replay(&self) -> &[Record] {
+        &self.replay
+    }
+
     /// The journal, while the machine signs.
     pub(super) fn active_journal(&mut self) -> Option<&mut Journal> {
         self.journal.as_mut().filter(|_| self.is_active)
@@ -164,7 +168,7 @@ impl<H: Host> Chain<H> {
 
     /// The records that the journal had at the start, until signing begins.
     pub fn replay(&self) -> &[Record] {
-        &self.signing.replay
+        self.signing.replay()
     }
 
     /// Handles the newest signatures of this validator that peers have seen.
@@ -241,7 +245,8 @@ impl<H: Host> Chain<H> {
             tracing::info!(target: LOG_TARGET, height = next.0, "signing again");
         }
         self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default())
-            .with_turns(self.machine.turns().cloned());
+            .with_turns(self.machine.turns().cloned())
+            .with_verified(self.intake.verified().clone());
         #[cfg(feature = "planted-bugs")]
         if let Some(plant) = self.plant {
             self.machine.plant(plant);

@@ -13,15 +13,17 @@ pub(super) struct ChainThread {
 }
 
 impl ChainThread {
-    /// Runs the chain on a new thread. `closed` is set when it has ended.
+    /// Runs the chain on a new thread. `closed` is set when it has ended, and `runs` is dropped.
     pub(super) fn spawn(
         self,
         events: Receiver<Event>,
         closed: Arc<AtomicBool>,
+        runs: watch::Sender<()>,
     ) -> std::thread::JoinHandle<Result<End, Fatal>> {
         let run = move || {
             let ended = self.run(&events);
             closed.store(true, Ordering::Relaxed);
+            drop(runs);
             ended
         };
         let thread = std::thread::Builder::new().name("chain".to_owned());
@@ -45,8 +47,8 @@ impl ChainThread {
                 Ok(event) => Some(event),
                 Err(RecvTimeoutError::Timeout) => None,
             };
-            if let Some(Event::Message { from, .. }) = &event {
-                self.waiting.remove(*from, 1);
+            if let Some(Event::Messages(messages)) = &event {
+                messages.iter().for_each(|received| self.waiting.remove(received.from, 1));
             } else if let Some(Event::Direct(DirectEvent::Note(from, note), _)) = &event {
                 self.waiting.remove(*from, note.weight());
             }

@@ -104,8 +104,8 @@ pub enum Verdict {
     Mismatch(String),
 }
 
-/// An action for the shell. The shell executes effects in order, and syncs all earlier journal
-/// records before it executes a `Broadcast` or `Send`.
+/// An action for the shell. The shell executes effects in order. Before a `Broadcast` or `Send` it syncs
+/// the journal up to the last record with a signature of this validator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Append a record to the write-ahead log of the height.

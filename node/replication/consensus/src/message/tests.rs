@@ -267,7 +267,71 @@ fn entry_by(kind: RoundCertificateKind, voted: VoteKind, who: &[u16]) -> RoundCe
 
 /// The expected error; empty if the message is valid.
 fn said(message: Message) -> &'static str {
-    verify(&federation(), &message, 0).err().unwrap_or_default()
+    let verdict = verify(&federation(), &message, 0);
+    let verified = VerifiedVotes::new(federation());
+    let block = Some(BlockId([8; 32]));
+    let steps =
+        [(VoteKind::Prevote, block), (VoteKind::Prevote, None), (VoteKind::Precommit, None)];
+    for (kind, block) in steps {
+        let votes: Vec<_> = (0..COUNT).map(|who| cast(kind, who, 2, block)).collect();
+        assert!(!verified.verify_each(&votes).contains(&false));
+    }
+    for _ in 0..2 {
+        assert_eq!(verified.verify(&message, 0), verdict, "remembered votes change no verdict");
+    }
+    verdict.err().unwrap_or_default()
+}
+
+#[test]
+fn a_vote_is_verified_once_and_a_forged_one_spoils_no_other() {
+    let block = Some(BlockId([8; 32]));
+    let mut votes: Vec<_> = (0..COUNT).map(|who| cast(VoteKind::Prevote, who, 2, block)).collect();
+    votes[5].signature[0] ^= 1;
+    votes[6].validator = COUNT;
+    let verified = VerifiedVotes::new(federation());
+    assert_eq!(verified.verify_each(&votes), [true, true, true, true, true, false, false]);
+    let checks = verified.checks();
+    assert_eq!(checks, CheckCounts { signatures: 7, batches: 1 });
+    let polka = Message::PolkaCertificate(polka_by(&[0, 1, 2, 3, 4]));
+    for message in [Message::Vote(votes[0].clone()), polka] {
+        assert_eq!(verified.verify(&message, 1), Ok(()));
+    }
+    assert_eq!(verified.checks(), checks);
+}
+
+#[test]
+fn a_vote_waits_only_while_it_cannot_complete_a_quorum() {
+    let (one, other) = (Some(BlockId([8; 32])), Some(BlockId([9; 32])));
+    let usual = [(1, one), (2, one), (3, one), (4, one), (5, one), (6, one)];
+    let split = [(1, one), (2, other), (3, None), (4, one), (5, one), (6, one)];
+    let flood = [(1, one), (1, other), (1, None), (1, one), (2, one), (3, one)];
+    // Five of seven are a quorum.
+    #[rustfmt::skip]
+    let table = [
+        // votes, their round, the height in progress, whether validator 0 has voted; due after each vote
+        (usual, 0, Some(5), true,  [0, 0, 0, 4, 0, 0], "until the quorum, and after it"),
+        (usual, 0, Some(5), false, [0, 0, 0, 4, 1, 0], "without the own vote one more is needed"),
+        (split, 0, Some(5), true,  [0, 0, 0, 4, 1, 1], "each may complete the quorum of a block"),
+        (flood, 0, Some(5), true,  [0, 0, 0, 4, 0, 0], "a validator has its share"),
+        (usual, 1, Some(5), true,  [1, 1, 1, 1, 0, 0], "a third makes it skip to that round"),
+        (usual, 0, Some(4), false, [1, 1, 1, 1, 1, 0], "a third makes it begin that height"),
+        (usual, 0, None,    true,  [1, 1, 1, 1, 1, 1], "nobody would end the wait"),
+    ];
+    for (votes, round, deciding, has_voted, expected, why) in table {
+        let verified = VerifiedVotes::new(federation());
+        let mut waiting = WaitingVotes::new(verified.clone(), Some(0));
+        waiting.begin_wait(deciding.map(Height), std::time::Duration::ZERO);
+        if has_voted {
+            waiting.voted(&cast(VoteKind::Prevote, 0, round, one));
+        }
+        let due = votes.map(|(who, block)| {
+            waiting.push(cast(VoteKind::Prevote, who, round, block));
+            verified.verify_each(&waiting.take_due()).len()
+        });
+        assert_eq!(due, expected, "{why}");
+        waiting.end_wait();
+        assert_eq!(due.iter().sum::<usize>() + waiting.take_due().len(), 6, "none is lost: {why}");
+    }
 }
 
 #[test]

@@ -10,8 +10,12 @@ use cairn_ledger::{
 use super::{
     Message, PolkaCertificate, RoundCertificate, RoundCertificateKind, SignedProposal, SignedVote,
 };
-use crate::{ValidatorIndex, core::proposer};
-use cairn_ledger::ids::Peer;
+use crate::{ValidatorIndex, core::proposer, machine::votes_of};
+use cairn_ledger::ids::{Peer, PublicKey};
+
+/// Why a vote of a validator is dropped.
+pub const INVALID_VOTE: &str = "the vote's signature does not hold";
+const INVALID_CERTIFICATE: &str = "a signature in the certificate does not hold";
 
 /// Verifies that all signatures are valid and all signers are validators of the chain. It is called
 /// before a message is queued, so that invalid messages take no space in the queue.
@@ -22,17 +26,54 @@ use cairn_ledger::ids::Peer;
 /// # Errors
 /// With the reason, for the log. The sender is at fault.
 pub fn verify(set: &ValidatorSet, message: &Message, from: Peer) -> Result<(), &'static str> {
+    verify_with(set, message, from, &|votes| verify_each(set, votes))
+}
+
+/// Does [`verify`] with another way to do [`verify_each`].
+pub(super) fn verify_with(
+    set: &ValidatorSet,
+    message: &Message,
+    from: Peer,
+    verify_each: &dyn Fn(&[SignedVote]) -> Vec<bool>,
+) -> Result<(), &'static str> {
     if ValidatorIndex::of_peer(set, from).is_none() {
         return Err("the sender is not a validator");
     }
-    match message {
-        Message::Proposal(proposal) => verify_proposal(set, proposal),
-        Message::Vote(vote) => verify_vote(set, vote),
-        Message::PolkaCertificate(certificate) => verify_polka(set, certificate),
-        Message::RoundCertificate(certificate) => verify_round(set, certificate),
+    let why = match message {
+        Message::Proposal(proposal) => return verify_proposal(set, proposal),
         // A status is not signed. It is trusted as a statement of the sender on its own connection.
-        Message::Status(_) => Ok(()),
-    }
+        Message::Status(_) => return Ok(()),
+        Message::Vote(vote) => {
+            key_of(set, vote.validator)?;
+            INVALID_VOTE
+        }
+        Message::PolkaCertificate(PolkaCertificate { signatures, .. }) => {
+            holds_more_than(set, 2, signatures.iter().map(|(validator, _)| *validator))?;
+            INVALID_CERTIFICATE
+        }
+        Message::RoundCertificate(certificate) => {
+            check_round_signers(set, certificate)?;
+            INVALID_CERTIFICATE
+        }
+    };
+    if verify_each(&votes_of(message)).contains(&false) { Err(why) } else { Ok(()) }
+}
+
+/// Whether each vote is signed by the validator that it names. They are verified together.
+pub(super) fn verify_each(set: &ValidatorSet, votes: &[SignedVote]) -> Vec<bool> {
+    let chain = set.chain();
+    let messages: Vec<_> = votes
+        .iter()
+        .map(|vote| vote_sign_bytes(&chain, vote.kind, vote.height, vote.round, vote.block))
+        .collect();
+    let keys: Vec<_> = votes.iter().map(|vote| key_of(set, vote.validator).ok()).collect();
+    let claims: Vec<_> = (0..votes.len())
+        .filter_map(|at| {
+            Some(Claim { key: keys[at]?, message: &messages[at], signature: votes[at].signature })
+        })
+        .collect();
+    let mut verdicts = signature::all_hold(&claims).into_iter();
+    keys.iter().map(|key| key.is_some() && verdicts.next() == Some(true)).collect()
 }
 
 fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), &'static str> {
@@ -53,30 +94,15 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     }
     let message =
         proposal_sign_bytes(&set.chain(), header.height, *round, *valid_round, header.id());
-    let claim = claim(set, *validator, &message, *signature)?;
+    let claim = Claim { key: key_of(set, *validator)?, message: &message, signature: *signature };
     if signature::holds(&claim) { Ok(()) } else { Err("the proposal's signature does not hold") }
 }
 
-fn verify_vote(set: &ValidatorSet, vote: &SignedVote) -> Result<(), &'static str> {
-    let SignedVote { kind, height, round, block, validator, signature } = vote;
-    let message = vote_sign_bytes(&set.chain(), *kind, *height, *round, *block);
-    let claim = claim(set, *validator, &message, *signature)?;
-    if signature::holds(&claim) { Ok(()) } else { Err("the vote's signature does not hold") }
-}
-
-fn verify_polka(set: &ValidatorSet, certificate: &PolkaCertificate) -> Result<(), &'static str> {
-    let PolkaCertificate { height, round, block, signatures } = certificate;
-    holds_more_than(set, 2, signatures.iter().map(|(validator, _)| *validator))?;
-    let message = vote_sign_bytes(&set.chain(), VoteKind::Prevote, *height, *round, Some(*block));
-    let claims: Result<Vec<_>, _> = signatures
-        .iter()
-        .map(|(validator, signature)| claim(set, *validator, &message, *signature))
-        .collect();
-    all_hold(&claims?)
-}
-
-fn verify_round(set: &ValidatorSet, certificate: &RoundCertificate) -> Result<(), &'static str> {
-    let RoundCertificate { height, round, kind, signatures } = certificate;
+fn check_round_signers(
+    set: &ValidatorSet,
+    certificate: &RoundCertificate,
+) -> Result<(), &'static str> {
+    let RoundCertificate { kind, signatures, .. } = certificate;
     let thirds = match kind {
         RoundCertificateKind::Precommit => 2,
         RoundCertificateKind::Skip => 1,
@@ -86,22 +112,12 @@ fn verify_round(set: &ValidatorSet, certificate: &RoundCertificate) -> Result<()
     if ends && signatures.iter().any(|signed| signed.kind != VoteKind::Precommit) {
         return Err("prevotes do not end a round");
     }
-    let chain = set.chain();
-    let messages: Vec<_> = signatures
-        .iter()
-        .map(|signed| vote_sign_bytes(&chain, signed.kind, *height, *round, signed.block))
-        .collect();
-    let claims: Result<Vec<_>, _> = signatures
-        .iter()
-        .zip(&messages)
-        .map(|(signed, message)| claim(set, signed.validator, message, signed.signature))
-        .collect();
-    all_hold(&claims?)
+    Ok(())
 }
 
 /// Whether the signers are distinct validators with more than this number of thirds of the power.
 /// It is checked before the signatures, because it is cheap.
-fn holds_more_than(
+pub(super) fn holds_more_than(
     set: &ValidatorSet,
     thirds: u128,
     signers: impl Iterator<Item = Peer>,
@@ -123,21 +139,7 @@ fn holds_more_than(
     }
 }
 
-fn claim<'a>(
-    set: &ValidatorSet,
-    validator: Peer,
-    message: &'a [u8],
-    signature: [u8; 64],
-) -> Result<Claim<'a>, &'static str> {
-    let validator =
-        set.validators().get(usize::from(validator)).ok_or("the signer is not a validator")?;
-    Ok(Claim { key: validator.consensus_key, message, signature })
-}
-
-fn all_hold(claims: &[Claim<'_>]) -> Result<(), &'static str> {
-    if signature::all_hold(claims).iter().all(|holds| *holds) {
-        Ok(())
-    } else {
-        Err("a signature in the certificate does not hold")
-    }
+fn key_of(set: &ValidatorSet, validator: Peer) -> Result<PublicKey, &'static str> {
+    let validator = set.validators().get(usize::from(validator));
+    Ok(validator.ok_or("the signer is not a validator")?.consensus_key)
 }

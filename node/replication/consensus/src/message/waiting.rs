@@ -1,0 +1,153 @@
+//! Lets votes wait unverified while they cannot change anything. They are then verified together, which takes less
+//! than half the time, and the voting rules are woken once for a quorum instead of once for each vote.
+//!
+//! A vote waits while no quorum is possible without further votes, or when a quorum for its block is there without
+//! it. The vote that may complete a quorum ends the wait of all, so no decision is delayed. Each vote is verified and
+//! handled in the end, because a late one may be evidence. A mistake here costs at most [`WAIT_MAX`].
+
+use std::{collections::BTreeSet, time::Duration};
+
+use cairn_ledger::{
+    ids::{BlockId, Height, Peer},
+    vote::{VoteKind, is_quorum},
+};
+
+use super::{SignedVote, VerifiedVotes};
+
+/// No vote waits longer. It is far below the timeouts of a round.
+const WAIT_MAX: Duration = Duration::from_millis(50);
+
+/// The number of votes of one validator that may wait. It limits what a liar adds to a batch.
+const VOTES_EACH_MAX: usize = 3;
+
+/// What the votes of a quorum have in common.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Subject {
+    height: Height,
+    round: u32,
+    kind: VoteKind,
+    block: Option<BlockId>,
+}
+
+impl Subject {
+    fn of(vote: &SignedVote) -> Self {
+        Self { height: vote.height, round: vote.round, kind: vote.kind, block: vote.block }
+    }
+
+    /// Whether a vote is of the same step, for any block.
+    fn has_step_of(&self, vote: &SignedVote) -> bool {
+        self.height == vote.height && self.round == vote.round && self.kind == vote.kind
+    }
+
+    fn is_that_of(&self, vote: &SignedVote) -> bool {
+        self.has_step_of(vote) && self.block == vote.block
+    }
+}
+
+/// The votes that came from their own signers and are not verified yet.
+pub struct WaitingVotes {
+    verified: VerifiedVotes,
+    me: Option<Peer>,
+    votes: Vec<SignedVote>,
+    /// Whether a validator has more than its share of `votes`.
+    is_crowded: bool,
+    /// The last prevote and the last precommit of this validator.
+    own: Vec<SignedVote>,
+    /// The height whose first round is in progress.
+    deciding: Option<Height>,
+    /// When the caller will end the wait. Without this promise no vote waits.
+    until: Option<Duration>,
+}
+
+impl WaitingVotes {
+    /// No vote waits before [`WaitingVotes::begin_wait`].
+    pub fn new(verified: VerifiedVotes, me: Option<Peer>) -> Self {
+        Self {
+            verified,
+            me,
+            votes: Vec::new(),
+            is_crowded: false,
+            own: Vec::new(),
+            deciding: None,
+            until: None,
+        }
+    }
+
+    /// Adds a vote that a peer has sent in its own name. Call [`WaitingVotes::take_due`] next.
+    pub fn push(&mut self, vote: SignedVote) {
+        let earlier = self.votes.iter().filter(|it| it.validator == vote.validator).count();
+        self.is_crowded |= earlier >= VOTES_EACH_MAX;
+        self.votes.push(vote);
+    }
+
+    /// Counts a vote of this validator.
+    pub fn voted(&mut self, vote: &SignedVote) {
+        self.own.retain(|earlier| earlier.kind != vote.kind);
+        self.own.push(vote.clone());
+    }
+
+    /// Sets the height whose first round is in progress, and lets votes wait if there is one. The caller must call
+    /// [`WaitingVotes::end_wait`] at the [deadline](WaitingVotes::deadline).
+    pub fn begin_wait(&mut self, deciding: Option<Height>, now: Duration) {
+        self.deciding = deciding;
+        if deciding.is_some() && self.verified.set().validators().len() > 1 {
+            self.until.get_or_insert(now + WAIT_MAX);
+        }
+    }
+
+    /// When the wait must end.
+    pub fn deadline(&self) -> Option<Duration> {
+        self.until
+    }
+
+    /// Makes all votes due, and those that come before the next [`WaitingVotes::begin_wait`].
+    pub fn end_wait(&mut self) {
+        self.until = None;
+    }
+
+    /// The waiting votes.
+    pub fn votes(&self) -> &[SignedVote] {
+        &self.votes
+    }
+
+    /// Removes all votes if one of them may not wait any longer.
+    pub fn take_due(&mut self) -> Vec<SignedVote> {
+        if self.until.is_some() && !self.is_crowded && self.may_all_wait() {
+            return Vec::new();
+        }
+        self.is_crowded = false;
+        std::mem::take(&mut self.votes)
+    }
+
+    fn may_all_wait(&self) -> bool {
+        let subjects: BTreeSet<Subject> = self.votes.iter().map(Subject::of).collect();
+        subjects.iter().all(|subject| self.lacks_quorum(subject) || self.has_quorum(subject))
+    }
+
+    /// Whether the step has no quorum, even if the waiting votes are valid and this validator votes.
+    fn lacks_quorum(&self, subject: &Subject) -> bool {
+        if self.deciding != Some(subject.height) || subject.round != 0 {
+            return false;
+        }
+        let mut signers = self.verified.signers(|vote| subject.has_step_of(vote));
+        let waiting = self.votes.iter().filter(|vote| subject.has_step_of(vote));
+        signers.extend(waiting.map(|vote| vote.validator).chain(self.me));
+        !self.are_quorum(signers)
+    }
+
+    /// Whether a quorum has voted alike, without the waiting votes.
+    fn has_quorum(&self, subject: &Subject) -> bool {
+        let mut signers = self.verified.signers(|vote| subject.is_that_of(vote));
+        let own = self.own.iter().filter(|vote| subject.is_that_of(vote));
+        signers.extend(own.map(|vote| vote.validator));
+        self.are_quorum(signers)
+    }
+
+    fn are_quorum(&self, mut signers: Vec<Peer>) -> bool {
+        signers.sort_unstable();
+        signers.dedup();
+        let set = self.verified.set();
+        let validators = signers.iter().filter_map(|it| set.validators().get(usize::from(*it)));
+        is_quorum(validators.map(|validator| validator.power).sum(), set.total_power())
+    }
+}
