@@ -3,8 +3,9 @@
 //!
 //! The tasks of a validator's process: [`sender`] makes its own batches, [`lines`] sends batches to peers,
 //! [`receiver`] receives theirs, [`checks`] checks them, [`references`] writes and reads the ordered log. [`tasks`] starts
-//! them. [`packed`] finds the packed transactions of batches for the journal.
+//! them. [`packed`] finds the packed transactions of batches for the journal. [`busy`] tells whether the cores are busy.
 
+mod busy;
 mod checks;
 mod lines;
 pub(super) mod packed;
