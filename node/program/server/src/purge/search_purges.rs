@@ -34,7 +34,9 @@ impl SearchPurges {
             tracing::warn!(target: LOG_TARGET, "the search index is older than an erasure: it is built again");
         }
         cairn_search::remove_index(&index).map_err(failed("removing", &index))?;
-        write(&self.in_index, count)
+        // Ignore errors: they must not prevent a start, and the next one only builds the index again.
+        let _ = write(&self.in_index, count);
+        Ok(())
     }
 
     /// Records a purge that has removed words.
