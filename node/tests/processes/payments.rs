@@ -2,6 +2,7 @@
 //! balance that is shown is right.
 
 mod model;
+mod tables;
 
 use std::{
     fs,

@@ -9,6 +9,7 @@ mod idempotency;
 mod import;
 mod list;
 mod moving;
+mod pay;
 mod quantity;
 mod recipient;
 mod relations;
@@ -16,6 +17,7 @@ mod sending;
 mod show;
 mod split;
 mod standing;
+mod table;
 pub(super) mod transfer;
 mod writing;
 
@@ -59,6 +61,8 @@ pub(super) enum Command {
     Import(import::Arguments),
     /// Transfer an asset, or a part of it, to other keys
     Transfer(transfer::Arguments),
+    /// Pay each row of a table of recipients, amounts and references, once
+    Pay(pay::Arguments),
     /// Move shares to a key on a linked ledger or another shard, and wait until they have arrived
     Move(moving::Arguments),
     /// Issue more of an asset whose class is reissuable
@@ -115,6 +119,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
         Command::Retire(arguments) => circulation::retire(&arguments, context),
         Command::Split(arguments) => split::run(&arguments, context),
         Command::Transfer(arguments) => transfer::run(&arguments, context),
+        Command::Pay(arguments) => pay::run(&arguments, context),
         Command::Move(arguments) => moving::run(&arguments, context),
         Command::Show(arguments) => show::run(&arguments, context),
         Command::History(arguments) => history::run(&arguments, context),

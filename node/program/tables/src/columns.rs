@@ -37,7 +37,24 @@ pub enum Purpose {
     Owner,
     /// How many shares it has.
     Amount,
+    /// Which payment makes it.
+    Reference,
 }
+
+impl Purpose {
+    /// The flag that names its column.
+    fn flag(self, options: &Options) -> &'static str {
+        match self {
+            Self::Owner if options.reference.is_some() => "--recipient-column",
+            Self::Owner => "--owner-column",
+            Self::Amount => "--amount-column",
+            Self::Reference => "--reference-column",
+        }
+    }
+}
+
+/// The field of the column with [`Purpose::Reference`].
+pub(super) const REFERENCE_FIELD: &str = "reference";
 
 /// What flags say about a column.
 #[derive(Clone, Default)]
@@ -74,7 +91,8 @@ pub(super) fn decide(
         let is_hidden =
             table.grid.hidden_columns.contains(&at) && path.is_none() && purpose.is_none();
         let is_empty = table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
-        let is_left_out = path.as_ref().is_some_and(Vec::is_empty) && purpose.is_none();
+        let has_no_field = path.as_ref().map_or(options.reference.is_some(), Vec::is_empty);
+        let is_left_out = has_no_field && purpose.is_none();
         if is_empty || is_left_out || (is_hidden && options.hidden == Some(Hidden::Skip)) {
             continue;
         }
@@ -85,6 +103,7 @@ pub(super) fn decide(
         }
         let own = || match schema::property(&options.schema, &table.names[at]) {
             Some(property) => Ok(vec![property.to_owned()]),
+            None if *purpose == Some(Purpose::Reference) => Ok(vec![REFERENCE_FIELD.to_owned()]),
             None if purpose.is_some() => Ok(Vec::new()),
             None => own_field(table, at, &stated).map(|field| vec![field]),
         };
@@ -199,15 +218,23 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
             }
         }
     }
-    for (name, purpose) in [(&options.owner, Purpose::Owner), (&options.amount, Purpose::Amount)] {
+    let purposes = [
+        (&options.owner, Purpose::Owner),
+        (&options.amount, Purpose::Amount),
+        (&options.reference, Purpose::Reference),
+    ];
+    for (name, purpose) in purposes {
         let Some(name) = name else { continue };
         if table.names.iter().filter(|other| *other == name).count() > 1 {
             return Err(format!(
                 "two columns are named {name:?}: name one by its place, as 'column 3'"
             ));
         }
-        if stated[find(name)?].purpose.replace(purpose).is_some() {
-            return Err(format!("column {name:?} cannot have both the owner and the amount"));
+        let flag = purpose.flag(options);
+        let at = find(name).map_err(|why| format!("{why}: {flag} names another"))?;
+        if let Some(other) = stated[at].purpose.replace(purpose) {
+            let other = other.flag(options);
+            return Err(format!("column {name:?} cannot have both {other} and {flag}"));
         }
     }
     for (column, name) in stated.iter_mut().zip(&table.names) {
@@ -218,7 +245,7 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
 
 fn wanted_type(column: &Stated, name: &str, schema: &Json) -> Option<FieldType> {
     match (column.purpose, &column.path) {
-        (Some(Purpose::Owner), _) => Some(FieldType::String),
+        (Some(Purpose::Owner | Purpose::Reference), _) => Some(FieldType::String),
         (Some(Purpose::Amount), _) => Some(FieldType::Number),
         (None, Some(path)) => schema::field_type(schema, path),
         (None, None) => {

@@ -48,6 +48,9 @@ pub struct Options {
     pub owner: Option<String>,
     /// The column with the amount of each asset.
     pub amount: Option<String>,
+    /// The column with the reference of each payment, which becomes the field `reference`. With it, other columns
+    /// are left out unless `field` names them.
+    pub reference: Option<String>,
     /// The JSON Schema of the assets, or null. It gives columns their fields and types; the caller checks the rest.
     pub schema: Json,
 }

@@ -13,7 +13,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    columns::{self, Column, Purpose},
+    columns::{self, Column, Purpose, REFERENCE_FIELD},
     json::Json,
     options::{Options, named_rows, row_list},
     rows, schema,
@@ -42,28 +42,35 @@ pub struct Asset {
     pub owner: Option<String>,
     /// Its value in the column of amounts. A number is spelled as in JSON.
     pub amount: Option<String>,
+    /// Its value in the column of references.
+    pub reference: Option<String>,
 }
 
 impl Asset {
-    fn new(row: u64, data: String, owner_and_amount: [Option<Json>; 2]) -> Self {
+    fn new(row: u64, data: String, values: [Option<Json>; 3]) -> Self {
         let text = |value: Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let [owner, amount] = owner_and_amount.map(|it| it.filter(|it| !it.is_null()).map(text));
-        Self { row, data, owner, amount }
+        let [owner, amount, reference] = values.map(|it| it.filter(|it| !it.is_null()).map(text));
+        Self { row, data, owner, amount, reference }
     }
 
     /// Takes owner and amount out of a JSON object. They stay in it if the schema lists them.
     fn of_object(row: u64, data: String, options: &Options) -> Self {
-        let names = [&options.owner, &options.amount];
+        let names = [&options.owner, &options.amount, &options.reference];
         let object = names.iter().any(|name| name.is_some()).then(|| nested(&data));
         let Some(Some(Json::Object(mut members))) = object else {
-            return Self::new(row, data, [None, None]);
+            return Self::new(row, data, [None, None, None]);
         };
         let values = names.map(|name| {
             let at = schema::position(members.iter().map(|it| it.0.as_str()), name.as_ref()?)?;
             let is_field = !options.schema["properties"][members[at].0.as_str()].is_null();
             Some(if is_field { members[at].1.clone() } else { members.remove(at).1 })
         });
-        Self::new(row, Json::Object(members).to_string(), values)
+        let mut asset = Self::new(row, Json::Object(members).to_string(), values);
+        if let Some(reference) = &asset.reference {
+            let field = (REFERENCE_FIELD.to_owned(), Json::from(reference.as_str()));
+            asset.data = Json::Object(vec![field]).to_string();
+        }
+        asset
     }
 }
 
@@ -127,9 +134,11 @@ impl Plan {
         for row in &table.grid.rows {
             let data = columns::data(&columns, row);
             let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
-            empty.extend((data == "{}" && !options.keeps(row.number)).then_some(row.number));
-            let values =
-                [Purpose::Owner, Purpose::Amount].map(|it| columns::value_for(it, &columns, row));
+            if data == "{}" && options.reference.is_none() && !options.keeps(row.number) {
+                empty.push(row.number);
+            }
+            let purposes = [Purpose::Owner, Purpose::Amount, Purpose::Reference];
+            let values = purposes.map(|it| columns::value_for(it, &columns, row));
             assets.push(Asset::new(row.number, data, values));
         }
         if doubts.is_empty() && !empty.is_empty() {

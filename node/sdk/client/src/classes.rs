@@ -327,7 +327,7 @@ impl Client {
     }
 
     /// The version of its class that an asset has, as the word of one validator.
-    pub(crate) fn class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
+    pub fn class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
         let declared = self.origin(asset).and_then(|origin| {
             origin.class.map(|it| Ok(self.declared(&it.name, Some(it.version))?.0)).transpose()
         });

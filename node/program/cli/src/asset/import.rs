@@ -2,8 +2,6 @@
 
 mod class;
 mod differences;
-mod faults;
-mod flags;
 mod issuer;
 mod preview;
 mod survey;
@@ -13,23 +11,25 @@ use std::path::PathBuf;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::api::Report;
 use cairn_ledger::{signature::SigningKey, terms::Terms};
-use cairn_tables::{Doubts, Options, Plan, json::Json, named_rows};
+use cairn_tables::{Options, Plan, json::Json, named_rows};
 use clap::Args;
 use serde_json::json;
 
 use self::{
     class::TargetClass,
     differences::Difference,
-    faults::Faults,
-    flags::TableFlags,
     issuer::{Issuer, RowTerms},
     survey::{Existing, Survey, Surveyed},
 };
-use super::{recipient::Recipient, signers};
+use super::{
+    recipient::Recipient,
+    signers,
+    table::{self, Faults, TableFlags},
+};
 use crate::{
     console::{
         interrupt::Interrupt,
-        print::{Printed, Row, Rows, cell, harmless},
+        print::{Printed, Row, Rows, cell},
         progress::Progress,
     },
     context::{
@@ -123,7 +123,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let client = uses_ledger.then(|| target(arguments, context)).transpose()?;
     let class = arguments.class.as_ref().zip(client.as_ref());
     let class = class.map(|(name, client)| TargetClass::fetch(name, client)).transpose()?;
-    let plan = plan(arguments, class.as_ref())?;
+    let schema = class.as_ref().map(|class| class.schema.clone()).unwrap_or_default();
+    let plan = table::read(&arguments.file, &Options { schema, ..table.options() })?;
     let key = key(arguments, class.as_ref(), context)?;
     let client = client.as_ref().filter(|_| key.is_some());
     // A dry run without a key checks the rows with any key.
@@ -151,20 +152,6 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         note!("{header}");
     }
     send(&rows, &survey, client, context)
-}
-
-/// Reads the file. The sentences that quote it are made safe for a terminal.
-fn plan(
-    Arguments { file, table, .. }: &Arguments,
-    class: Option<&TargetClass>,
-) -> Result<Plan, Failure> {
-    let schema = class.map(|class| class.schema.clone()).unwrap_or_default();
-    let plan =
-        Plan::read(file, &Options { schema, ..table.options() }).map_err(|Doubts(doubts)| {
-            let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
-            Failure::general(format!("{}: {doubts}", file.display()))
-        })?;
-    Ok(Plan { header: plan.header.as_deref().map(harmless), ..plan })
 }
 
 /// The key of the issuer. A dry run needs it only to compare the rows with the ledger.

@@ -10,7 +10,8 @@ use cairn_seal::{Derived, Fields, has_data, protect, with_terms};
 
 use super::{Protection, Salting};
 use crate::{
-    Client, Fault, Height, PaymentError, Prepared, Query, Result, SigningKey, TransactionId,
+    Client, Fault, Height, PaymentError, Prepared, PublicKey, Query, Result, SigningKey,
+    TransactionId,
     http::BodyKind,
     idempotency::Earlier,
     terms::{terms_in, text_of, value_of},
@@ -99,6 +100,26 @@ impl Client {
             own.fold(None, Option::or)
         };
         Ok(writes.iter().map(first).collect())
+    }
+
+    /// For each text, the id and the block of the payer's transaction with that idempotency key, if there is one.
+    /// It sees every block that was decided before the call.
+    pub fn find_idempotency_keys(
+        &self,
+        payer: PublicKey,
+        texts: &[&str],
+    ) -> Result<Vec<Option<Report>>> {
+        self.current_height()?;
+        let key_of =
+            |text: &&str| LookupKey { payer, key: IdempotencyKey::of_text(payer, text).hash };
+        let mut reports = Vec::with_capacity(texts.len());
+        for part in texts.chunks(LOOKUP_MAX) {
+            let idempotency_keys = part.iter().map(key_of).collect();
+            reports.extend(
+                self.look_up(&Lookup { ids: Vec::new(), idempotency_keys })?.idempotency_keys,
+            );
+        }
+        Ok(reports)
     }
 
     /// The committed form of one write. Fails if that lacks a seal or a reader.

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use cairn_api_types::outline::outline;
 use cairn_base::exit::Failure;
 use cairn_ledger::{
-    class::{Class, RegisterRules, Schema, UniqueField},
+    class::{Class, RegisterRules, UniqueField},
     ids::{ChainId, PublicKey},
     json::{self, Strictness},
     register::RegisterTerms,
@@ -13,8 +13,9 @@ use cairn_ledger::{
 };
 use cairn_tables::{Asset, Column, json::Json, quoted};
 
-use super::{differences, faults::Faults, issuer::RowTerms};
+use super::{differences, issuer::RowTerms};
 use crate::{
+    asset::table::{Faults, check_schema},
     console::print::harmless,
     context::{
         client::{Client, failure, json_of},
@@ -117,12 +118,12 @@ impl TargetClass {
     }
 
     pub(super) fn check_metadata(&self, metadata: &str) -> Result<(), Failure> {
-        let checked = check(self.rules.metadata_schema.as_ref(), metadata, "metadata");
+        let checked = check_schema(self.rules.metadata_schema.as_ref(), metadata, "metadata");
         checked.map_err(|why| Failure::general(format!("--metadata: {why}; nothing was written")))
     }
 
     pub(super) fn check_data(&self, data: &str) -> Result<(), String> {
-        check(self.rules.data_schema.as_ref(), data, "asset.data")
+        check_schema(self.rules.data_schema.as_ref(), data, "asset.data")
     }
 
     /// Names the flags for columns that the schema forbids, and for fields that it needs. These are no errors,
@@ -201,12 +202,6 @@ fn value_in(data: &Json, field: UniqueField<'_>) -> Json {
     let at = |path: &str| path.split('.').fold(data, |level, name| &level[name]).clone();
     let mut values = Vec::from_iter(field.paths().map(at));
     if values.len() == 1 { values.remove(0) } else { Json::Array(values) }
-}
-
-fn check(schema: Option<&Schema>, text: &str, name: &str) -> Result<(), String> {
-    let Some(schema) = schema else { return Ok(()) };
-    let value = json::parse(text.as_bytes(), Strictness::Strict).map_err(|it| it.to_string())?;
-    schema.check(&value, name).map_err(|refusal| refusal.detail())
 }
 
 fn repetition((name, field): (&str, UniqueField<'_>), above: &Asset, asset: &Asset) -> String {

@@ -8,7 +8,6 @@ use cairn_ledger::{
     class::RegisterRules,
     condition::Condition,
     idempotency::IdempotencyKey,
-    limits::AMOUNT_MAX,
     register::RegisterTerms,
     signature::SigningKey,
     terms::Terms,
@@ -17,9 +16,13 @@ use cairn_ledger::{
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};
 
-use super::{Arguments, faults::Faults};
+use super::Arguments;
 use crate::{
-    asset::{json_text, recipient::Recipient},
+    asset::{
+        json_text,
+        recipient::Recipient,
+        table::{Faults, shares_in},
+    },
     context::{client::failure, names},
 };
 
@@ -154,7 +157,7 @@ impl<'a> Issuer<'a> {
         let own = match (&table.amount_column, &asset.amount) {
             (None, _) => None,
             (Some(column), None) => return Err(format!("column {column:?} has no amount")),
-            (_, Some(text)) => Some(self.shares_in(text)?),
+            (_, Some(text)) => Some(shares_in(text, self.rules.decimals)?),
         };
         let shares = match (&table.owner_column, &asset.owner) {
             (None, _) => {
@@ -183,21 +186,6 @@ impl<'a> Issuer<'a> {
             );
         }
         Ok(shares)
-    }
-
-    /// The shares of a cell. The table has decided what separates its decimals, so it is spelled as in JSON.
-    fn shares_in(&self, text: &str) -> Result<u64, String> {
-        let decimals = self.rules.decimals;
-        let shares =
-            if decimals.is_zero() { text.parse().ok() } else { decimals.shares(text).ok() };
-        shares.filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| match decimals.is_zero() {
-            true => format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}"),
-            false => format!(
-                "the amount {text} is no multiple of {step} from {step} to {}, and an amount is never rounded",
-                decimals.text(AMOUNT_MAX),
-                step = decimals.text(1)
-            ),
-        })
     }
 }
 

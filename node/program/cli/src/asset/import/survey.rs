@@ -17,11 +17,10 @@ use super::{
     WINDOW,
     class::{TargetClass, unique_value},
     differences::{self, Difference},
-    faults::Faults,
     issuer::{Draft, Issuer, RowTerms},
 };
 use crate::{
-    asset::cells,
+    asset::{cells, table::Faults},
     console::progress::Progress,
     context::client::{Client, failure, json_of},
 };

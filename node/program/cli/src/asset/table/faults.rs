@@ -9,15 +9,15 @@ use crate::console::print::harmless;
 
 /// The rows of each fault.
 #[derive(Default)]
-pub(super) struct Faults(BTreeMap<String, Vec<u64>>);
+pub(crate) struct Faults(BTreeMap<String, Vec<u64>>);
 
 impl Faults {
-    pub(super) fn add(&mut self, row: u64, why: String) {
+    pub(crate) fn add(&mut self, row: u64, why: String) {
         self.0.entry(why).or_default().push(row);
     }
 
     /// Fails if there are any.
-    pub(super) fn check(self, file: &Path) -> Result<(), Failure> {
+    pub(crate) fn check(self, file: &Path) -> Result<(), Failure> {
         if self.0.is_empty() {
             return Ok(());
         }

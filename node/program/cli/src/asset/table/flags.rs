@@ -1,8 +1,6 @@
 //! The flags that say what a table does not show.
 
-use cairn_tables::{
-    Decimal, Hidden, Options, Quotes, RowRange, Separator, StatedOrder, json::Json,
-};
+use cairn_tables::{Decimal, Hidden, Options, Quotes, RowRange, Separator, StatedOrder};
 use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
@@ -10,17 +8,25 @@ use clap::{
 
 use crate::console::number;
 
+/// The flags of an import.
 #[derive(Clone, Debug, Args)]
-pub(super) struct TableFlags {
+pub(crate) struct TableFlags {
+    /// The column with the owner of each asset: a key, a name of the profile, KEY+KEY or '2 of KEY,KEY,KEY'
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
+    pub(crate) owner_column: Option<String>,
+    /// The column with the amount of each asset
+    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
+    pub(crate) amount_column: Option<String>,
+    #[command(flatten)]
+    reading: ReadingFlags,
+}
+
+/// The flags of every command that reads a table.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct ReadingFlags {
     /// Put a column into this field, with dots between levels; without PATH, leave the column out
     #[arg(long, value_name = "COLUMN=PATH", allow_hyphen_values = true)]
     field: Vec<String>,
-    /// The column with the owner of each asset: a key, a name of the profile, KEY+KEY or '2 of KEY,KEY,KEY'
-    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
-    pub(super) owner_column: Option<String>,
-    /// The column with the amount of each asset
-    #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
-    pub(super) amount_column: Option<String>,
     /// Keep the values of this column as text, also if they look like numbers
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     text: Vec<String>,
@@ -45,13 +51,13 @@ pub(super) struct TableFlags {
     /// No row has names: the columns are called "column 1", "column 2" and so on
     #[arg(long, conflicts_with = "header")]
     no_header: bool,
-    /// The last row with an asset, if others follow, such as totals
+    /// The last row to read, if others follow, such as totals
     #[arg(long, value_name = "ROW", value_parser = number::within(1, u64::MAX))]
     last: Option<u64>,
     /// Leave out these rows, such as 5,9-12
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     skip: Vec<RowRange>,
-    /// Make assets of these rows, also if they look like totals or notes
+    /// Read these rows, also if they look like totals or notes
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     keep: Vec<RowRange>,
     /// Whether to skip or keep the hidden rows and columns of a workbook
@@ -69,7 +75,17 @@ pub(super) struct TableFlags {
 }
 
 impl TableFlags {
-    pub(super) fn options(&self) -> Options {
+    pub(crate) fn options(&self) -> Options {
+        Options {
+            owner: self.owner_column.clone(),
+            amount: self.amount_column.clone(),
+            ..self.reading.options()
+        }
+    }
+}
+
+impl ReadingFlags {
+    pub(crate) fn options(&self) -> Options {
         let flags = self.clone();
         Options {
             field: flags.field,
@@ -88,9 +104,7 @@ impl TableFlags {
             sheet: flags.sheet,
             separator: flags.separator,
             quotes: flags.quotes,
-            owner: flags.owner_column,
-            amount: flags.amount_column,
-            schema: Json::Null,
+            ..Options::default()
         }
     }
 }
@@ -153,7 +167,7 @@ mod tests {
             quotes: Some(Quotes::Backslash),
             owner: Some("i".to_owned()),
             amount: Some("j".to_owned()),
-            schema: Json::Null,
+            ..Options::default()
         };
         assert_eq!(options(line), expected);
         assert_eq!(

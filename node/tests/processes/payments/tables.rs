@@ -1,0 +1,110 @@
+//! `cairn asset pay`.
+
+use std::{
+    fmt::Write as _,
+    fs,
+    io::{BufRead, BufReader},
+};
+
+use serde_json::Value;
+
+use super::Bank;
+
+impl Bank {
+    /// Writes `pay.csv`, in which `@A` to `@D` are the public keys.
+    fn write_table(&self, text: &str) {
+        let names = ["@A", "@B", "@C", "@D"].into_iter().zip(&self.keys);
+        let text = names.fold(text.to_owned(), |text, (name, key)| text.replace(name, key));
+        fs::write(self.shell.home.join("pay.csv"), text).unwrap();
+    }
+}
+
+fn statuses(rows: &[Value]) -> Vec<&str> {
+    rows.iter().map(|row| row["status"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn a_table_is_checked_whole_before_any_row_is_paid() {
+    let bank = Bank::open(4, "pay-checks", 1);
+    bank.run("class create eur --key a.key --decimals 2").unwrap();
+    let created = bank.run("asset create --key a.key --class eur --data {} --amount 100").unwrap();
+    let asset = created["asset_id"].as_str().unwrap();
+    let pay = ["asset", "pay", "pay.csv", "--key", "a.key", "--asset", "eur"];
+
+    let head = "recipient,amount,reference\n@B,1,A-1\n";
+    #[rustfmt::skip]
+    let faulty = [
+        ("@B,1,A-1",     "row 3: the reference is that of row 2"),
+        ("@C,2,a-1",     "row 3: the reference is that of row 2"),
+        ("@C,0.001,A-2", "never rounded"),
+        ("@C,-2,A-2",    "row 3: the amount -2"),
+        ("bob,2,A-2",    "row 3: the recipient is invalid"),
+        ("@C,2,",        "row 3: there is no reference"),
+        ("@C,99.5,A-2",  "can spend 100.00, which is 0.50 too little"),
+    ];
+    for (row, why) in faulty {
+        bank.write_table(&format!("{head}{row}\n"));
+        let said = bank.shell.fails(1, &pay);
+        assert!(said.contains(why), "{row}: {said}");
+    }
+    bank.write_table("payee,amount,reference\n@B,1,A-1\n");
+    assert!(bank.shell.fails(1, &pay).contains("--recipient-column"));
+
+    bank.write_table(
+        "\u{feff}Refunds\r\n\r\nName;Recipient;Amount;Reference\r\nShop;@B;12,50;007\r\n\r\nShop;@B;12,50;008\r\n",
+    );
+    let dry_run = bank.shell.run(&[&pay[..], &["--dry-run"]].concat());
+    assert!(String::from_utf8_lossy(&dry_run.stderr).contains("to pay: 25.00 in 2 rows"));
+    assert_eq!(bank.balances(asset), [10_000, 0, 0, 0]);
+    let paid = bank.shell.values(&pay);
+    assert_eq!(statuses(&paid), ["paid", "paid"]);
+    let path = format!("/api/v2/transactions/{}", paid[0]["id"].as_str().unwrap());
+    let node = &bank.federation.nodes[0];
+    let (_, transaction) = node.asks(node.api, &path).unwrap();
+    assert!(transaction.contains(r#""reference":"007""#), "{transaction}");
+    assert!(!transaction.contains("Shop"), "other columns stay private: {transaction}");
+
+    for edited in ["@B,12.51,007", "@C,12.50,007", "@B,12.50,7"] {
+        bank.write_table(&format!("recipient,amount,reference\n@D,1,9\n{edited}\n"));
+        let said = bank.shell.fails(1, &pay);
+        assert!(said.contains("row 3: the reference was paid by transaction"), "{edited}: {said}");
+    }
+    bank.write_table("reference\tamount\trecipient\n009\t75\t@D\n008\t12.5\t@B\n");
+    assert_eq!(statuses(&bank.shell.values(&pay)), ["paid", "paid_earlier"]);
+    assert_eq!(bank.balances(asset), [0, 2500, 0, 7500]);
+}
+
+#[test]
+fn each_row_is_paid_once_although_runs_are_killed_and_overlap() {
+    const ROWS: u64 = 1100;
+    let bank = Bank::open(4, "pay-once", 1);
+    let asset = bank.create(&[&format!("@A:{ROWS}")]);
+    let mut table = "recipient,amount,reference\n".to_owned();
+    for row in 0..ROWS {
+        writeln!(table, "@B,1,R-{row}").unwrap();
+    }
+    bank.write_table(&table);
+    let line = format!("asset pay pay.csv --key a.key --asset {asset}");
+    let node = &bank.federation.nodes[0];
+    let before = node.height().unwrap();
+
+    let mut killed = bank.spawn(&line);
+    let mut output = BufReader::new(killed.stdout.take().unwrap());
+    assert!(output.read_line(&mut String::new()).unwrap() > 0);
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    let blocks = node.height().unwrap() - before;
+    assert!(blocks < 50, "500 payments or more have taken {blocks} blocks");
+
+    let runs = [bank.spawn(&line), bank.spawn(&line)];
+    std::thread::scope(|scope| {
+        for run in runs {
+            scope.spawn(|| {
+                let done = run.wait_with_output().unwrap();
+                assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+                assert_eq!(done.stdout.lines().count() as u64, ROWS);
+            });
+        }
+    });
+    assert_eq!(bank.balances(&asset), [0, ROWS, 0, 0]);
+}
