@@ -71,7 +71,10 @@ func postgresql(ctx context.Context, t task) error {
 	if err != nil {
 		return err
 	}
-	return postgresqlHas(ctx, t.at[0], acknowledged.Load())
+	if err := postgresqlHas(ctx, t.at[0], acknowledged.Load()); err != nil {
+		return err
+	}
+	return postgresqlLedger(ctx, t, version)
 }
 
 // verified checks them together where there are several, which costs half.

@@ -11,7 +11,8 @@ run.sh [--seconds N] [--bytes N] [--what TEXT] [etcd] [postgresql] [cometbft]
 Measures the systems that Cairn is compared with, one after the other; all of them unless some are named:
 
   etcd         three members; single puts, and transactions of 100 puts, to the leader
-  postgresql   one server; inserts of one row and of 100 rows a transaction, whose signatures the client verifies
+  postgresql   one server; inserts of one row and of 100 rows a transaction, whose signatures the client verifies;
+               and a plain ledger in which one account pays
   cometbft     four validators with CometBFT's kvstore; 100 transactions and one a request, counted in the
                blocks of another validator; with the default second between blocks, and with none
 

@@ -37,6 +37,7 @@ Examples:
   cairn-bench --cairn ./new --against ./old --rounds 5 --workload W3 --per-request 100
   cairn-bench --against ./old --against-defaults --search one --order direct
   cairn-bench --against ./old --transactions 250000 --workload W3,W7 --per-request 100 --loads ''
+  cairn-bench --library 40000                       what an application gets from one key
   cairn-bench --memory 5000,100000
   cairn-bench --shards 1,2,4 --rounds 3             as root
   cairn-bench --erase 1000000
@@ -129,6 +130,11 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "loads", "grow", "faults", "join", "peers", "links", "report"])]
     pub(crate) observers: Option<u16>,
+    /// Measures nothing but payments of one key through the Rust library, with 1 and 64 callers: of a new key, and
+    /// of one that has made so many before.
+    #[arg(long, value_name = "PAYMENTS")]
+    #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune", "shards", "restore", "transactions", "workload", "per_request", "loads"])]
+    pub(crate) library: Option<usize>,
     /// Measures nothing but the erasure of every hundredth transaction in a ledger of so many: its time, and the
     /// rate of writes meanwhile.
     #[arg(long, value_name = "TRANSACTIONS")]

@@ -6,7 +6,7 @@
 //!
 //! Read next: `suite` (all measurements of one federation), `window` (one measurement), `workload`
 //! (what is sent), `probe` (whether a measurement was disturbed), `links` (bad links and members),
-//! `aims` (windows with all the work that they cause).
+//! `aims` (windows with all the work that they cause), `library` (payments as an application makes them).
 
 use std::{path::Path, process::ExitCode, time::Duration};
 
@@ -27,6 +27,7 @@ mod http;
 mod interrupt;
 mod joining;
 mod latency;
+mod library;
 mod links;
 mod load;
 mod machine;
@@ -94,6 +95,9 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         interrupt::watch(data.clone())?;
         if let Some(count) = flags.observers {
             return observers::measure(flags, &plan, &data, count).await.map(|()| None);
+        }
+        if let Some(age) = flags.library {
+            return library::measure(flags, &plan, &data, age).await.map(|()| None);
         }
         if let Some(ledger) = flags.erase {
             return erasing::measure(flags, &plan, &data, ledger).await.map(|()| None);
