@@ -11,7 +11,7 @@ use crate::{markdown::from_help, root};
 
 const SOURCES: [&str; 6] = [
     "node/program/server/src/config.rs",
-    "node/program/server/src/config/api.rs",
+    "node/interfaces/api/src/config.rs",
     "node/program/server/src/config/observer.rs",
     "node/program/server/src/config/tikv.rs",
     "node/program/server/src/config/traces.rs",

@@ -14,7 +14,7 @@ use axum::{
 use sha2::{Digest, Sha256};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{error::ApiError, pages::Pages, server::PeerAddress};
+use super::{error::ApiError, guard::Credential, pages::Pages, server::PeerAddress};
 use cairn_base::clock::Stopwatch;
 use cairn_mempool::ClientId;
 
@@ -179,6 +179,15 @@ pub(super) fn charge(head: &axum::http::Extensions, transactions: usize) -> Resu
     }
 }
 
+/// The key or token with which a request was admitted.
+pub(super) fn credential_of(head: &axum::http::Extensions) -> Option<Credential> {
+    match &head.get::<AdmittedClient>()?.client {
+        ClientIdentity::Anonymous => None,
+        ClientIdentity::Key(owner) => Some(Credential::Key(owner.name.clone())),
+        ClientIdentity::Token { subject, .. } => Some(Credential::Subject(subject.clone())),
+    }
+}
+
 /// The client in whose turn the transactions of a request wait: its key or token, or else its address. A request
 /// without a socket comes from this process.
 pub(super) fn client_of(request: &Request) -> ClientId {
@@ -233,7 +242,7 @@ impl Access {
         self: &Arc<Self>,
         request: &mut Request,
         request_log: &mut log::RequestLog,
-        pages: &dyn Pages,
+        pages: Option<&dyn Pages>,
     ) -> Result<OwnedSemaphorePermit, ApiError> {
         let address = self.address_of(request);
         request_log.from(address);
@@ -245,14 +254,14 @@ impl Access {
         // Removed from the query in any case, because routes reject unknown parameters and logs
         // must not contain it.
         let in_query = token_in_query(request);
-        let shown = in_query.or_else(|| pages.credential(request));
+        let shown = in_query.or_else(|| pages?.credential(request));
         let client = self.client(request.headers(), shown).await?;
         request_log.is(&client);
         self.charge_request(&client)?;
         let path = request.uri().path().trim_end_matches('/');
         let is_allowed = request.extensions().get::<InProcess>().is_some()
             || client.rights(self.settings.anonymous).allow(needed(request.method(), path));
-        if !is_allowed && !pages.is_public(path) {
+        if !is_allowed && !pages.is_some_and(|it| it.is_public(path)) {
             return Err(match client {
                 ClientIdentity::Anonymous => ApiError::Unauthorized(
                     "an API key or a token is needed, as Authorization: Bearer …",

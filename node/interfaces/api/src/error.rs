@@ -254,7 +254,7 @@ impl ApiError {
     }
 
     /// The stable code of API v2.
-    pub(super) fn code(&self) -> ErrorCode {
+    pub fn code(&self) -> ErrorCode {
         match self {
             Self::Refused(refusal) => ErrorCode::named(refusal.code()),
             Self::Unsigned { .. } => ErrorCode::SigInvalid,

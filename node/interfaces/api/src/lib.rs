@@ -4,6 +4,8 @@
 //!
 //! * [`server`]: sockets, connections and their limits.
 //! * [`access`]: authentication, authorization and rate limits.
+//! * [`config`]: the section `[api]` of a configuration file.
+//! * [`guard`]: the same access control, limits and log for the routes of another service.
 //! * `body`: reads request bodies within limits.
 //! * `admission`: checks transactions before they enter the mempool.
 //! * `submit`: submits admitted transactions and waits for their decision.
@@ -68,9 +70,11 @@ mod blocks;
 mod body;
 mod body_observer;
 pub mod certified;
+pub mod config;
 mod error;
 mod event_source;
 mod files;
+pub mod guard;
 pub mod pages;
 mod path;
 mod pruned;
@@ -467,7 +471,7 @@ async fn answer(
     let access = &api.settings.access;
     let answered = async {
         access.settings().origins.check(&request)?;
-        let _place = access.admit(&mut request, request_log, api.pages).await?;
+        let _place = access.admit(&mut request, request_log, Some(api.pages)).await?;
         let (stands, route) = (api.query.height(), request_log.current().route());
         if depends_on_height(route)
             && !api.pages.is_public(request.uri().path().trim_end_matches('/'))

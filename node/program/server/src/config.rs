@@ -22,13 +22,12 @@ use cairn_query::streams::StreamLimits;
 use cairn_telemetry::traces::TraceSettings;
 use serde::Deserialize;
 
-mod api;
 mod observer;
 mod search;
 mod tikv;
 mod traces;
 
-pub use api::ApiConfig;
+pub use cairn_api::config::ApiConfig;
 pub use cairn_store::change::StoreKind;
 pub use observer::ObserverConfig;
 pub use tikv::{TikvConfig, TikvTls};
@@ -244,7 +243,7 @@ struct ConfigFile {
     #[serde(default)]
     listen: WrittenListen,
     #[serde(default)]
-    api: api::ApiSection,
+    api: cairn_api::config::ApiSection,
     /// The mesh address of each other validator, as `NAME = "host:port"`. The host is resolved at each attempt
     /// to connect, so a validator can move. If an election has given it another address, both are tried in
     /// turn, the elected address first.

@@ -110,6 +110,11 @@ pub(in super::super) async fn within<T>(current: Arc<Current>, work: impl Future
     CURRENT.scope(current, work).await
 }
 
+/// The same for work that does not wait.
+pub(in super::super) fn within_now<T>(current: Arc<Current>, work: impl FnOnce() -> T) -> T {
+    CURRENT.sync_scope(current, work)
+}
+
 /// Unique in this process, and most likely everywhere.
 fn new_id() -> Arc<str> {
     static NEXT: LazyLock<AtomicU64> =

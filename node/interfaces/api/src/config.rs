@@ -9,7 +9,7 @@ use std::{
 
 use serde::Deserialize;
 
-use cairn_api::{
+use crate::{
     ServerLimits,
     access::{
         ALGORITHMS, AccessSettings, KeySource, Network, OidcSettings, Origins, Rate, Rates, Rights,
@@ -34,9 +34,10 @@ pub struct ApiConfig {
     pub admin_tls: bool,
 }
 
+/// The section as it is written.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ApiSection {
+pub struct ApiSection {
     /// Whether each request is logged. [default: `false`]
     access_log: Option<bool>,
     /// Whether the node serves the explorer, its web pages, at `/explorer`. [default: `true`]
@@ -182,7 +183,7 @@ struct TlsSection {
 
 impl ApiSection {
     /// Checks the section. Paths are relative to `base`.
-    pub(super) fn checked(self, base: &Path) -> Result<ApiConfig, String> {
+    pub fn checked(self, base: &Path) -> Result<ApiConfig, String> {
         let Self {
             access_log,
             explorer,
@@ -419,7 +420,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Result<ApiConfig, String> {
-        let written: ApiSection = toml::from_str(text).map_err(|error| error.to_string())?;
+        let written: ApiSection = cairn_base::toml_text::parse_toml(text)?;
         written.checked(Path::new("/etc/cairn"))
     }
 

@@ -1,0 +1,123 @@
+//! The API's keys, tokens, rates, limits and access log, for the routes of another service.
+
+use std::{fmt, sync::Arc};
+
+use axum::{extract::Request, http::request::Parts, response::Response};
+use cairn_telemetry::metrics::Metrics;
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::{
+    access::{
+        self, Access,
+        log::{RequestLog, within_now},
+    },
+    body::{BodyBudget, Received},
+    error::ApiError,
+};
+
+/// Checks the requests of one service.
+#[derive(Debug)]
+pub struct Guard {
+    access: Arc<Access>,
+    bodies: BodyBudget,
+    metrics: Arc<Metrics>,
+}
+
+/// Who has sent a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Credential {
+    /// The name of an API key.
+    Key(String),
+    /// The subject of a token.
+    Subject(String),
+}
+
+/// A request and its response, for the log and the metrics.
+pub struct Exchange<'a> {
+    guard: &'a Guard,
+    log: RequestLog,
+}
+
+/// A request that has passed the checks. It counts towards the limits until it is dropped.
+#[derive(Debug)]
+pub struct AdmittedRequest {
+    /// Its method, target and headers.
+    pub head: Parts,
+    /// `None` if it has shown none, or if none are configured.
+    pub credential: Option<Credential>,
+    body: Received,
+    _place: OwnedSemaphorePermit,
+}
+
+impl Guard {
+    /// A guard with a budget for bodies of its own.
+    pub fn new(access: Arc<Access>, metrics: Arc<Metrics>) -> Self {
+        let bodies = BodyBudget::of(access.settings().body_bytes);
+        Self { access, bodies, metrics }
+    }
+
+    /// Begins a request. `route` is its label in logs and metrics.
+    pub fn begin(&self, request: &Request, route: &'static str) -> Exchange<'_> {
+        Exchange { guard: self, log: RequestLog::begin(request, route, self.access.settings().log) }
+    }
+}
+
+impl Exchange<'_> {
+    /// The id of the request.
+    pub fn request_id(&self) -> Arc<str> {
+        self.log.current().id()
+    }
+
+    /// Checks credential, rates and rights, and then reads a body of at most `bytes_max` bytes. `GET` and `HEAD` need
+    /// the right to read, and other methods the right to write.
+    ///
+    /// # Errors
+    /// The failure to respond with.
+    pub async fn admit(
+        &mut self,
+        mut request: Request,
+        bytes_max: usize,
+    ) -> Result<AdmittedRequest, ApiError> {
+        let place = self.guard.access.admit(&mut request, &mut self.log, None).await?;
+        let (head, body) = request.into_parts();
+        let body = self.guard.bodies.read(&head, body, bytes_max).await?;
+        let credential = access::credential_of(&head.extensions);
+        Ok(AdmittedRequest { head, credential, body, _place: place })
+    }
+
+    /// The problem document of a failure, with the id of this request.
+    pub fn problem(&self, failure: &ApiError) -> Response {
+        within_now(self.log.current(), || failure.v2())
+    }
+
+    /// Counts and logs the response.
+    pub fn end(self, response: Response) -> Response {
+        self.log.end(response, &self.guard.metrics)
+    }
+}
+
+impl AdmittedRequest {
+    /// Its body, decompressed.
+    pub fn body(&self) -> &[u8] {
+        &self.body.bytes
+    }
+
+    /// Counts transactions towards the rates of its client.
+    ///
+    /// # Errors
+    /// When the client exceeds one.
+    pub fn charge(&self, transactions: usize) -> Result<(), ApiError> {
+        access::charge(&self.head.extensions, transactions)
+    }
+}
+
+impl fmt::Display for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key(name) => write!(f, "key:{name}"),
+            Self::Subject(subject) => {
+                write!(f, "subject:{:.128}", subject.escape_debug().to_string())
+            }
+        }
+    }
+}
