@@ -31,7 +31,9 @@ pub struct EscrowEnd {
     escrow: Escrowed,
     /// The role and the key of the party that takes the output.
     party: (&'static str, PublicKey),
-    metadata: String,
+    /// The shares that the party takes. The others return to the sender.
+    taken: u64,
+    pub(crate) metadata: String,
 }
 
 impl Client {
@@ -61,8 +63,7 @@ impl Client {
         key: &SigningKey,
     ) -> Result<Signed> {
         let draft = end.prepare(key)?;
-        let protection =
-            self.protection_for(&end.escrow.asset, checked_metadata(&end.metadata)?, seals)?;
+        let protection = end.protection(self, seals)?;
         let write = protection.repeatable(&draft, &[key], 0)?;
         Ok(match self.repeated(&write, &protection)? {
             Some(earlier) => earlier.signed(),
@@ -87,11 +88,17 @@ impl Escrowed {
         EscrowEnd {
             escrow: *self,
             party: ("receiver", self.receiver),
+            taken: self.amount,
             metadata: metadata.to_owned(),
         }
     }
 
-    /// The same for the sender.
+    /// The same for a part. The rest returns to the sender at once; with 0 that is everything.
+    pub fn partial_claim_draft(&self, amount: u64, metadata: &str) -> EscrowEnd {
+        EscrowEnd { taken: amount, ..self.claim_draft(metadata) }
+    }
+
+    /// The transfer to the sender, for [`Client::sign_escrow_end`].
     pub fn refund_draft(&self, metadata: &str) -> EscrowEnd {
         EscrowEnd { party: ("sender", self.sender), ..self.claim_draft(metadata) }
     }
@@ -102,13 +109,21 @@ impl EscrowEnd {
         Ok(Protection::salt_only().repeatable(&self.prepare(key)?, &[key], 0)?.signed)
     }
 
-    fn prepare(&self, signer: &SigningKey) -> Result<Prepared> {
+    pub(crate) fn protection(&self, client: &Client, seals: &Seals) -> Result<Protection> {
+        client.protection_for(&self.escrow.asset, checked_metadata(&self.metadata)?, seals)
+    }
+
+    pub(crate) fn prepare(&self, signer: &SigningKey) -> Result<Prepared> {
         let Self { escrow: Escrowed { output, asset, amount, .. }, party: (role, key), .. } = *self;
         if signer.public() != key {
             return Err(TermsError::OtherParty { role, key }.into());
         }
-        let (spend, share) = ([Spend::of(key, output)], [Share::to(key, amount)]);
-        let draft = build::prepare(asset, checked_metadata(&self.metadata)?, &spend, &share);
+        let too_much = PaymentError::NamedInsufficient { held: amount, amount: self.taken };
+        let rest = amount.checked_sub(self.taken).ok_or(too_much)?;
+        let mut shares = vec![Share::to(key, self.taken), Share::to(self.escrow.sender, rest)];
+        shares.retain(|share| share.amount > 0);
+        let spend = [Spend::of(key, output)];
+        let draft = build::prepare(asset, checked_metadata(&self.metadata)?, &spend, &shares);
         Ok(draft.map_err(PaymentError::Build)?)
     }
 }

@@ -12,6 +12,7 @@ mod certified;
 mod classes;
 mod client;
 mod create;
+mod derivation;
 mod digests;
 mod erased;
 mod erasures;
@@ -28,6 +29,7 @@ mod moves;
 mod names;
 mod notice;
 mod observers;
+mod once;
 pub mod outbox;
 mod pages;
 mod proofs;
@@ -82,6 +84,7 @@ pub use self::{
     moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
+    once::{NamedRequest, Write},
     pages::{Pages, Query},
     receipts::Receipt,
     records::{RecordTransaction, Update},
@@ -99,6 +102,8 @@ pub use self::{
 pub mod keys {
     pub use cairn_api_types::address::{AddressError, address_of, parse_key};
     pub use cairn_keys::{InvalidKey, KeyFileError, generate, load, parse, private_text, save};
+
+    pub use crate::derivation::MasterSecret;
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ pub struct Update {
     replaces: u32,
     /// `None` in a deletion.
     data: Option<String>,
-    metadata: String,
+    pub(crate) metadata: String,
     seals: Seals,
     unchanged: Vec<Unchanged>,
 }

@@ -246,6 +246,9 @@ pub enum Difference {
     /// It does not split the asset into these parts.
     #[error("other parts")]
     Parts,
+    /// It was made for another [`crate::NamedRequest`], or for none.
+    #[error("another request")]
+    Request,
 }
 
 fn who(keys: &[PublicKey]) -> String {

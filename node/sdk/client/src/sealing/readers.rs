@@ -78,9 +78,33 @@ impl Client {
     ) -> Result<PublishedKey> {
         let (_, next) = self.first_shard().entries(reader.public())?;
         let key = ReaderKeys::generate_in(file).map_err(SealingError::File)?;
-        let statement = next.sign(key, reader).ok_or(PaymentError::SignatureMissing)?;
+        self.publish_at(&next, key, reader)
+    }
+
+    /// Publishes a key whose secret the caller keeps, unless the reader has one. Returns the reader's newest key, which
+    /// may be another.
+    pub fn publish_first_reader_key(
+        &self,
+        reader: &SigningKey,
+        key: ReaderKey,
+    ) -> Result<PublishedKey> {
+        let (entries, next) = self.first_shard().entries(reader.public())?;
+        match entries.last() {
+            Some(Entry::Key(current)) => Ok(*current),
+            Some(_) => Err(SealingError::KeyUnreadable(reader.public()).into()),
+            None => self.publish_at(&next, key, reader),
+        }
+    }
+
+    fn publish_at(
+        &self,
+        place: &Publication,
+        key: ReaderKey,
+        reader: &SigningKey,
+    ) -> Result<PublishedKey> {
+        let statement = place.sign(key, reader).ok_or(PaymentError::SignatureMissing)?;
         let statement = self.first_shard().send(&statement, Wait::Committed)?.id;
-        Ok(PublishedKey { key, number: next.number, statement })
+        Ok(PublishedKey { key, number: place.number, statement })
     }
 
     pub(super) fn reader(&self, id: &PublicKey) -> Result<Reader> {
