@@ -206,7 +206,8 @@ fn interrupted() -> Failure {
     Failure::new(ExitCode::Interrupted, "interrupted before the end")
 }
 
-fn stop_on_signal() -> std::io::Result<Stop> {
+/// Becomes true at SIGTERM or Ctrl-C. Must be called within a tokio runtime.
+pub fn stop_on_signal() -> std::io::Result<Stop> {
     let (mut terminate, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let (sender, stop) = watch::channel(false);
@@ -219,7 +220,8 @@ fn stop_on_signal() -> std::io::Result<Stop> {
     Ok(stop)
 }
 
-fn start_log() {
+/// Logs to stderr, as `CAIRN_LOG` and `CAIRN_LOG_FORMAT` say.
+pub fn start_log() {
     let variable = |name| std::env::var(name).unwrap_or_default().trim().to_lowercase();
     let filter =
         format!("info,{LIBRARY_LEVELS},{}", variable("CAIRN_LOG").replace("warning", "warn"));

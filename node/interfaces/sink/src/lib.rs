@@ -26,7 +26,7 @@ pub use cairn_feed::Remotes;
 
 pub use self::{
     arguments::{LedgerFlags, RunFlags, SinkCommand},
-    command::{LedgerAccess, SinkReport},
+    command::{LedgerAccess, SinkReport, start_log, stop_on_signal},
     dev::{DevSink, DevSql},
     hosted::SinkHost,
     sections::{SinkSections, SinksConfig},

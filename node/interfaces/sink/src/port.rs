@@ -18,7 +18,6 @@ use tokio::{net::TcpListener, sync::watch};
 
 const CONNECTIONS_MAX: usize = 64;
 
-/// The other metrics are those of a node, and their zeros would raise its alerts.
 const OWN_METRICS: [&str; 3] = ["cairn_sink_", "cairn_build_info", "process_"];
 
 #[derive(Clone)]
@@ -64,11 +63,6 @@ async fn status(State(port): State<Port>) -> impl IntoResponse {
 }
 
 async fn metrics(State(port): State<Port>) -> impl IntoResponse {
-    let is_own = |line: &&str| {
-        let name = line.trim_start_matches("# HELP ").trim_start_matches("# TYPE ");
-        OWN_METRICS.iter().any(|prefix| name.starts_with(prefix))
-    };
-    let page: String =
-        port.metrics.page(Format::Text).split_inclusive('\n').filter(is_own).collect();
+    let page = port.metrics.page_of(&OWN_METRICS);
     ([(header::CONTENT_TYPE, Format::Text.content_type())], page)
 }

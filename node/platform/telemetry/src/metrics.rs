@@ -273,6 +273,18 @@ cairn_metrics::metrics! {
         &[SINK, ("fault", Values::Of(&["unreachable", "invalid", "lagging", "withholding"]))]
     );
 
+    // Gateways
+    /// Writes that a gateway has found well-formed and permitted.
+    gateway_writes: Counters = counters(
+        "cairn_gateway_writes_total", "requests",
+        &[
+            ("action", Values::UpTo(10, "action of the route, as `transfer`")),
+            ("outcome", Values::Of(&["committed", "repeated", "refused", "unknown", "failed"])),
+        ]
+    );
+    /// 1 while a gateway reaches a validator that has every decided block, else 0.
+    gateway_ledger_up: Gauges = gauges("cairn_gateway_ledger_up", "boolean", &[]);
+
     // The mesh
     /// Validators to which this one is connected.
     peers_connected: Gauge = gauge("cairn_peers_connected", "validators");
@@ -404,6 +416,16 @@ impl Metrics {
         self.peer_round_trip.reset();
         self.peer_sent_bytes.reset();
         self.peer_received_bytes.reset();
+    }
+
+    /// The page of a process that is no node, with the metrics whose names begin with one of `prefixes`. The zeros of
+    /// the others would raise a node's alerts.
+    pub fn page_of(&self, prefixes: &[&str]) -> String {
+        let is_own = |line: &&str| {
+            let name = line.trim_start_matches("# HELP ").trim_start_matches("# TYPE ");
+            prefixes.iter().any(|prefix| name.starts_with(prefix))
+        };
+        self.page(Format::Text).split_inclusive('\n').filter(is_own).collect()
     }
 
     /// Counts a check of transactions that arrived together, in admission or from the log.

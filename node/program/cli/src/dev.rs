@@ -1,6 +1,7 @@
 //! `cairn dev`: runs a federation on this machine, with one process for each validator.
 
 mod children;
+mod gateway;
 pub(crate) mod genesis;
 mod layout;
 mod links;
@@ -14,7 +15,7 @@ mod stop;
 use std::{
     fs::File,
     io::Write,
-    net::TcpListener,
+    net::{SocketAddr, TcpListener},
     path::{Path, PathBuf},
 };
 
@@ -73,6 +74,9 @@ pub(crate) struct Arguments {
     /// Also start a PostgreSQL that has the ledger as tables, on port base+5
     #[arg(long)]
     sql: bool,
+    /// Also serve a gateway at this address, through which curl can create and pay
+    #[arg(long, value_name = "IP:PORT", value_parser = crate::gateway::address, conflicts_with = "shards")]
+    gateway: Option<SocketAddr>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -95,11 +99,13 @@ pub(crate) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
         note!("everything is kept in {}", directory.display());
     }
     let (order, store) = kinds(arguments, &directory)?;
+    // A gateway's decimals, records and authority need protocol 4.
+    let needs_registers = arguments.gateway.is_some() && !layout::genesis_file(&directory).exists();
     let plan = DevOptions {
         shard: None,
         validators: arguments.validators,
         observers: arguments.observers.unwrap_or_else(|| observers::count(&directory)),
-        protocol: arguments.protocol,
+        protocol: arguments.protocol.or(needs_registers.then_some(4)),
         base_port: arguments
             .base_port
             .or(layout::base_port(&directory))
@@ -118,6 +124,9 @@ fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<()
     let Ledger { directory, plan, .. } = &ledgers[0];
     let has_shards = plan.shard.is_some();
     let homes = Vec::from_iter(ledgers.iter().flat_map(|ledger| ledger.homes.clone()));
+    // Its port is taken first, so that the check of the others notices a clash.
+    let mut gateway = arguments.gateway.map(|it| gateway::open(it, &ledgers[0])).transpose()?;
+    let gateway_url = gateway.as_ref().map(cairn_gateway::Gateway::url);
     check_ports(&homes)?;
     let sinks = ledgers.iter().map(|ledger| DevSink {
         directory: ledger.directory.clone(),
@@ -150,9 +159,21 @@ fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<()
         if let Some(sql) = &mut sql {
             sql.follow()?;
         }
+        if let Some(opened) = gateway.take() {
+            gateway::start(opened, directory)?;
+        }
         let addresses = match output {
-            Output::Table => addresses(&ledgers[0], &homes, sql.as_ref()),
-            Output::Json => format!("{:#}\n", addresses_json(ledgers, sql.as_ref())?),
+            Output::Table => {
+                let gateway = gateway_url.map(|url| format!("gateway:  {url}\n"));
+                gateway.unwrap_or_default() + &addresses(&ledgers[0], &homes, sql.as_ref())
+            }
+            Output::Json => {
+                let mut json = addresses_json(ledgers, sql.as_ref())?;
+                if let Some(url) = gateway_url {
+                    json["gateway"] = url.into();
+                }
+                format!("{json:#}\n")
+            }
         };
         let _ = print::out(&(addresses + "ready\n"));
         Ok(())

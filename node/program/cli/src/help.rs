@@ -23,7 +23,7 @@ pub struct Group {
 #[rustfmt::skip]
 pub const GROUPS: &[Group] = &[
     Group { heading: "Get started",   sections: include_str!("help/start.txt"),   commands: &["dev", "logs", "key", "profile"] },
-    Group { heading: "Write",         sections: include_str!("help/write.txt"),   commands: &["asset", "class", "record", "swap", "escrow", "group", "attest", "authority", "custody", "tx"] },
+    Group { heading: "Write",         sections: include_str!("help/write.txt"),   commands: &["asset", "class", "record", "swap", "escrow", "group", "attest", "authority", "custody", "tx", "gateway"] },
     Group { heading: "Read",          sections: include_str!("help/read.txt"),    commands: &["query", "balance", "statement", "watch", "sink"] },
     Group { heading: "Privacy",       sections: include_str!("help/privacy.txt"), commands: &["reader", "open", "erase", "erasure"] },
     Group { heading: "Verify",        sections: include_str!("help/verify.txt"),  commands: &["verify", "trust", "digest"] },

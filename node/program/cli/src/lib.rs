@@ -31,6 +31,7 @@ mod erase;
 mod erasure;
 mod escrow;
 mod federation;
+mod gateway;
 mod group;
 pub mod help;
 mod key;
@@ -165,6 +166,8 @@ enum Command {
     /// Copy the ledger into PostgreSQL, or send its events to a webhook or NATS
     #[command(subcommand)]
     Sink(Box<sink::Command>),
+    /// Serve a plain HTTP API that signs for the accounts of one organisation
+    Gateway(Box<gateway::Arguments>),
     /// Show height and readiness of validators
     Status(status::Arguments),
     /// Monitor a federation on one screen
@@ -354,6 +357,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
         Command::Query(command) => query::run(&command, context),
         Command::Watch(arguments) => watch::run(&arguments, context),
         Command::Sink(command) => sink::run(*command, context),
+        Command::Gateway(arguments) => gateway::run(*arguments, context),
         Command::Logs(arguments) => logs::run(&arguments, context.output),
         Command::Support(arguments) => support::run(&arguments, context),
         Command::Version => Ok(version()),
@@ -397,6 +401,10 @@ mod tests {
     #[rustfmt::skip]
     const LINES: &[(&str, bool, &str)] = &[
         ("cairn dev",                                                        true,  "all defaults"),
+        ("cairn dev --gateway 127.0.0.1:9980",                               true,  "with a gateway"),
+        ("cairn gateway --config g.toml --listen localhost:1",               true,  "it serves"),
+        ("cairn gateway --listen 9980",                                      false, "no address"),
+        ("cairn gateway export treasury",                                    false, "no file for the key"),
         ("cairn dev --validators 7 --data d --base-port 1 --order memory",   true,  "all flags"),
         ("cairn dev --validators 0",                                         false, "nobody"),
         ("cairn dev --validators 129",                                       false, "too many"),

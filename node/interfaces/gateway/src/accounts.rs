@@ -1,0 +1,151 @@
+//! The names of accounts, and their keys.
+
+use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{PublicKey, ReaderKeys, SigningKey, keys::MasterSecret};
+use cairn_keys::member::MemberKey;
+use parking_lot::Mutex;
+
+const NAME_BYTES_MAX: usize = 128;
+
+/// So many letters and digits in a row may be a key or an id, also one that was cut or put into lower case.
+const KEY_LIKE_FROM: usize = 40;
+
+/// The keys of all names.
+pub struct Accounts {
+    secret: MasterSecret,
+    existing: BTreeMap<String, ExistingKey>,
+    readers: BTreeMap<String, ReaderKeys>,
+}
+
+/// A key file or a signer.
+struct ExistingKey {
+    file: MemberKey,
+    /// A signer is contacted at its first use, so that the other accounts work while it is down.
+    opened: Mutex<Option<Arc<SigningKey>>>,
+}
+
+/// Why a text is no name of an account. Names have one spelling, so that no two that look alike have different keys.
+pub(crate) fn check_name(name: &str) -> Result<(), &'static str> {
+    let is_key_like =
+        |it: &str| it.len() >= KEY_LIKE_FROM && it.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    let is_address = |it: &str| is_key_like(it) && it[..6].eq_ignore_ascii_case("cairn1");
+    if is_key_like(name.trim()) || name.starts_with("cairn1") || name.split(':').any(is_address) {
+        return Err(
+            "looks like a key or an address, and is no name: another party's key goes into a field such as `to_address`",
+        );
+    }
+    let is_plain = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
+    let is_part = |part: &str| {
+        !part.is_empty() && part.chars().all(|it| is_plain(it) || "_-.@+".contains(it))
+    };
+    match name.len() <= NAME_BYTES_MAX && name.starts_with(is_plain) && name.split(':').all(is_part)
+    {
+        true => Ok(()),
+        false => Err(
+            "must be a name such as `customers:4711`: at most 128 of a-z, 0-9 and `_-.@+`, with `:` between its parts, and a letter or digit first",
+        ),
+    }
+}
+
+impl Accounts {
+    /// Reads the files of the accounts that have existing keys.
+    pub(crate) fn open(
+        secret: MasterSecret,
+        key_files: BTreeMap<String, PathBuf>,
+        reader_files: BTreeMap<String, PathBuf>,
+    ) -> Result<Self, Failure> {
+        key_files.keys().chain(reader_files.keys()).try_for_each(|name| checked(name))?;
+        let mut accounts = Self { secret, existing: BTreeMap::new(), readers: BTreeMap::new() };
+        for (name, path) in key_files {
+            let file = MemberKey::read(&path)?;
+            accounts.existing.insert(name, ExistingKey { file, opened: Mutex::new(None) });
+        }
+        for (name, path) in reader_files {
+            accounts.readers.insert(name, ReaderKeys::load(path)?);
+        }
+        Ok(accounts)
+    }
+
+    /// The fingerprint of the secret.
+    pub fn fingerprint(&self) -> String {
+        self.secret.fingerprint()
+    }
+
+    /// The signing key of an account, and the text of the file with its reader key.
+    ///
+    /// # Errors
+    /// For an invalid name, or one that has a key file already.
+    pub fn export(&self, name: &str) -> Result<(SigningKey, String), Failure> {
+        checked(name)?;
+        if self.existing.contains_key(name) || self.readers.contains_key(name) {
+            let why = format!("the configuration names a file for {name}: use that file");
+            return Err(Failure::general(why));
+        }
+        Ok((self.secret.signing_key(name), self.secret.reader_text(name)))
+    }
+
+    pub(crate) fn public_key(&self, name: &str) -> PublicKey {
+        match self.existing.get(name) {
+            Some(key) => key.file.public(),
+            None => self.secret.signing_key(name).public(),
+        }
+    }
+
+    /// Fails if the account has a signer that is down.
+    pub(crate) fn signing_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
+        let Some(key) = self.existing.get(name) else {
+            return Ok(self.secret.signing_key(name).into());
+        };
+        if let Some(opened) = key.opened.lock().clone() {
+            return Ok(opened);
+        }
+        let opened = key.file.clone().for_owner()?;
+        Ok(key.opened.lock().insert(opened.into()).clone())
+    }
+
+    /// The derived key, and then those of the account's file.
+    pub(crate) fn reader_keys(&self, name: &str) -> ReaderKeys {
+        let mut keys = self.secret.reader_keys(name);
+        keys.extend(self.readers.get(name).cloned().unwrap_or_default());
+        keys
+    }
+}
+
+impl fmt::Debug for Accounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Accounts").field("secret", &self.secret).finish_non_exhaustive()
+    }
+}
+
+fn checked(name: &str) -> Result<(), Failure> {
+    check_name(name).map_err(|why| Failure::new(ExitCode::Config, format!("{name:?} {why}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_client::keys::address_of;
+
+    use super::*;
+
+    #[test]
+    fn a_name_has_one_spelling_and_is_no_key() {
+        let key = SigningKey::from_seed([1; 32]).public();
+        let (bare, address) = (key.to_string(), address_of(&key));
+        let hashed = format!("customers:{}", "ab".repeat(32));
+        for name in ["treasury", "customers:4711", "a:b:c", "users:ann+1@shop.example", &hashed] {
+            assert_eq!(check_name(name), Ok(()), "{name}");
+        }
+        let long = "a:".repeat(64) + "a";
+        for name in
+            ["", "Treasury", "treasury ", "é", "ｔreasury", "a::b", "a:", ":a", "..", "a/b", &long]
+        {
+            assert!(check_name(name).unwrap_err().starts_with("must be"), "{name}");
+        }
+        let (lower, within) = (bare.to_lowercase(), format!("customers:{address}"));
+        for name in [bare.as_str(), &lower, &address, &address[..20], &within, &hashed[10..]] {
+            assert!(check_name(name).unwrap_err().contains("to_address"), "{name}");
+        }
+    }
+}

@@ -1,0 +1,315 @@
+//! One request, on a thread that may block: its checks, its log, and what its handler needs.
+
+use std::sync::Arc;
+
+use axum::http::HeaderMap;
+use cairn_api::{guard::AdmittedRequest, pages::QueryParameters};
+use cairn_client::{
+    Client, Decimals, ErrorCode, NamedRequest, PublicKey, Query, Seals, Sent, SigningKey,
+    TransactionId, Write,
+    keys::parse_key,
+    ledger::{
+        json::{self, JsonError, Strictness, Value},
+        limits::AMOUNT_MAX,
+    },
+};
+use percent_encoding::percent_decode_str;
+
+use crate::{
+    LOG_TARGET,
+    grants::{Role, authorize},
+    rejection::{Rejection, SIGNER_FAILED},
+    reply::Reply,
+    routes::Route,
+    schema::{Fields, Kind},
+    service::Service,
+};
+
+pub(crate) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+
+const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
+
+/// A request that is well-formed and permitted.
+pub(crate) struct Call<'a> {
+    pub(crate) service: &'a Service,
+    pub(crate) client: &'a Client,
+    pub(crate) request: &'a AdmittedRequest,
+    pub(crate) body: Fields<'a>,
+    /// Those of the path and of the query.
+    pub(crate) parameters: Fields<'a>,
+    pub(crate) idempotency_key: Option<&'a str>,
+    route: &'static Route,
+}
+
+/// Checks a request and runs its handler. A write is logged before anything is signed, so that a crash hides none.
+pub(crate) fn run(
+    service: &Service,
+    route: &'static Route,
+    request: &AdmittedRequest,
+    request_id: &str,
+) -> Result<Reply, Rejection> {
+    let texts = parameter_texts(route, request)?;
+    let (parameters, body) = (parameter_values(route, &texts), parse_body(route, request.body())?);
+    let (parameters, body) = (Fields::of(&parameters), Fields::of(&body));
+    let mut mentions = Vec::new();
+    parameters.check(route.parameters, &mut mentions).map_err(as_parameter)?;
+    body.check(route.body.map_or(&[][..], |it| it.fields), &mut mentions)?;
+    if let Some(grants) = &service.grants {
+        authorize(grants, request.credential.as_ref(), route.action, &mentions)?;
+    }
+    let idempotency_key =
+        if route.is_write() { idempotency_key(&request.head.headers)? } else { None };
+    let call = Call {
+        service,
+        client: &service.client,
+        request,
+        body,
+        parameters,
+        idempotency_key,
+        route,
+    };
+    if !route.is_write() {
+        return (route.handler)(&call);
+    }
+
+    let signers = mentions.iter().filter(|it| it.role == Role::Signer).filter_map(|it| it.name);
+    let accounts = Vec::from_iter(signers).join(",");
+    let credential = request.credential.as_ref().map(ToString::to_string);
+    let (accounts, credential) = (accounts.as_str(), credential.as_deref().unwrap_or("none"));
+    tracing::info!(
+        target: LOG_TARGET, request_id, credential, route = route.label, accounts, idempotency_key,
+        "a write begins"
+    );
+    let result = (route.handler)(&call);
+    let (outcome, ids, code) = match &result {
+        Ok(reply) => {
+            let ids = Vec::from_iter(reply.sent.iter().map(|it| it.id.to_string())).join(",");
+            (if reply.is_repeated() { "repeated" } else { "committed" }, Some(ids), None)
+        }
+        Err(rejection) => {
+            let outcome = match rejection.is_transient() {
+                _ if rejection.is_unknown() => "unknown",
+                true => "failed",
+                false => "refused",
+            };
+            (outcome, rejection.0.id.map(|it| it.to_string()), Some(rejection.0.code.as_str()))
+        }
+    };
+    service.metrics.gateway_writes.with_label_values(&[route.action.name(), outcome]).inc();
+    tracing::info!(
+        target: LOG_TARGET, request_id, credential, route = route.label, accounts, outcome,
+        ids = ids.as_deref(), code, "a write has ended"
+    );
+    result
+}
+
+/// The parameters by name, sorted.
+fn parameter_texts(
+    route: &Route,
+    request: &AdmittedRequest,
+) -> Result<Vec<(&'static str, String)>, Rejection> {
+    let (in_path, in_query) = route.split_parameters();
+    let mut texts = Vec::new();
+    // API v2 checks the query of a request that passes through.
+    let Some(segment) = route.parameter_in(request.head.uri.path()) else { return Ok(texts) };
+    let segment = percent_decode_str(segment).decode_utf8_lossy();
+    texts.extend(in_path.iter().map(|it| (it.name, segment.to_string())));
+    let names = Vec::from_iter(in_query.iter().map(|it| it.name));
+    let query = QueryParameters::of(&request.head.uri, &names)?;
+    texts.extend(names.into_iter().filter_map(|name| Some((name, query.text(name)?.to_owned()))));
+    texts.sort();
+    Ok(texts)
+}
+
+fn parameter_values<'a>(route: &Route, texts: &'a [(&'static str, String)]) -> Value<'a> {
+    let is_number = |name: &str| {
+        route.parameters.iter().any(|it| it.name == name && matches!(it.kind, Kind::Integer(_)))
+    };
+    let member = |(name, text): &'a (&'static str, String)| {
+        let value = if is_number(name) { Value::Number(text) } else { Value::String(text.into()) };
+        ((*name).into(), value)
+    };
+    Value::Object(texts.iter().map(member).collect())
+}
+
+fn as_parameter(rejection: Rejection) -> Rejection {
+    let field = rejection.0.field.unwrap_or_default();
+    Rejection::new(ErrorCode::ParamInvalid, rejection.0.detail).in_field(&field)
+}
+
+fn parse_body<'a>(route: &Route, bytes: &'a [u8]) -> Result<Value<'a>, Rejection> {
+    match json::parse(bytes, Strictness::Strict) {
+        Ok(object @ Value::Object(_)) => Ok(object),
+        Ok(_) => Err(Rejection::new(ErrorCode::FieldType, "the body must be a JSON object")),
+        Err(JsonError::Empty) if route.body.is_none() => Ok(Value::Null),
+        Err(error @ JsonError::Empty) => Err(Rejection::new(ErrorCode::JsonEmpty, error)),
+        Err(error @ JsonError::Syntax { .. }) => Err(Rejection::new(ErrorCode::JsonSyntax, error)),
+        Err(JsonError::DuplicateKey { path }) => {
+            Err(Rejection::at(&path, ErrorCode::JsonDuplicateKey, "is there twice"))
+        }
+    }
+}
+
+fn idempotency_key(headers: &HeaderMap) -> Result<Option<&str>, Rejection> {
+    let mut values = headers.get_all(IDEMPOTENCY_KEY).iter();
+    let Some(first) = values.next() else { return Ok(None) };
+    let text = first.to_str().ok().map(str::trim).filter(|_| values.next().is_none());
+    let why = match text {
+        Some("") => "is empty",
+        Some(text) if text.len() <= IDEMPOTENCY_KEY_BYTES_MAX => return Ok(Some(text)),
+        _ => "must be given once, with at most 255 characters of ASCII",
+    };
+    Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why))
+}
+
+impl Call<'_> {
+    /// The key of the account in a field.
+    pub(crate) fn signer(
+        &self,
+        fields: &Fields<'_>,
+        name: &str,
+    ) -> Result<Arc<SigningKey>, Rejection> {
+        let accounts = fields.required(name)?;
+        self.service.accounts.signing_key(accounts).map_err(|error| {
+            // What a signer has printed is for the operator alone.
+            tracing::warn!(target: LOG_TARGET, accounts, %error, "a signer has failed");
+            let why =
+                "the signer has failed, and nothing was sent; the gateway's log has the reason";
+            Rejection::own(SIGNER_FAILED, why).in_field(&fields.path(name))
+        })
+    }
+
+    /// The key of the account in the field `name`, or of the address in the field `address`.
+    pub(crate) fn optional_party(
+        &self,
+        fields: &Fields<'_>,
+        [name, address]: [&str; 2],
+    ) -> Result<Option<PublicKey>, Rejection> {
+        match (fields.text(name), fields.address(address)) {
+            (Some(_), Some(_)) => Err(fields.rejection(
+                address,
+                ErrorCode::FieldValue,
+                &format!("cannot be given with `{name}`"),
+            )),
+            (Some(account), None) => Ok(Some(self.service.accounts.public_key(account))),
+            (None, key) => Ok(key),
+        }
+    }
+
+    pub(crate) fn party(
+        &self,
+        fields: &Fields<'_>,
+        names: [&str; 2],
+    ) -> Result<PublicKey, Rejection> {
+        let why = || format!("is missing, and so is `{}`", names[1]);
+        self.optional_party(fields, names)?
+            .ok_or_else(|| fields.rejection(names[0], ErrorCode::FieldMissing, &why()))
+    }
+
+    /// The keys of a list of accounts and a list of addresses.
+    pub(crate) fn parties(
+        &self,
+        fields: &Fields<'_>,
+        [names, addresses]: [&str; 2],
+    ) -> Vec<PublicKey> {
+        let own = fields.texts(names).into_iter().map(|it| self.service.accounts.public_key(it));
+        own.chain(fields.texts(addresses).into_iter().filter_map(|it| parse_key(it).ok())).collect()
+    }
+
+    /// The account in the path.
+    pub(crate) fn account(&self) -> Result<PublicKey, Rejection> {
+        Ok(self.service.accounts.public_key(self.parameters.required("name")?))
+    }
+
+    pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
+        Ok(self.service.scales.of(self.client, asset)?)
+    }
+
+    /// The field `asset`, and its scale.
+    pub(crate) fn asset(
+        &self,
+        fields: &Fields<'_>,
+    ) -> Result<(TransactionId, Decimals), Rejection> {
+        let asset = fields.id("asset")?;
+        Ok((asset, self.scale(&asset).map_err(|it| it.blaming(&fields.path("asset")))?))
+    }
+
+    /// The field `seal`.
+    pub(crate) fn seals(&self, fields: &Fields<'_>) -> Result<Seals, Rejection> {
+        let mut seals = Seals::default();
+        for seal in fields.objects("seal") {
+            seals = seals.field(
+                seal.required("field")?,
+                self.parties(&seal, ["readers", "reader_addresses"]),
+            );
+        }
+        Ok(seals)
+    }
+
+    /// Commits writes once for the request's idempotency key. `condition` is what else belongs to the request.
+    pub(crate) fn write_once(
+        &self,
+        writes: &[(Write<'_>, &SigningKey)],
+        condition: &str,
+    ) -> cairn_client::Result<Vec<Sent>> {
+        let name = self.idempotency_key.map(|key| {
+            let (label, parameters, body) =
+                (self.route.label, self.parameters.whole(), self.body.whole());
+            NamedRequest::new(key, format!("{label} {parameters} {condition} {body}"))
+        });
+        self.client.write_once(writes, name.as_ref())
+    }
+
+    /// The query for API v2. The read then sees every write that any replica has answered.
+    pub(crate) fn current_query(&self) -> Result<Query, Rejection> {
+        self.client.current_height()?;
+        let mut query = Query::new();
+        for name in ["limit", "cursor", "order", "since", "until"] {
+            if let Some(value) = self.parameters.text(name) {
+                query = query.parameter(name, value);
+            }
+        }
+        Ok(match self.parameters.parsed("asset") {
+            Some(asset) => query.asset(&asset),
+            None => query,
+        })
+    }
+}
+
+/// The field `amount` in shares, if it is given.
+pub(crate) fn optional_amount(
+    fields: &Fields<'_>,
+    scale: Decimals,
+) -> Result<Option<u64>, Rejection> {
+    let Some(text) = fields.text("amount") else { return Ok(None) };
+    let (code, why) = match scale.shares(text) {
+        Ok(shares @ 1..=AMOUNT_MAX) => return Ok(Some(shares)),
+        Ok(_) => (
+            ErrorCode::AmountRange,
+            format!("must be from {} to {}", scale.text(1), scale.text(AMOUNT_MAX)),
+        ),
+        Err(error) => (ErrorCode::AmountFormat, format!("is invalid: {error}")),
+    };
+    Err(fields.rejection("amount", code, &why))
+}
+
+pub(crate) fn amount(fields: &Fields<'_>, scale: Decimals) -> Result<u64, Rejection> {
+    optional_amount(fields, scale)?.ok_or_else(|| fields.missing("amount"))
+}
+
+/// The field `metadata`. Terms in it would let a request do what its route and its grant do not.
+pub(crate) fn metadata(fields: &Fields<'_>) -> Result<String, Rejection> {
+    if fields.object("metadata").is_some_and(|it| it.mentions("$cairn")) {
+        return Err(fields.rejection(
+            "metadata.$cairn",
+            ErrorCode::FieldValue,
+            "is reserved for the terms",
+        ));
+    }
+    Ok(fields.json("metadata").unwrap_or_else(|| "null".to_owned()))
+}
+
+/// The field `data`.
+pub(crate) fn data(fields: &Fields<'_>) -> String {
+    fields.json("data").unwrap_or_else(|| "{}".to_owned())
+}

@@ -1,0 +1,210 @@
+//! Reads `gateway.toml` and the secret, and makes both.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, OpenOptions},
+    io::{self, Write},
+    net::{Ipv4Addr, SocketAddr},
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+};
+
+use cairn_api::config::{ApiConfig, ApiSection};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::{advise, sync_directory_of},
+    text,
+    toml_text::parse_toml,
+};
+use cairn_client::keys::MasterSecret;
+use serde::{Deserialize, de::IgnoredAny};
+
+use crate::{
+    Accounts,
+    grants::{Grant, WrittenGrant},
+};
+
+/// The name under which [`init`] writes the configuration.
+pub const CONFIG_FILE: &str = "gateway.toml";
+
+/// The name under which [`init`] writes the secret.
+pub const SECRET_FILE: &str = "gateway.secret";
+
+const DEFAULT_PORT: u16 = 9980;
+
+/// The keys of a node's `[api]` that a gateway has too.
+const API_KEYS: [&str; 7] =
+    ["access_log", "keys", "limits", "oidc", "rates", "tls", "trusted_proxies"];
+
+/// The settings of a gateway.
+#[derive(Debug)]
+pub struct Config {
+    /// Its keys.
+    pub accounts: Accounts,
+    pub(crate) listen: SocketAddr,
+    pub(crate) admin: Option<SocketAddr>,
+    pub(crate) api: ApiConfig,
+    /// `None` without credentials: every request is permitted.
+    pub(crate) grants: Option<Vec<Grant>>,
+}
+
+/// Flags, which replace the keys of the same names.
+#[derive(Clone, Debug, Default)]
+pub struct Overrides {
+    /// The file of the secret.
+    pub secret_file: Option<PathBuf>,
+    /// The fingerprint that the secret must have.
+    pub fingerprint: Option<String>,
+    /// The address for applications.
+    pub listen: Option<SocketAddr>,
+    /// The address for probes and metrics.
+    pub admin: Option<SocketAddr>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ConfigFile {
+    secret_file: Option<PathBuf>,
+    fingerprint: Option<String>,
+    listen: Option<SocketAddr>,
+    admin: Option<SocketAddr>,
+    accounts: BTreeMap<String, PathBuf>,
+    reader_keys: BTreeMap<String, PathBuf>,
+    api: ApiSection,
+    grants: Vec<WrittenGrant>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ApiKeyNames {
+    api: BTreeMap<String, IgnoredAny>,
+}
+
+impl Config {
+    /// Reads the file, the secret and the key files.
+    ///
+    /// # Errors
+    /// For an invalid or unsafe setting, and for a secret with another fingerprint.
+    pub fn load(file: Option<&Path>, overrides: Overrides) -> Result<Self, Failure> {
+        let written = match file {
+            Some(file) => {
+                parse(file).map_err(|why| invalid(format!("{}: {why}", file.display())))?
+            }
+            None => ConfigFile::default(),
+        };
+        let base = file.and_then(Path::parent).unwrap_or(Path::new(""));
+        let api = written.api.checked(base).map_err(invalid)?;
+        let default = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT));
+        let listen = overrides.listen.or(written.listen).unwrap_or(default);
+        let grants = written.grants.into_iter().map(WrittenGrant::checked);
+        let grants = grants.collect::<Result<Vec<_>, _>>().map_err(invalid)?;
+        let has_credentials = api.access.keys.is_some() || api.access.oidc.is_some();
+        if !has_credentials && !listen.ip().is_loopback() {
+            return Err(invalid(format!(
+                "anybody who reaches {listen} could pay from every account: set api.keys or api.oidc, or listen on 127.0.0.1"
+            )));
+        }
+        if !has_credentials && !grants.is_empty() {
+            return Err(invalid("grants limit nobody without api.keys or api.oidc".to_owned()));
+        }
+        let secret_file = overrides.secret_file.or(written.secret_file.map(|it| base.join(it)));
+        let secret_file = secret_file.ok_or_else(|| {
+            invalid(
+                "no secret is given: run `cairn gateway init`, and then add --config gateway.toml"
+                    .to_owned(),
+            )
+        })?;
+        let secret = read_secret(&secret_file)?;
+        check_fingerprint(&secret, &secret_file, overrides.fingerprint.or(written.fingerprint))?;
+        let in_base = |files: BTreeMap<String, PathBuf>| {
+            files.into_iter().map(|(name, path)| (name, base.join(path))).collect()
+        };
+        let accounts =
+            Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
+        let (admin, grants) =
+            (overrides.admin.or(written.admin), has_credentials.then_some(grants));
+        Ok(Self { accounts, listen, admin, api, grants })
+    }
+}
+
+/// Writes a secret and a configuration with its fingerprint into a directory, unless that has a configuration. Returns the
+/// path of the configuration.
+///
+/// # Errors
+/// When a file cannot be written.
+pub fn init(directory: &Path) -> Result<PathBuf, Failure> {
+    let (config_file, secret_file) = (directory.join(CONFIG_FILE), directory.join(SECRET_FILE));
+    // A new secret beside an existing configuration would hide that the old one is lost.
+    if config_file.exists() {
+        return Ok(config_file);
+    }
+    let unwritten = |error: io::Error| {
+        let code = ExitCode::Key.or_full(&error);
+        Failure::new(code, format!("cannot write in {}: {}", directory.display(), advise(error)))
+    };
+    cairn_keys::make_directory(directory).map_err(unwritten)?;
+    if !secret_file.exists() {
+        let text = MasterSecret::generate().private_text() + "\n";
+        write_new(&secret_file, &text, 0o600).map_err(unwritten)?;
+    }
+    let fingerprint = read_secret(&secret_file)?.fingerprint();
+    let text = format!("secret_file = \"{SECRET_FILE}\"\nfingerprint = \"{fingerprint}\"\n");
+    write_new(&config_file, &text, 0o644).map_err(unwritten)?;
+    Ok(config_file)
+}
+
+/// Writes and syncs a file that does not exist yet, with these permissions.
+///
+/// # Errors
+/// When it exists or cannot be written.
+pub fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()) {
+        return fs::remove_file(path).and(Err(error));
+    }
+    sync_directory_of(path)
+}
+
+fn parse(file: &Path) -> Result<ConfigFile, String> {
+    let text = text::read(file).map_err(|error| advise(error).to_string())?;
+    let ApiKeyNames { api } = parse_toml(&text)?;
+    match api.keys().find(|name| !API_KEYS.contains(&name.as_str())) {
+        Some(name) => Err(format!("api.{name}: a gateway has only {}", API_KEYS.join(", "))),
+        None => parse_toml(&text),
+    }
+}
+
+fn read_secret(file: &Path) -> Result<MasterSecret, Failure> {
+    let fail = |why: String| {
+        Failure::new(ExitCode::Key, format!("cannot read the secret in {}: {why}", file.display()))
+    };
+    let text = text::read(file).map_err(|error| fail(advise(error).to_string()))?;
+    MasterSecret::parse(&text).ok_or_else(|| fail("it must be 64 hexadecimal digits".to_owned()))
+}
+
+/// With another secret, every name would silently be another, empty account.
+fn check_fingerprint(
+    secret: &MasterSecret,
+    file: &Path,
+    expected: Option<String>,
+) -> Result<(), Failure> {
+    let (found, file) = (secret.fingerprint(), file.display());
+    match expected {
+        Some(expected) if expected.trim().eq_ignore_ascii_case(&found) => Ok(()),
+        Some(_) => Err(Failure::new(
+            ExitCode::Key,
+            format!(
+                "{file} has another secret than the fingerprint says, so every name would be another account, \
+                 without its shares: restore the secret"
+            ),
+        )),
+        None => Err(invalid(format!(
+            "no fingerprint is given, by which a replaced secret is noticed: if {file} is the right one, set \
+             fingerprint = \"{found}\" or --fingerprint"
+        ))),
+    }
+}
+
+fn invalid(why: String) -> Failure {
+    Failure::new(ExitCode::Config, why)
+}

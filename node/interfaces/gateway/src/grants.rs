@@ -1,0 +1,255 @@
+//! What a credential may do. One grant must permit a whole request, so two grants never add up to a third.
+
+use cairn_api::guard::Credential;
+use cairn_client::ErrorCode;
+use serde::Deserialize;
+
+use crate::{accounts::check_name, rejection::Rejection};
+
+/// What a grant can permit. Each route needs one, and some fields another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Read,
+    Ledger,
+    Unseal,
+    Class,
+    Create,
+    Issue,
+    Transfer,
+    Retire,
+    Hold,
+    Attest,
+    Record,
+    Authority,
+    External,
+}
+
+/// What a request does with the account or the key in a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// It signs.
+    Signer,
+    /// The request reads, freezes or takes its shares.
+    Holder,
+    /// Its reader key opens sealed fields.
+    Reader,
+    /// It is paid, or named as an issuer, a reader or a subject.
+    Recipient,
+}
+
+/// A field of a request that names an account or a key.
+#[derive(Debug)]
+pub(crate) struct Mention<'a> {
+    pub(crate) field: String,
+    pub(crate) role: Role,
+    /// `None` for an address.
+    pub(crate) name: Option<&'a str>,
+}
+
+/// Actions on accounts, for one credential.
+#[derive(Debug)]
+pub(crate) struct Grant {
+    credential: Credential,
+    accounts: Vec<String>,
+    recipients: Vec<String>,
+    actions: Vec<Action>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WrittenGrant {
+    key: Option<String>,
+    subject: Option<String>,
+    accounts: Vec<String>,
+    #[serde(default)]
+    recipients: Vec<String>,
+    actions: Vec<String>,
+}
+
+impl Action {
+    const NAMED: [(&str, Self); 13] = [
+        ("read", Self::Read),
+        ("ledger", Self::Ledger),
+        ("unseal", Self::Unseal),
+        ("class", Self::Class),
+        ("create", Self::Create),
+        ("issue", Self::Issue),
+        ("transfer", Self::Transfer),
+        ("retire", Self::Retire),
+        ("hold", Self::Hold),
+        ("attest", Self::Attest),
+        ("record", Self::Record),
+        ("authority", Self::Authority),
+        ("external", Self::External),
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        Self::NAMED.iter().find(|(_, it)| *it == self).expect("every action is listed").0
+    }
+}
+
+impl WrittenGrant {
+    pub(crate) fn checked(self) -> Result<Grant, String> {
+        let Self { key, subject, accounts, recipients, actions: names } = self;
+        let credential = match (key, subject) {
+            (Some(name), None) if cairn_api::access::is_name(&name) && !is_api_key(&name) => {
+                Credential::Key(name)
+            }
+            (None, Some(subject)) if !subject.is_empty() => Credential::Subject(subject),
+            _ => {
+                return Err(
+                    "grants: each needs either `key`, the name of an API key, or `subject`"
+                        .to_owned(),
+                );
+            }
+        };
+        for pattern in accounts.iter().chain(&recipients).filter(|it| *it != "*") {
+            check_name(pattern.strip_suffix(':').unwrap_or(pattern)).map_err(|_| {
+                format!(
+                    "grants: {pattern:?} must be a name, a prefix such as \"customers:\", or \"*\""
+                )
+            })?;
+        }
+        let mut actions = Vec::new();
+        for name in names {
+            let meant = Action::NAMED.iter().filter(|(known, _)| name == "*" || name == *known);
+            let meant = Vec::from_iter(meant.map(|(_, action)| *action));
+            if meant.is_empty() {
+                let known = Action::NAMED.map(|(name, _)| name).join(", ");
+                return Err(format!("grants: {name:?} is no action: use \"*\", or {known}"));
+            }
+            actions.extend(meant);
+        }
+        Ok(Grant { credential, accounts, recipients, actions })
+    }
+}
+
+/// Whether somebody has pasted the key in place of its name.
+fn is_api_key(text: &str) -> bool {
+    text.starts_with("cairn_") && text.len() > 45
+}
+
+/// Fails unless one grant of the credential permits the action and every mention.
+pub(crate) fn authorize(
+    grants: &[Grant],
+    credential: Option<&Credential>,
+    action: Action,
+    mentions: &[Mention<'_>],
+) -> Result<(), Rejection> {
+    let mut left = Vec::from_iter(grants.iter().filter(|it| Some(&it.credential) == credential));
+    left.retain(|grant| grant.has(action));
+    if left.is_empty() {
+        let why = format!("no grant of this credential has the action `{}`", action.name());
+        return Err(Rejection::new(ErrorCode::Forbidden, why));
+    }
+    for mention in mentions {
+        left.retain(|grant| grant.permits(mention));
+        if left.is_empty() {
+            return Err(Rejection::at(&mention.field, ErrorCode::Forbidden, mention.requirement()));
+        }
+    }
+    Ok(())
+}
+
+impl Grant {
+    fn has(&self, action: Action) -> bool {
+        self.actions.contains(&action)
+    }
+
+    fn permits(&self, mention: &Mention<'_>) -> bool {
+        // An address can be that of any account, so only a credential for all accounts may act on one.
+        let is_own = covers(&self.accounts, mention.name);
+        match (mention.role, mention.name) {
+            (Role::Recipient, None) => self.has(Action::External),
+            (Role::Recipient, name) => is_own || covers(&self.recipients, name),
+            (Role::Reader, _) => is_own && self.has(Action::Unseal),
+            (Role::Signer | Role::Holder, name) => {
+                is_own && (name.is_some() || self.has(Action::External))
+            }
+        }
+    }
+}
+
+impl Mention<'_> {
+    fn requirement(&self) -> &'static str {
+        match (self.role, self.name) {
+            (Role::Recipient, None) => "needs a grant with the action `external`",
+            (Role::Recipient, _) => {
+                "is not among the `accounts` or `recipients` of this credential's grant"
+            }
+            (Role::Reader, _) => "needs a grant for this account with the action `unseal`",
+            (_, None) => "needs a grant for all accounts with the action `external`",
+            (_, Some(_)) => "is not among the `accounts` of this credential's grant",
+        }
+    }
+}
+
+fn covers(patterns: &[String], name: Option<&str>) -> bool {
+    patterns.iter().any(|pattern| match name {
+        _ if pattern == "*" => true,
+        Some(name) if pattern.ends_with(':') => name.starts_with(pattern),
+        name => name == Some(pattern.as_str()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_base::toml_text::parse_toml;
+
+    use super::*;
+
+    fn grant(text: &str) -> Result<Grant, String> {
+        parse_toml::<WrittenGrant>(&text.replace("; ", "\n"))?.checked()
+    }
+
+    #[test]
+    fn one_grant_must_permit_every_field() {
+        use Role::{Holder, Reader, Recipient, Signer};
+        let grants = [
+            "key = 'shop'; accounts = ['customers:', 'shop']; recipients = ['treasury']; actions = ['transfer']",
+            "key = 'shop'; accounts = ['fees']; actions = ['*']",
+            "subject = 'shop'; accounts = ['*']; actions = ['*']",
+        ]
+        .map(|it| grant(it).unwrap());
+        type Named = (Role, Option<&'static str>);
+        #[rustfmt::skip]
+        let table: [(&[Named], bool); 11] = [
+            (&[(Signer, Some("customers:1")), (Recipient, Some("treasury"))], true),
+            (&[(Signer, Some("fees")), (Recipient, None)],                    true),
+            (&[(Reader, Some("fees"))],                                       true),
+            (&[(Signer, Some("treasury"))],                                   false),
+            (&[(Signer, Some("customers"))],                                  false),
+            (&[(Signer, Some("shop:1"))],                                     false),
+            (&[(Signer, Some("shopper"))],                                    false),
+            (&[(Signer, Some("customers:1")), (Recipient, Some("fees"))],     false),
+            (&[(Signer, Some("customers:1")), (Recipient, None)],             false),
+            (&[(Signer, Some("fees")), (Holder, None)],                       false),
+            (&[(Reader, Some("customers:1"))],                                false),
+        ];
+        let (key, token) =
+            (Credential::Key("shop".to_owned()), Credential::Subject("shop".to_owned()));
+        for (fields, expected) in table {
+            let mention = |&(role, name)| Mention { field: String::new(), role, name };
+            let mentions = Vec::from_iter(fields.iter().map(mention));
+            let permits = |it| authorize(&grants, it, Action::Transfer, &mentions).is_ok();
+            assert_eq!(
+                [Some(&key), Some(&token), None].map(permits),
+                [expected, true, false],
+                "{fields:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_mistyped_grant_is_an_error() {
+        for text in [
+            "accounts = ['a']; actions = ['read']",
+            "key = 'a'; subject = 'a'; accounts = ['a']; actions = ['read']",
+            "key = 'a'; accounts = ['customers:*']; actions = ['read']",
+            "key = 'a'; accounts = ['']; actions = ['read']",
+            "key = 'a'; accounts = ['a']; actions = ['write']",
+        ] {
+            assert!(grant(text).unwrap_err().starts_with("grants: "), "{text}");
+        }
+    }
+}

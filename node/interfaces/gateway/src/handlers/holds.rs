@@ -1,0 +1,114 @@
+//! Holds, which the ledger calls escrows.
+
+use cairn_client::{
+    Decimals, Error, ErrorCode, EscrowEnd, Escrowed, SigningKey, TermsError, Write,
+    keys::address_of,
+};
+
+use super::{Answer, TO, only, payments::Payment, reads::first_page};
+use crate::{
+    call::{Call, amount, metadata, optional_amount},
+    rejection::{NOT_POSSIBLE, Rejection, key_used},
+    reply::{Object, Reply},
+};
+
+pub(crate) fn hold(call: &Call<'_>) -> Answer {
+    let mut payment = Payment::of(call, &call.body)?;
+    let (payer, receiver) = (payment.payer.public(), call.party(&call.body, TO)?);
+    if payer == receiver {
+        return Err(Error::from(TermsError::OneParty(payer)).into());
+    }
+    let until =
+        call.body.parsed::<jiff::Timestamp>("until").ok_or_else(|| call.body.missing("until"))?;
+    let until = u64::try_from(until.as_millisecond()).unwrap_or(0);
+    payment.transfer =
+        payment.transfer.escrow(payer, receiver, amount(&call.body, payment.scale)?, until);
+    let sent = payment.send(call)?;
+    // The library lets a repetition have another deadline.
+    if sent.resubmitted
+        && call.idempotency_key.is_some()
+        && call.client.escrowed_by(&sent.id)?.iter().any(|it| it.until != until)
+    {
+        let why = format!(
+            "this idempotency key was used for hold {}, which has another `until`",
+            sent.id
+        );
+        return Err(key_used(sent.id, &why));
+    }
+    Ok(Reply::written(sent))
+}
+
+pub(crate) fn capture(call: &Call<'_>) -> Answer {
+    let party = call.signer(&call.body, "by")?;
+    let hold = find(call, &party)?;
+    let scale = call.scale(&hold.asset)?;
+    let taken = optional_amount(&call.body, scale)?.unwrap_or(hold.amount);
+    end(call, &hold.partial_claim_draft(taken, &metadata(&call.body)?), &party, scale)
+}
+
+pub(crate) fn cancel(call: &Call<'_>) -> Answer {
+    let party = call.signer(&call.body, "by")?;
+    let (hold, metadata) = (find(call, &party)?, metadata(&call.body)?);
+    let draft = match party.public() == hold.sender {
+        true => hold.refund_draft(&metadata),
+        false => hold.partial_claim_draft(0, &metadata),
+    };
+    end(call, &draft, &party, Decimals(0))
+}
+
+pub(crate) fn list(call: &Call<'_>) -> Answer {
+    let page = first_page(call.client.escrows(&call.account()?, call.current_query()?))?;
+    let mut items = Vec::new();
+    for hold in page.items {
+        let item = Object::default()
+            .text("id", &hold.output.transaction_id)
+            .text("asset_id", &hold.asset_id)
+            .text("amount", &call.scale(&hold.asset_id)?.text(hold.amount))
+            .text("from_address", &address_of(&hold.sender))
+            .text("to_address", &address_of(&hold.receiver))
+            .time("until", hold.until_ms);
+        items.push(item);
+    }
+    Ok(Reply::page(items, page.next_cursor))
+}
+
+/// The hold in the path. Other clients can put several into one transaction.
+fn find(call: &Call<'_>, party: &SigningKey) -> Result<Escrowed, Rejection> {
+    let (id, key) = (call.parameters.id("id")?, party.public());
+    let mut holds = call.client.escrowed_for(&id, &key)?;
+    if holds.len() > 1 {
+        holds.retain(|it| it.sender == key || it.receiver == key);
+    }
+    match holds[..] {
+        [hold] => Ok(hold),
+        [] => Err(Rejection::new(
+            ErrorCode::NotFound,
+            format!("transaction {id} has no hold for this account"),
+        )),
+        _ => Err(Rejection::own(
+            NOT_POSSIBLE,
+            format!("transaction {id} has several holds: use `cairn escrow`"),
+        )),
+    }
+}
+
+fn end(call: &Call<'_>, draft: &EscrowEnd, party: &SigningKey, scale: Decimals) -> Answer {
+    let seals = call.seals(&call.body)?;
+    let sent =
+        call.write_once(&[(Write::EscrowEnd(draft, &seals), party)], "").map_err(|error| {
+            let mut rejection = Rejection::in_scale(error, scale);
+            let detail = match rejection.0.code {
+                ErrorCode::DoubleSpend => "the hold was captured or cancelled already",
+                ErrorCode::EscrowLocked => {
+                    "before its `until`, only the receiver of a hold can end it"
+                }
+                ErrorCode::EscrowExpired => {
+                    "the hold's `until` has passed, so only its payer can cancel it"
+                }
+                _ => return rejection,
+            };
+            detail.clone_into(&mut rejection.0.detail);
+            rejection
+        })?;
+    Ok(Reply::written(only(sent)))
+}

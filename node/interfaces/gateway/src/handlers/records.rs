@@ -1,0 +1,80 @@
+//! Reads, updates and deletes records.
+
+use axum::http::header;
+use cairn_client::{ErrorCode, SigningKey, Update, Write, api::registers::Record};
+
+use super::{Answer, only, opening::opened, reads::first_page};
+use crate::{
+    call::{Call, data, metadata},
+    rejection::{PRECONDITION_REQUIRED, Rejection},
+    reply::{Object, Reply},
+};
+
+const IF_MATCH: &str = "If-Match";
+
+pub(crate) fn get(call: &Call<'_>) -> Answer {
+    call.client.current_height()?;
+    let record = call.client.record(&call.parameters.id("id")?)?;
+    Ok(Reply { revision: Some(record.revision), ..Reply::of(shown(call, &record)?) })
+}
+
+pub(crate) fn revisions(call: &Call<'_>) -> Answer {
+    let page =
+        first_page(call.client.record_history(&call.parameters.id("id")?, call.current_query()?))?;
+    let items = page.items.iter().map(|it| shown(call, it)).collect::<Result<_, _>>()?;
+    Ok(Reply::page(items, page.next_cursor))
+}
+
+pub(crate) fn update(call: &Call<'_>) -> Answer {
+    let replaced = replaced_revision(call)?;
+    let update = Update::new(call.parameters.id("id")?, replaced, data(&call.body));
+    let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
+    send(call, &update, replaced, &*call.signer(&call.body, "owner")?)
+}
+
+pub(crate) fn delete(call: &Call<'_>) -> Answer {
+    let replaced = replaced_revision(call)?;
+    let deletion = Update::deletion(call.parameters.id("id")?, replaced);
+    send(call, &deletion, replaced, &*call.signer(&call.parameters, "owner")?)
+}
+
+fn send(call: &Call<'_>, update: &Update, replaced: u32, owner: &SigningKey) -> Answer {
+    let sent = call.write_once(&[(Write::Update(update), owner)], &replaced.to_string());
+    let sent = sent.map_err(|error| match Rejection::from(error) {
+        // The rival of an update is another revision, or a new owner.
+        stale if matches!(stale.0.code, ErrorCode::RevisionConflict | ErrorCode::DoubleSpend) => {
+            let why = "is not the `ETag` of the record any more: read it again";
+            let mut rejection = Rejection::at(IF_MATCH, ErrorCode::RevisionConflict, why);
+            rejection.0.status = 412;
+            rejection
+        }
+        other => other,
+    })?;
+    Ok(Reply { revision: Some(replaced.saturating_add(1)), ..Reply::written(only(sent)) })
+}
+
+/// A proxy that compresses answers makes their tags weak, so those count too. `*` does not: it would allow a lost update.
+fn replaced_revision(call: &Call<'_>) -> Result<u32, Rejection> {
+    let mut values = call.request.head.headers.get_all(header::IF_MATCH).iter();
+    let tag = values.next().filter(|_| values.next().is_none()).and_then(|it| it.to_str().ok());
+    let number =
+        tag.and_then(|it| it.trim().trim_start_matches("W/").trim_matches('"').parse().ok());
+    number.ok_or_else(|| {
+        let why = "`If-Match` must have the `ETag` of the revision that is replaced, such as \"3\"";
+        Rejection::own(PRECONDITION_REQUIRED, why).in_field(IF_MATCH)
+    })
+}
+
+fn shown(call: &Call<'_>, record: &Record) -> Result<Object, Rejection> {
+    let place = if record.revision == 1 { "data" } else { "metadata.document" };
+    let data = record.data.as_deref().map(|it| it.get());
+    Ok(Object::default()
+        .text("id", &record.id)
+        .json("revision", &record.revision)
+        .optional_json("data", opened(call, &record.revision_id, place, data)?)
+        .json("deleted", &record.deleted)
+        .text("transaction_id", &record.revision_id)
+        .json("height", &record.decided.height)
+        .time("time", record.decided.time_ms)
+        .flag("erased", record.erased.is_some()))
+}

@@ -1,0 +1,251 @@
+//! Failed requests, and which errors of the library they stand for.
+
+use std::fmt::Display;
+
+use axum::{
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use cairn_api::pages::ApiError;
+use cairn_client::{
+    Decimals, Error, ErrorAnswer, ErrorCode, NotFound, PaymentError, SealingError, TermsError,
+    TransactionId, Transient,
+    api::{Problem, TransactionStatus},
+    ledger::refusal::Refusal,
+};
+
+/// A failure that API v2 does not have, with its status and cause.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnCode(&'static str, u16, &'static str);
+
+pub(crate) const INSUFFICIENT_FUNDS: OwnCode =
+    OwnCode("INSUFFICIENT_FUNDS", 409, "The account or the hold has less than the amount");
+pub(crate) const NOT_POSSIBLE: OwnCode =
+    OwnCode("NOT_POSSIBLE", 409, "The state of the ledger does not allow the request");
+pub(crate) const PRECONDITION_REQUIRED: OwnCode =
+    OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
+pub(crate) const SIGNER_FAILED: OwnCode =
+    OwnCode("SIGNER_FAILED", 503, "The signer of the account has failed");
+const LEDGER_UNAVAILABLE: OwnCode =
+    OwnCode("LEDGER_UNAVAILABLE", 503, "No validator has given the gateway a usable answer");
+
+/// Why a request has no result. Nothing was written, unless its outcome is unknown.
+#[derive(Debug)]
+pub(crate) struct Rejection(pub(crate) Box<Problem>);
+
+impl Rejection {
+    pub(crate) fn new(code: ErrorCode, detail: impl Display) -> Self {
+        let (status, cause) = code.description().map_or((400, ""), |it| (it.status, it.cause));
+        Self::of(code, status, cause, detail.to_string())
+    }
+
+    /// `why` continues a sentence that begins with the field.
+    pub(crate) fn at(field: &str, code: ErrorCode, why: &str) -> Self {
+        Self::new(code, format!("`{field}` {why}")).in_field(field)
+    }
+
+    pub(crate) fn own(OwnCode(name, status, cause): OwnCode, detail: impl Display) -> Self {
+        Self::of(ErrorCode::named(name), status, cause, detail.to_string())
+    }
+
+    fn of(code: ErrorCode, status: u16, cause: &str, detail: String) -> Self {
+        Self(Box::new(Problem {
+            r#type: "about:blank".to_owned(),
+            title: String::new(),
+            cause: cause.to_owned(),
+            status,
+            code,
+            detail,
+            field: None,
+            request_id: String::new(),
+            outcome: None,
+            id: None,
+            spent_by: None,
+            wanted_height: None,
+            height: None,
+        }))
+    }
+
+    /// A write that may still be committed.
+    pub(crate) fn unknown(code: ErrorCode, id: Option<TransactionId>, why: &dyn Display) -> Self {
+        let detail = format!(
+            "the outcome is unknown, and the write may still be committed: {why}. Repeat the request only with the same `Idempotency-Key`"
+        );
+        let mut rejection = Self::new(code, detail);
+        (rejection.0.outcome, rejection.0.id) = (Some(TransactionStatus::Unknown), id);
+        rejection
+    }
+
+    /// An error whose amounts have this scale.
+    pub(crate) fn in_scale(error: Error, scale: Decimals) -> Self {
+        match error {
+            Error::Payment(error) => of_payment(*error, scale),
+            error => error.into(),
+        }
+    }
+
+    pub(crate) fn in_field(mut self, field: &str) -> Self {
+        self.0.field = Some(field.to_owned());
+        self
+    }
+
+    /// Names a field of the request, unless a field is named already or no field is to blame.
+    pub(crate) fn blaming(self, field: &str) -> Self {
+        let is_blameless = self.0.field.is_some() || self.is_transient();
+        if is_blameless { self } else { self.in_field(field) }
+    }
+
+    pub(crate) fn is_unknown(&self) -> bool {
+        self.0.outcome.is_some()
+    }
+
+    pub(crate) fn is_transient(&self) -> bool {
+        self.0.status >= 500 || self.0.status == 429
+    }
+
+    /// `can_repeat` is whether a repetition cannot write twice. Otherwise `Retry-After` would make some clients pay again.
+    pub(crate) fn into_response(self, request_id: &str, can_repeat: bool) -> Response {
+        let invites_retry = self.is_transient() && (can_repeat || !self.is_unknown());
+        let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::BAD_GATEWAY);
+        let mut problem = *self.0;
+        status.canonical_reason().unwrap_or_default().clone_into(&mut problem.title);
+        request_id.clone_into(&mut problem.request_id);
+        let body = serde_json::to_string(&problem).expect("all names are texts") + "\n";
+        let mut response =
+            (status, [(header::CONTENT_TYPE, "application/problem+json")], body).into_response();
+        if invites_retry {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+impl From<ApiError> for Rejection {
+    fn from(error: ApiError) -> Self {
+        Self::new(error.code(), error.detail())
+    }
+}
+
+impl From<Error> for Rejection {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::OutcomeUnknown { id, cause } => {
+                Self::unknown(ErrorCode::NoQuorum, Some(id), &cause)
+            }
+            Error::Rejected(answer) | Error::Transient(Transient::Unavailable(answer)) => {
+                of_answer(&answer)
+            }
+            Error::Payment(error) => of_payment(*error, Decimals(0)),
+            Error::NotFound(NotFound::Pending(_)) => Self::new(ErrorCode::TxNotDecided, error),
+            Error::NotFound(_) => Self::new(ErrorCode::NotFound, error),
+            Error::Signer(_) => Self::own(SIGNER_FAILED, error),
+            Error::Terms(error) => of_terms(&error),
+            Error::Sealing(error) => of_sealing(&error),
+            _ => Self::own(LEDGER_UNAVAILABLE, error),
+        }
+    }
+}
+
+fn of_answer(answer: &ErrorAnswer) -> Rejection {
+    // The validator means the gateway's own API key, and not the caller's.
+    let code = answer.code.clone().filter(|_| !matches!(answer.status, 401 | 403));
+    let Some(code) = code else { return Rejection::own(LEDGER_UNAVAILABLE, answer) };
+    let mut rejection = Rejection::new(code, answer.detail.as_deref().unwrap_or_default());
+    rejection.0.status = answer.status;
+    rejection.0.field = answer.field.as_deref().and_then(request_field);
+    rejection
+}
+
+/// The field of a request that becomes this field of a transaction.
+fn request_field(field: &str) -> Option<String> {
+    match field.strip_prefix("asset.data").or_else(|| field.strip_prefix("metadata.document")) {
+        Some(rest) => Some(format!("data{rest}")),
+        None => {
+            (field.starts_with("metadata") && !field.contains("$cairn")).then(|| field.to_owned())
+        }
+    }
+}
+
+fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
+    use PaymentError as Payment;
+    let detail = error.in_decimals(scale);
+    match error {
+        Payment::Insufficient { .. }
+        | Payment::NothingHeld { .. }
+        | Payment::NamedInsufficient { .. } => {
+            Rejection::own(INSUFFICIENT_FUNDS, detail).in_field("amount")
+        }
+        Payment::IdempotencyKeyUsed { id, .. } => key_used(id, &detail),
+        Payment::Invalid(refusal, code) => {
+            let mut rejection = Rejection::new(code, refusal.detail());
+            if let Refusal::Rule { field, .. } = &refusal {
+                rejection.0.field = request_field(field);
+            }
+            rejection
+        }
+        Payment::AmountTooLarge => {
+            Rejection::new(ErrorCode::AmountRange, detail).in_field("amount")
+        }
+        Payment::Build(_) | Payment::NotAnObject { .. } => {
+            Rejection::new(ErrorCode::FieldValue, detail)
+        }
+        // The outcome of a merge does not change who owns what.
+        Payment::MergeFailed(Error::OutcomeUnknown { .. }) | Payment::Contended(_) => {
+            Rejection::own(LEDGER_UNAVAILABLE, detail)
+        }
+        Payment::MergeFailed(cause) | Payment::HeightUnknown(cause) => cause.into(),
+        _ => Rejection::own(NOT_POSSIBLE, detail),
+    }
+}
+
+/// The key belongs to a transaction of another request.
+pub(crate) fn key_used(id: TransactionId, detail: &str) -> Rejection {
+    let mut rejection =
+        Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field("Idempotency-Key");
+    rejection.0.id = Some(id);
+    rejection
+}
+
+fn of_terms(error: &TermsError) -> Rejection {
+    let (code, field) = match error {
+        TermsError::Unconfirmed(_) => return Rejection::own(LEDGER_UNAVAILABLE, error),
+        TermsError::UnknownClass(_) => (ErrorCode::ClassUnknown, "class"),
+        TermsError::NoClass(_) => (ErrorCode::SupplyFixed, "asset"),
+        TermsError::NoPower(..) => (ErrorCode::AuthorityPower, "asset"),
+        TermsError::NotOwner(_) => (ErrorCode::OwnerMismatch, "owner"),
+        TermsError::OtherParty { .. } => (ErrorCode::OwnerMismatch, "by"),
+        TermsError::OneParty(_) => (ErrorCode::FieldValue, "to"),
+        TermsError::DeadlinePassed(_) => (ErrorCode::FieldValue, "until"),
+        TermsError::Administrators { .. } | TermsError::Immutable(_) => {
+            (ErrorCode::ClassAdministrator, "administrator")
+        }
+        TermsError::GroupSize(_) => (ErrorCode::FieldValue, "transfers"),
+        TermsError::ClassField(field, _) => (ErrorCode::FieldValue, field.as_str()),
+        TermsError::NoRecord(_) | TermsError::NoShares(_) => {
+            return Rejection::new(ErrorCode::NotFound, error);
+        }
+        _ => return Rejection::own(NOT_POSSIBLE, error),
+    };
+    Rejection::new(code, error).in_field(field)
+}
+
+fn of_sealing(error: &SealingError) -> Rejection {
+    match error {
+        SealingError::KeyUnconfirmed(_) | SealingError::ClassUnconfirmed(_) => {
+            Rejection::own(LEDGER_UNAVAILABLE, error)
+        }
+        SealingError::OtherReaders { id, .. } => key_used(*id, &error.to_string()),
+        SealingError::NoReaderKey(_) => {
+            let detail =
+                format!("{error}: an account does so by POST /v1/accounts/NAME/reader-key");
+            Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
+        }
+        SealingError::Misspelled(field, _) | SealingError::NoObject(field, _) => {
+            Rejection::new(ErrorCode::FieldValue, error).in_field(field)
+        }
+        SealingError::NoField(_) | SealingError::Unique(_) | SealingError::Envelope(_) => {
+            Rejection::new(ErrorCode::FieldValue, error).in_field("seal")
+        }
+        _ => Rejection::own(NOT_POSSIBLE, error),
+    }
+}

@@ -1,0 +1,130 @@
+//! Successful responses.
+
+use std::fmt::Display;
+
+use axum::{
+    http::{HeaderValue, header},
+    response::{IntoResponse, Response},
+};
+use cairn_client::{PublicKey, Sent, keys::address_of};
+
+/// The result of a handler.
+#[derive(Debug, Default)]
+pub(crate) struct Reply {
+    /// JSON.
+    pub(crate) body: Vec<u8>,
+    /// The transactions of a write.
+    pub(crate) sent: Vec<Sent>,
+    /// The revision of a record, for `ETag`.
+    pub(crate) revision: Option<u32>,
+    /// The height at which an answer of API v2 is true.
+    pub(crate) height: Option<u64>,
+}
+
+/// The text of a JSON object. It is written by hand so that users' data keeps the spelling of its numbers.
+#[derive(Debug, Default)]
+#[must_use]
+pub(crate) struct Object(Vec<String>);
+
+impl Object {
+    pub(crate) fn text(self, name: &str, value: &dyn Display) -> Self {
+        self.json(name, &quoted(&value.to_string()))
+    }
+
+    /// Adds a number, a boolean, or JSON text.
+    pub(crate) fn json(mut self, name: &str, value: &dyn Display) -> Self {
+        self.0.push(format!("\"{name}\":{value}"));
+        self
+    }
+
+    pub(crate) fn optional_text(self, name: &str, value: Option<String>) -> Self {
+        self.optional_json(name, value.as_deref().map(quoted))
+    }
+
+    pub(crate) fn optional_json(self, name: &str, value: Option<String>) -> Self {
+        match value {
+            Some(value) => self.json(name, &value),
+            None => self,
+        }
+    }
+
+    /// Adds `true`, and leaves out `false`.
+    pub(crate) fn flag(self, name: &str, is_set: bool) -> Self {
+        if is_set { self.json(name, &true) } else { self }
+    }
+
+    pub(crate) fn list(self, name: &str, items: Vec<Self>) -> Self {
+        let items = Vec::from_iter(items.into_iter().map(Self::finish));
+        self.json(name, &format!("[{}]", items.join(",")))
+    }
+
+    pub(crate) fn addresses(self, name: &str, keys: &[PublicKey]) -> Self {
+        let addresses = Vec::from_iter(keys.iter().map(|key| quoted(&address_of(key))));
+        self.json(name, &format!("[{}]", addresses.join(",")))
+    }
+
+    /// Adds a time of RFC 3339.
+    pub(crate) fn time(self, name: &str, unix_ms: u64) -> Self {
+        let time =
+            i64::try_from(unix_ms).ok().and_then(|it| jiff::Timestamp::from_millisecond(it).ok());
+        self.text(name, &time.unwrap_or(jiff::Timestamp::MAX))
+    }
+
+    /// Adds the id and the height of a committed transaction.
+    pub(crate) fn committed(self, sent: &Sent) -> Self {
+        self.text("transaction_id", &sent.id)
+            .optional_json("height", sent.height.map(|it| it.to_string()))
+    }
+
+    /// The same with its asset.
+    pub(crate) fn written(sent: &Sent) -> Self {
+        Self::default().text("asset_id", &sent.asset).committed(sent)
+    }
+
+    fn finish(self) -> String {
+        format!("{{{}}}", self.0.join(","))
+    }
+}
+
+fn quoted(text: &str) -> String {
+    serde_json::to_string(text).expect("every text is JSON")
+}
+
+impl Reply {
+    pub(crate) fn of(object: Object) -> Self {
+        Self { body: (object.finish() + "\n").into_bytes(), ..Self::default() }
+    }
+
+    pub(crate) fn page(items: Vec<Object>, next: Option<String>) -> Self {
+        Self::of(Object::default().list("items", items).optional_text("next", next))
+    }
+
+    pub(crate) fn written(sent: Sent) -> Self {
+        Self { sent: vec![sent], ..Self::of(Object::written(&sent)) }
+    }
+
+    /// Whether the ledger had the write already.
+    pub(crate) fn is_repeated(&self) -> bool {
+        self.sent.iter().all(|it| it.resubmitted)
+    }
+
+    pub(crate) fn into_response(self) -> Response {
+        let is_replayed = !self.sent.is_empty() && self.is_repeated();
+        let mut response =
+            ([(header::CONTENT_TYPE, "application/json")], self.body).into_response();
+        let headers = response.headers_mut();
+        if is_replayed {
+            headers.insert("idempotent-replayed", HeaderValue::from_static("true"));
+        }
+        if let Some(revision) = self.revision {
+            headers.insert(
+                header::ETAG,
+                format!("\"{revision}\"").parse().expect("it has only digits and quotes"),
+            );
+        }
+        if let Some(height) = self.height {
+            headers.insert("cairn-height", height.into());
+        }
+        response
+    }
+}

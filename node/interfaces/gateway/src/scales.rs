@@ -1,0 +1,32 @@
+//! Remembers the decimal places of assets, so that a payment needs no request for them.
+
+use std::{collections::HashMap, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_client::{Client, Decimals, Result, TransactionId};
+use parking_lot::Mutex;
+
+const REMEMBERED_MAX: usize = 10_000;
+
+/// A scale never changes. But 0 is the word of one validator, so it is not believed for ever.
+const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Default)]
+pub(crate) struct Scales(Mutex<HashMap<TransactionId, (Decimals, Stopwatch)>>);
+
+impl Scales {
+    pub(crate) fn of(&self, client: &Client, asset: &TransactionId) -> Result<Decimals> {
+        if let Some((scale, since)) = self.0.lock().get(asset)
+            && (!scale.is_zero() || since.elapsed() < REMEMBERED_FOR)
+        {
+            return Ok(*scale);
+        }
+        let scale = client.decimals(asset)?;
+        let mut known = self.0.lock();
+        if known.len() >= REMEMBERED_MAX {
+            known.clear();
+        }
+        known.insert(*asset, (scale, Stopwatch::start()));
+        Ok(scale)
+    }
+}

@@ -1,0 +1,154 @@
+//! Takes a request from the HTTP server to a thread, and its result back.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    extract::{Request, State},
+    http::{HeaderValue, Method, header},
+    response::Response,
+};
+use cairn_api::{
+    guard::{AdmittedRequest, Exchange, Guard},
+    pages::ApiError,
+};
+use cairn_client::{Client, ErrorCode};
+use cairn_telemetry::metrics::Metrics;
+use tokio::{
+    sync::{Semaphore, watch},
+    time::sleep,
+};
+
+use crate::{
+    Accounts, browsers,
+    call::{self, IDEMPOTENCY_KEY},
+    grants::Grant,
+    rejection::Rejection,
+    reply::Reply,
+    routes::{self, Route},
+    scales::Scales,
+};
+
+const OPENAPI_PATH: &str = "/v1/openapi.json";
+
+/// A group has 16 transactions of 64 KiB.
+const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// After SIGTERM, a request has so long for its result. A validator waits as long for a decision.
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What all requests share.
+#[derive(Debug)]
+pub(crate) struct Service {
+    pub(crate) client: Client,
+    pub(crate) accounts: Accounts,
+    pub(crate) grants: Option<Vec<Grant>>,
+    pub(crate) scales: Scales,
+    pub(crate) guard: Guard,
+    pub(crate) metrics: Arc<Metrics>,
+    /// A permit for each thread. A call keeps its permit also after its caller has left.
+    pub(crate) threads: Arc<Semaphore>,
+    pub(crate) request_timeout: Duration,
+    pub(crate) stop: watch::Receiver<bool>,
+}
+
+pub(crate) async fn respond(State(service): State<Arc<Service>>, request: Request) -> Response {
+    let route = routes::find(request.method(), request.uri().path());
+    let mut exchange = service.guard.begin(&request, route.as_ref().map_or("other", |it| it.label));
+    let mut response = answer(&service, &mut exchange, route, request).await;
+    // Answers can have opened fields.
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    exchange.end(response)
+}
+
+async fn answer(
+    service: &Arc<Service>,
+    exchange: &mut Exchange<'_>,
+    route: Result<&'static Route, Vec<&'static str>>,
+    request: Request,
+) -> Response {
+    let id = exchange.request_id();
+    if let Err(rejection) =
+        browsers::check(request.method(), request.headers(), service.grants.is_none())
+    {
+        return rejection.into_response(&id, true);
+    }
+    let route = match route {
+        Ok(route) => route,
+        Err(_) if request.method() == Method::GET && request.uri().path() == OPENAPI_PATH => {
+            return Reply { body: crate::openapi().into_bytes(), ..Reply::default() }
+                .into_response();
+        }
+        Err(methods) if methods.is_empty() => {
+            let why = format!("there is no such route: GET {OPENAPI_PATH} lists them");
+            return Rejection::new(ErrorCode::NotFound, why).into_response(&id, true);
+        }
+        Err(methods) => {
+            let mut response = exchange.problem(&ApiError::MethodNotAllowed);
+            let allowed = methods.join(", ").parse().expect("methods are words");
+            response.headers_mut().insert(header::ALLOW, allowed);
+            return response;
+        }
+    };
+    let admitted = exchange.admit(request, BODY_BYTES_MAX).await;
+    let request = match admitted.and_then(|it| charged(route, it)) {
+        Ok(request) => request,
+        Err(failure) => return exchange.problem(&failure),
+    };
+    let can_repeat = request.head.headers.contains_key(IDEMPOTENCY_KEY);
+    match run(service, route, request, Arc::clone(&id)).await {
+        Ok(reply) => reply.into_response(),
+        Err(rejection) => rejection.into_response(&id, can_repeat),
+    }
+}
+
+fn charged(route: &Route, request: AdmittedRequest) -> Result<AdmittedRequest, ApiError> {
+    if route.is_write() {
+        request.charge(1)?;
+    }
+    Ok(request)
+}
+
+async fn run(
+    service: &Arc<Service>,
+    route: &'static Route,
+    request: AdmittedRequest,
+    id: Arc<str>,
+) -> Result<Reply, Rejection> {
+    let mut deadline = Box::pin(deadline(service));
+    let permit = tokio::select! {
+        permit = Arc::clone(&service.threads).acquire_owned() => permit.expect("it is never closed"),
+        _ = &mut deadline => {
+            return Err(Rejection::new(ErrorCode::RateLimited, "all threads of the gateway are busy; nothing was sent"));
+        }
+    };
+    let shared = Arc::clone(service);
+    let task = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        call::run(&shared, route, &request, &id)
+    });
+    let (code, why) = tokio::select! {
+        ended = task => match ended {
+            Ok(result) => return result,
+            Err(_) => (ErrorCode::InternalError, "the gateway has failed; its log has the reason"),
+        },
+        cause = deadline => cause,
+    };
+    Err(if route.is_write() {
+        Rejection::unknown(code, None, &why)
+    } else {
+        Rejection::new(code, why)
+    })
+}
+
+/// Returns when a request has no more time, with the cause.
+async fn deadline(service: &Service) -> (ErrorCode, &'static str) {
+    let mut stop = service.stop.clone();
+    let stopped = async {
+        let _ = stop.wait_for(|it| *it).await;
+        sleep(STOP_TIMEOUT).await;
+    };
+    tokio::select! {
+        () = sleep(service.request_timeout) => (ErrorCode::RequestTimeout, "the ledger has not answered in time"),
+        () = stopped => (ErrorCode::Stopping, "the gateway is stopping"),
+    }
+}

@@ -1,0 +1,35 @@
+//! `cairn dev --gateway`: a gateway on a thread of this process.
+
+use std::{fs::File, net::SocketAddr, path::Path, sync::Arc, thread};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_gateway::{Config, Gateway, Overrides};
+use tokio::sync::watch;
+
+use super::shards::Ledger;
+use crate::context::profile::Settings;
+
+/// Opens its port, with the secret and the configuration in the ledger's directory.
+pub(super) fn open(address: SocketAddr, ledger: &Ledger) -> Result<Gateway, Failure> {
+    if ledger.plan.shard.is_some() {
+        return Err(Failure::new(ExitCode::Usage, "--gateway serves one ledger, and no shards"));
+    }
+    let overrides = Overrides { listen: Some(address), ..Overrides::default() };
+    let config = Config::load(Some(&cairn_gateway::init(&ledger.directory)?), overrides)?;
+    let settings = Settings { urls: ledger.urls(), ca: None, api_key: None };
+    Gateway::open(config, crate::gateway::client(&settings)?)
+}
+
+/// Serves until the process ends.
+pub(super) fn start(gateway: Gateway, directory: &Path) -> Result<(), Failure> {
+    let log = File::options().append(true).create(true).open(directory.join("gateway.log"));
+    let log = Arc::new(log.map_err(Failure::general)?);
+    let _ = tracing_subscriber::fmt().with_ansi(false).with_writer(log).try_init();
+    let serve = move || {
+        let (running, _) = watch::channel(false);
+        if let Err(error) = gateway.serve(&|| Ok(running.subscribe())) {
+            note!("the gateway has ended: {error}");
+        }
+    };
+    thread::Builder::new().spawn(serve).map(drop).map_err(Failure::general)
+}

@@ -1,0 +1,147 @@
+//! `cairn gateway`: applies flags and profile. [`cairn_gateway`] has the rest.
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{Client, keys::address_of};
+use cairn_gateway::{CALLS_MAX, Config, Gateway, Overrides};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::{
+    console::print::Printed,
+    context::{
+        Context,
+        profile::{Connection, Settings},
+    },
+};
+
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    files: Files,
+    /// Address for applications; without credentials it must be on loopback [default: 127.0.0.1:9980]
+    #[arg(long, env = "CAIRN_GATEWAY_LISTEN", value_name = "IP:PORT", value_parser = address)]
+    listen: Option<SocketAddr>,
+    /// Serve /metrics, /readyz and /livez at this address
+    #[arg(long, env = "CAIRN_GATEWAY_ADMIN", value_name = "IP:PORT", value_parser = address)]
+    admin: Option<SocketAddr>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+struct Files {
+    /// Configuration of the gateway; flags replace its keys
+    #[arg(long, env = "CAIRN_GATEWAY_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// File with the secret from which the keys of all accounts are derived
+    #[arg(long, env = "CAIRN_GATEWAY_SECRET_FILE", value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Fingerprint that the secret must have, so that a replaced secret is noticed
+    #[arg(long, env = "CAIRN_GATEWAY_FINGERPRINT", value_name = "HEX")]
+    fingerprint: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Write a new secret, and a configuration with its fingerprint
+    Init {
+        /// Directory for gateway.secret and gateway.toml
+        #[arg(long, value_name = "DIR", default_value = ".")]
+        dir: PathBuf,
+    },
+    /// Write the key file of an account, for the command or a library
+    Export {
+        /// Name of the account
+        name: String,
+        /// New file for its signing key
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+        /// New file for its reader key, which opens sealed fields
+        #[arg(long, value_name = "FILE")]
+        reader_out: Option<PathBuf>,
+        #[command(flatten)]
+        files: Files,
+    },
+    /// Print the OpenAPI document of the gateway
+    Openapi,
+}
+
+pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Failure> {
+    let Arguments { command, files, listen, admin, connection } = arguments;
+    match command {
+        Some(Command::Init { dir }) => init(&dir),
+        Some(Command::Export { name, out, reader_out, files }) => {
+            export(&files.load(Overrides::default())?, &name, &out, reader_out.as_deref())
+        }
+        Some(Command::Openapi) => Ok(Printed { table: cairn_gateway::openapi(), json: None }),
+        None => {
+            cairn_sink::start_log();
+            let config = files.load(Overrides { listen, admin, ..Overrides::default() })?;
+            let gateway = Gateway::open(config, client(&context.profile.settings(&connection)?)?)?;
+            gateway.serve(&cairn_sink::stop_on_signal).map_err(Failure::general)?;
+            Ok(Printed::nothing())
+        }
+    }
+}
+
+/// A client that prints no notices, and keeps a connection for each of many calls at once.
+pub(crate) fn client(Settings { urls, ca, api_key }: &Settings) -> Result<Client, Failure> {
+    let mut builder = Client::builder(urls).idle_connections(CALLS_MAX / 4);
+    if let Some(path) = ca {
+        builder = builder.ca_file(path);
+    }
+    if let Some(key) = api_key {
+        builder = builder.api_key(&key.0);
+    }
+    builder.build().map_err(|error| Failure::new(ExitCode::Config, error))
+}
+
+pub(crate) fn address(text: &str) -> Result<SocketAddr, &'static str> {
+    let text =
+        text.strip_prefix("localhost:").map_or(text.to_owned(), |port| format!("127.0.0.1:{port}"));
+    text.parse().map_err(|_| "must be an IP address with a port, such as 127.0.0.1:9980")
+}
+
+impl Files {
+    fn load(self, overrides: Overrides) -> Result<Config, Failure> {
+        let Self { config, secret_file, fingerprint } = self;
+        Config::load(config.as_deref(), Overrides { secret_file, fingerprint, ..overrides })
+    }
+}
+
+fn init(directory: &Path) -> Result<Printed, Failure> {
+    let file = cairn_gateway::init(directory)?;
+    let fingerprint = Config::load(Some(&file), Overrides::default())?.accounts.fingerprint();
+    note!("keep a copy of the secret: without it, the shares of all accounts are lost");
+    let json = json!({ "config": file, "fingerprint": fingerprint });
+    Ok(Printed::fields(
+        &[("config", file.display().to_string()), ("fingerprint", fingerprint)],
+        json,
+    ))
+}
+
+fn export(
+    config: &Config,
+    name: &str,
+    out: &Path,
+    reader_out: Option<&Path>,
+) -> Result<Printed, Failure> {
+    let (key, reader_text) = config.accounts.export(name)?;
+    cairn_keys::write_new(out, &key)?;
+    if let Some(path) = reader_out {
+        cairn_gateway::write_new(path, &reader_text, 0o600).map_err(|error| {
+            Failure::new(ExitCode::Key, format!("cannot write {}: {error}", path.display()))
+        })?;
+    }
+    let (public_key, address) = (key.public().to_string(), address_of(&key.public()));
+    let json = json!({ "public_key": public_key, "address": address });
+    Ok(Printed::fields(&[("public key", public_key), ("address", address)], json))
+}
