@@ -1,0 +1,177 @@
+"""Starts validators and gateways, and calls them as an application does."""
+
+import http.client
+import json
+import os
+import signal
+import subprocess
+import tempfile
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from waiting import until
+
+Json = Any
+
+CAIRN = os.environ["CAIRN"]
+BASE_PORT = int(os.environ.get("BASE_PORT", "20200"))
+OPENAPI = json.loads((Path(__file__).parent / "../../../node/interfaces/gateway/openapi.json").read_text())
+ENVIRONMENT = {name: it for name, it in os.environ.items() if not name.startswith("CAIRN_")}
+ENVIRONMENT["CAIRN_PROFILE"] = os.devnull
+
+
+def run(*arguments: object) -> subprocess.CompletedProcess[str]:
+    command = [CAIRN, *map(str, arguments)]
+    return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
+
+
+def scratch(stack: ExitStack) -> Path:
+    return Path(stack.enter_context(tempfile.TemporaryDirectory()))
+
+
+class Process:
+    """A `cairn` that can be started again, and ends with the stack."""
+
+    def __init__(self, stack: ExitStack, log: Path, *arguments: object) -> None:
+        self.log, self.command = log, [CAIRN, *map(str, arguments)]
+        self.start()
+        stack.callback(self.stop)
+
+    def start(self) -> None:
+        with self.log.open("a") as log:
+            self.child = subprocess.Popen(self.command, stdout=log, stderr=log, env=ENVIRONMENT)
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
+        self.child.send_signal(how)
+        self.child.send_signal(signal.SIGCONT)
+        return self.child.wait()
+
+    def wait_for(self, text: str) -> None:
+        until(f"{self.log} has {text}", lambda: text in self.log.read_text() or self.child.poll() is not None)
+        assert self.child.poll() is None, self.log.read_text()
+
+
+class Ledger:
+    """Validators of protocol 4, each a child of this process."""
+
+    def __init__(self, stack: ExitStack, port: int, validators: int) -> None:
+        self.folder, self.ports = scratch(stack), [port + 10 * at for at in range(validators)]
+        flags = [f"--data-dir={self.folder}", f"--base-port={port}", f"--validators={validators}", "--protocol=4"]
+        founder = Process(stack, self.folder / "dev.log", "dev", *flags)
+        founder.wait_for("\nready\n")
+        founder.stop()
+        homes = [self.folder / f"validator-{at}" for at in range(validators)]
+        self.validators = [Process(stack, it / "node.log", "node", f"--config={it}/cairn.toml") for it in homes]
+        self.urls = ",".join(f"http://127.0.0.1:{it}" for it in self.ports)
+        for it in self.ports:
+            wait_until_ready(it + 2)
+
+
+class Replica(Process):
+    """A gateway on `port`, with its admin port after it."""
+
+    def __init__(self, stack: ExitStack, config: Path, port: int, urls: str) -> None:
+        flags = [f"--listen=127.0.0.1:{port}", f"--admin=127.0.0.1:{port + 1}", f"--url={urls}"]
+        super().__init__(stack, config.with_name(f"{port}.log"), "gateway", f"--config={config}", *flags)
+        self.port = port
+        self.wait_for("the gateway listens")
+
+    def peak_mebibytes(self) -> int:
+        status = Path(f"/proc/{self.child.pid}/status").read_text()
+        return int(status.split("VmHWM:")[1].split()[0]) // 1024
+
+
+def configure(stack: ExitStack, more: str = "") -> Path:
+    folder = scratch(stack)
+    assert run("gateway", "init", "--dir", folder).returncode == 0
+    config = folder / "gateway.toml"
+    config.write_text(config.read_text() + more)
+    return config
+
+
+@dataclass
+class Answer:
+    status: int
+    headers: http.client.HTTPMessage
+    text: str
+
+    @property
+    def json(self) -> Json:
+        return json.loads(self.text)
+
+    @property
+    def problem(self) -> tuple[int, str | None, str | None]:
+        return self.status, self.json.get("code"), self.json.get("field")
+
+
+def request(port: int, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None) -> Answer:
+    text = body if body is None or isinstance(body, str) else json.dumps(body)
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+        connection.request(method, path, text, {"Content-Type": "application/json"} | (headers or {}))
+        response = connection.getresponse()
+        return Answer(response.status, response.headers, response.read().decode())
+
+
+def wait_until_ready(admin_port: int) -> None:
+    until(f"port {admin_port} is ready", lambda: request(admin_port, "GET", "/readyz").status == 200)
+
+
+def metric(admin_port: int, beginning: str) -> float:
+    """The sum of the series with this beginning."""
+    lines = request(admin_port, "GET", "/metrics").text.splitlines()
+    return sum(float(it.split()[-1]) for it in lines if it.startswith(beginning))
+
+
+class Caller:
+    """Compares every answer with the OpenAPI document."""
+
+    def __init__(self, port: int, api_key: str | None = None) -> None:
+        self.port, self.headers = port, {"Authorization": f"Bearer {api_key}"} if api_key else {}
+
+    def ask(self, method: str, path: str, body: Json = None, key: str | None = None, **headers: str) -> Answer:
+        named = {name.replace("_", "-"): it for name, it in headers.items()} | ({"Idempotency-Key": key} if key else {})
+        answer = request(self.port, method, f"/v1/{path}", body, self.headers | named)
+        check(answer.json, schema_of(method, path) if answer.status == 200 else {"$ref": "Problem"})
+        return answer
+
+    def post(self, path: str, body: Json, key: str | None = None) -> Json:
+        answer = self.ask("POST", path, body, key)
+        assert answer.status == 200, answer.text
+        return answer.json
+
+    def get(self, path: str) -> Json:
+        answer = self.ask("GET", path)
+        assert answer.status == 200, answer.text
+        return answer.json
+
+    def create(self, issuer: str, amount: str, **more: Json) -> str:
+        return str(
+            self.post("assets", {"issuer": issuer, "data": {"name": "Points"}, "amount": amount} | more)["asset_id"]
+        )
+
+    def balances(self, asset: str, *names: str) -> list[str]:
+        return [self.get(f"accounts/{it}/balances?asset={asset}")["items"][0]["amount"] for it in names]
+
+
+def schema_of(method: str, path: str) -> Json:
+    segments = f"/v1/{path}".partition("?")[0].split("/")
+    for template, operations in OPENAPI["paths"].items():
+        wanted = template.split("/")
+        if len(wanted) == len(segments) and all(a == b or "{" in a for a, b in zip(wanted, segments, strict=True)):
+            return operations[method.lower()]["responses"]["200"]["content"]["application/json"]["schema"]
+    raise LookupError(path)
+
+
+def check(value: Json, schema: Json) -> None:
+    if "$ref" in schema:
+        schema = OPENAPI["components"]["schemas"][schema["$ref"].split("/")[-1]]
+    types = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
+    assert type(value) is types[schema["type"]], (value, schema)
+    if "properties" in schema:
+        assert set(schema["required"]) <= value.keys() <= schema["properties"].keys(), (value, schema)
+        for name, member in value.items():
+            check(member, schema["properties"][name])
+    for element in value if "items" in schema else ():
+        check(element, schema["items"])
