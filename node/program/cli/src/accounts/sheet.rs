@@ -38,6 +38,8 @@ pub(super) struct Sheet<'a> {
     asset_names: HashMap<TransactionId, String>,
     /// Whether the node may have dropped old blocks.
     drops_blocks: OnceCell<bool>,
+    /// Whether a read of an old block has failed. Each further one would wait for all its retries.
+    is_backup_away: bool,
     /// Whether stdout still has a reader.
     is_read: bool,
 }
@@ -54,6 +56,7 @@ impl<'a> Sheet<'a> {
             held,
             asset_names: HashMap::new(),
             drops_blocks: OnceCell::new(),
+            is_backup_away: false,
             is_read: true,
         }
     }
@@ -108,9 +111,11 @@ impl<'a> Sheet<'a> {
         }
         let (home, at_home) = self.client.find_home(*id)?;
         // The home of a voucher can be down.
-        let name_at_home =
-            if voucher.is_none() && self.drops_blocks() { name_from_state } else { name_on };
-        let name = name_at_home(&home, &at_home)
+        let name = match voucher.is_none() && self.drops_blocks() {
+            true => self.name_from_state(&home, &at_home),
+            false => name_on(&home, &at_home),
+        };
+        let name = name
             .or_else(|error| if at_home == *id { Err(error) } else { name_on(self.client, id) })?;
         self.asset_names.insert(*id, name.clone());
         Ok(name)
@@ -120,22 +125,27 @@ impl<'a> Sheet<'a> {
         let ask = || self.client.library().status().is_ok_and(|it| it.pruning.is_some());
         *self.drops_blocks.get_or_init(ask)
     }
-}
 
-/// The name of an asset whose CREATE may be in a backup. Only a unique value needs that, and is left out while the
-/// backup is away.
-fn name_from_state(client: &Client, id: &TransactionId) -> Result<String, Failure> {
-    let Some(answer) = client.find(&format!("/api/v2/classes/{id}"))? else {
-        return Ok(csv::NO_CLASS.to_owned());
-    };
-    let class = answer.typed::<ClassVersion>()?;
-    let is_of_records = class.register_rules().is_ok_and(|it| it.records);
-    if is_of_records || class.parse().is_ok_and(|it| it.unique.is_empty()) {
-        return Ok(class.name);
-    }
-    match client.library().transaction(id) {
-        Err(error) if error.code() == Some(&ErrorCode::StoreUnavailable) => Ok(class.name),
-        creation => name_of(creation),
+    /// The name of an asset whose CREATE may be in a backup. Only a unique value needs that, and is left out while the
+    /// backup is away.
+    fn name_from_state(&mut self, client: &Client, id: &TransactionId) -> Result<String, Failure> {
+        let Some(answer) = client.find(&format!("/api/v2/classes/{id}"))? else {
+            return Ok(csv::NO_CLASS.to_owned());
+        };
+        let class = answer.typed::<ClassVersion>()?;
+        let is_of_records = class.register_rules().is_ok_and(|it| it.records);
+        let has_no_value = is_of_records || class.parse().is_ok_and(|it| it.unique.is_empty());
+        if has_no_value || self.is_backup_away {
+            return Ok(class.name);
+        }
+        match client.library().transaction(id) {
+            Err(error) if error.code() == Some(&ErrorCode::StoreUnavailable) => {
+                note!("old blocks cannot be read now, so assets are named by their class alone");
+                self.is_backup_away = true;
+                Ok(class.name)
+            }
+            creation => name_of(creation),
+        }
     }
 }
 
