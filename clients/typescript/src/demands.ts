@@ -74,7 +74,7 @@ async function ofVersion(client: Reads, reference?: ClassReference, asset?: stri
   const read = async (at: Reads) =>
     demandsIn(Object((await currentIfAbsent(at, () => at.class(name, { version }))).definition))
   const what = `version ${version} of ${name}`
-  return remembered(client, what, (at) => agreed(at, what, read, undefined, asset))
+  return remembered(client, what, (at) => agreed(at, what, read, undefined, { asset }))
 }
 
 /** Concurrent calls read the demands once. */

@@ -155,7 +155,8 @@ export class Reads {
   /** The scale of an asset's amounts. A false one would multiply a payment, so two validators must have any but 0. */
   async decimals(asset: string): Promise<Decimals> {
     const places = async (at: Reads) => (await at.standing(asset)).rules.decimals ?? 0
-    const confirmed = () => agreed(this, `the decimal places of ${asset}`, places, undefined, asset)
+    const about = { asset, isKeptByCaller: true }
+    const confirmed = () => agreed(this, `the decimal places of ${asset}`, places, undefined, about)
     return new Decimals((await places(this)) && (await confirmed()))
   }
 
@@ -295,7 +296,7 @@ export async function creation(client: Reads, asset: string): Promise<Signed | u
 /** The definition that an asset has, as two validators know it also without its CREATE. It is empty without a class. */
 export function classOfAsset(client: Reads, asset: string): Promise<Partial<ClassDefinition>> {
   const read = async (at: Reads) => Object((await unlessAbsent(currentIfAbsent(at, () => at.class(asset))))?.definition)
-  return agreed(client, `the class of ${asset}`, read, undefined, asset)
+  return agreed(client, `the class of ${asset}`, read, undefined, { asset })
 }
 
 /** The essence of a result that a signature proves, so that it needs no second validator. */
@@ -304,16 +305,21 @@ export const PROVEN = Symbol()
 /** What one validator says. */
 type Opinion<T> = { url: string; found: T; essence: string | typeof PROVEN } | { url: string; error: CairnError }
 
-/**
- * A result whose essence two validators give, or the only one, or that one proves. `ask` gets a client of each.
- * A result about an `asset` needs a proof from the chain of that asset.
- */
+/** What ties a proof to its chain. */
+interface About {
+  /** The proof must be from the chain of this asset. */
+  asset?: string
+  /** The caller may use the result in a write that names another chain, so the CREATE has to name this one. */
+  isKeptByCaller?: boolean
+}
+
+/** A result whose essence two validators give, or the only one, or that one proves. `ask` gets a client of each. */
 export async function agreed<T>(
   client: Reads,
   what: string,
   ask: (at: Reads) => Promise<T>,
   essenceOf = (it: T): unknown => it,
-  asset?: string,
+  about: About = {},
 ): Promise<T> {
   const ended = new AbortController()
   const http = client.http.withSignal(ended.signal)
@@ -344,7 +350,7 @@ export async function agreed<T>(
       }
       if (unasked.length > 0 || (next && open.size > 0)) continue
       for (const url of unproven.splice(0)) {
-        const proof = await opinionAt(url, provingHttp(client, url, asset))
+        const proof = await opinionAt(url, provingHttp(client, url, about))
         if ('found' in proof) return proof.found
         withoutProof.push(`${url} gave no proof: ${proof.error.message}`)
       }
@@ -364,13 +370,14 @@ export async function agreed<T>(
  * The proofs must be of the chain that this client writes into its terms. So a liar that invents a federation gets only
  * transactions that the real ledger refuses. The id of an asset proves the chain in its CREATE.
  */
-async function provingHttp(client: Reads, url: string, asset?: string): Promise<Http> {
+async function provingHttp(client: Reads, url: string, { asset, isKeptByCaller }: About): Promise<Http> {
   const { http } = client
   if (!http.state.provenAt) throw new Transient('this client verifies none')
   const chain = await client.chainForTerms()
   if (asset && !http.trust && !http.state.shard?.chain) {
     const created = (await http.alone(url).read(route`transactions/${asset}`)).transaction()
-    if (created.id !== asset || created.erased || (created.terms.chain ?? chain) !== chain)
+    const isOfChain = created.terms.chain ? created.terms.chain === chain : !isKeptByCaller
+    if (created.id !== asset || created.erased || !isOfChain)
       throw new InvalidAnswer(`nothing shows that ${asset} is of chain ${chain}: give the client the setting trust`)
   }
   return http.state.provenAt(http, url, chain)

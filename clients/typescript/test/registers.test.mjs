@@ -6,8 +6,9 @@ import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { Client, Decimals, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
+import { writeKeyFile } from 'cairn-client/node'
 import { z } from 'zod'
-import { client as ofProtocol3, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
+import { cairn, client as ofProtocol3, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
 
 const start = `dev --data cairn-registers --protocol 4 --validators 1 --shards 2 --base-port ${sparePort + 10}`
 const dev = spawn(process.env.CAIRN, start.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -437,4 +438,22 @@ test('a class takes the schemas that zod writes', async (t) => {
     await assert.rejects(create({ id: 'b', value: invalid }), { code: 'CLASS_SCHEMA', field: /^asset\.data/ })
   }
   for (const [name, row] of Object.entries(types)) await t.test(name, () => check(row))
+})
+
+test('a lone validator proves no decimals for an asset whose CREATE names no chain', async () => {
+  const scaled = changing(/standing/, (it) => (it.rules ? { ...it, rules: { decimals: 6 } } : it))
+  const alone = () => {
+    const ask = async (address, init) => {
+      if (!address.startsWith(url)) throw new TypeError('fetch failed')
+      const response = await fetch(address, init)
+      return (await scaled({ pathname: new URL(address).pathname, response })) || response
+    }
+    return new Client([url, 'http://down.invalid'], { fetch: ask })
+  }
+  await writeKeyFile('plain.key', SigningKey.generate())
+  const { asset_id } = JSON.parse(await cairn(`asset create --url ${url} --key plain.key --data {} --output json`))
+  assert.equal((await client.transaction(asset_id)).terms.chain, undefined)
+  await assert.rejects(alone().decimals(asset_id), { name: 'Transient', message: /nothing shows/ })
+  const euro = await (await register({ decimals: 2 })).create({ n: 1 })
+  assert.equal((await alone().decimals(euro)).places, 2)
 })
