@@ -64,12 +64,17 @@ fn a_table_is_checked_whole_before_any_row_is_paid() {
     assert!(transaction.contains(r#""reference":"007""#), "{transaction}");
     assert!(!transaction.contains("Shop"), "other columns stay private: {transaction}");
 
-    for edited in ["@B,12.51,007", "@C,12.50,007", "@B,12.50,7"] {
+    for edited in ["@B,12.51,007", "@C,12.50,007"] {
         bank.write_table(&format!("recipient,amount,reference\n@D,1,9\n{edited}\n"));
         let said = bank.shell.fails(1, &pay);
         assert!(said.contains("row 3: the reference was paid by transaction"), "{edited}: {said}");
     }
-    bank.write_table("reference\tamount\trecipient\n009\t75\t@D\n008\t12.5\t@B\n");
+    bank.run("asset transfer --key a.key --asset eur --to @D:1 --idempotency-key inv-7").unwrap();
+    bank.write_table("recipient,amount,reference\n@B,12.50,7\n@D,1,inv-7\n");
+    let said = bank.shell.fails(1, &pay);
+    assert!(said.contains("this is paid already") && said.contains("--skip 2"), "{said}");
+    assert!(!said.contains("row 2:") && !said.contains("row 3:"), "both rows are named: {said}");
+    bank.write_table("reference\tamount\trecipient\n009\t74\t@D\n008\t12.5\t@B\n");
     assert_eq!(statuses(&bank.shell.values(&pay)), ["paid", "paid_earlier"]);
     assert_eq!(bank.balances(asset), [0, 2500, 0, 7500]);
 }

@@ -8,7 +8,10 @@ mod rows;
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
-use cairn_client::{Client, Decimals, Error, PublicKey, SigningKey, TransactionId, Transfer};
+use cairn_client::{
+    Client, Decimals, Error, PaymentError, PublicKey, Seals, SigningKey, TransactionId, Transfer,
+    api::Report, seal::free_form,
+};
 use cairn_tables::{Options, named_rows};
 use clap::Args;
 
@@ -88,13 +91,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let keys = signers(&arguments.signer, context)?;
     let account = Account::open(arguments, &keys, context)?;
 
+    let seals = arguments.sealed.seals()?;
     let template = Transfer::of(account.asset)
-        .seals(arguments.sealed.seals()?)
+        .seals(seals.clone())
         .merge_metadata(arguments.merges.metadata()?);
     let mut faults = Faults::default();
     let mut payments = rows::parse(&plan, &template, account.decimals, &mut faults);
     account.mark_paid(&mut payments, &mut faults)?;
-    account.check_metadata(&payments, &mut faults)?;
+    account.check_metadata(&payments, &seals, &mut faults)?;
     faults.check(&arguments.file)?;
 
     if let Some(header) = &plan.header {
@@ -131,8 +135,15 @@ impl<'a> Account<'a> {
 
     /// Finds the rows that the ledger has paid, and compares them with their payments.
     fn mark_paid(&self, payments: &mut [Payment], faults: &mut Faults) -> Result<(), Failure> {
-        let texts: Vec<&str> = payments.iter().map(|it| it.idempotency_key.as_str()).collect();
-        let reports = self.client.find_idempotency_keys(self.owners[0], &texts).map_err(failure)?;
+        let respelled: Vec<&mut Payment> =
+            payments.iter_mut().filter(|it| it.reference != it.idempotency_key).collect();
+        let reports = self.look_up(respelled.iter().map(|it| &it.reference))?;
+        for (payment, report) in respelled.into_iter().zip(reports) {
+            if report.is_some() {
+                payment.use_reference_as_key();
+            }
+        }
+        let reports = self.look_up(payments.iter().map(|it| &it.idempotency_key))?;
         let progress = Progress::items("checking", payments.len() as u64).alone();
         for (at, (payment, report)) in payments.iter_mut().zip(reports).enumerate() {
             progress.at(at as u64);
@@ -151,14 +162,33 @@ impl<'a> Account<'a> {
         Ok(())
     }
 
-    fn check_metadata(&self, payments: &[Payment], faults: &mut Faults) -> Result<(), Failure> {
+    fn look_up<'t>(
+        &self,
+        idempotency_keys: impl Iterator<Item = &'t String>,
+    ) -> Result<Vec<Option<Report>>, Failure> {
+        let texts: Vec<&str> = idempotency_keys.map(String::as_str).collect();
+        self.client.find_idempotency_keys(self.owners[0], &texts).map_err(failure)
+    }
+
+    /// Checks the metadata of the rows that are due against the class, and that it can be sealed.
+    fn check_metadata(
+        &self,
+        payments: &[Payment],
+        seals: &Seals,
+        faults: &mut Faults,
+    ) -> Result<(), Failure> {
         let class = self.client.class_of_asset(&self.asset).map_err(failure)?;
         let schema = class.as_ref().and_then(|it| it.metadata_schema.as_ref());
+        let mut contents = Vec::new();
         for payment in payments.iter().filter(|it| it.status == Status::Due) {
+            contents.push(free_form("null", &payment.metadata));
             if let Err(why) = table::check_schema(schema, &payment.metadata, "metadata") {
                 let remedy = "--field COLUMN=PATH adds a field, and --field COLUMN= leaves it out";
                 faults.add(payment.row, format!("{why}; {remedy}"));
             }
+        }
+        if !contents.is_empty() {
+            self.client.protection(&contents, class.as_ref(), seals).map_err(failure)?;
         }
         Ok(())
     }
@@ -183,8 +213,7 @@ impl<'a> Account<'a> {
         }
         // Another run may have paid some of these rows since they were looked up.
         let due: Vec<&Payment> = payments.iter().filter(|it| it.status == Status::Due).collect();
-        let texts: Vec<&str> = due.iter().map(|it| it.idempotency_key.as_str()).collect();
-        let reports = self.client.find_idempotency_keys(self.owners[0], &texts).map_err(failure)?;
+        let reports = self.look_up(due.iter().map(|it| &it.idempotency_key))?;
         let unpaid = due.iter().zip(reports).filter(|(_, report)| report.is_none());
         let needed: u128 = unpaid.map(|(payment, _)| u128::from(payment.amount)).sum();
         if spendable >= needed {
@@ -265,7 +294,7 @@ impl<'a> Account<'a> {
                     payment.id = Some(sent.id);
                     payment.height = sent.height;
                 }
-                Err(error @ (Error::Rejected(_) | Error::Payment(_))) => {
+                Err(error) if refuses_row(&error) => {
                     payment.status = Status::Refused;
                     payment.reason = Some(failure(error).message);
                 }
@@ -285,5 +314,14 @@ impl<'a> Account<'a> {
         let Some(shards) = self.client.shards().filter(|_| amount > 0) else { return Ok(()) };
         let whole = template.clone().to(self.owners[0], amount.try_into().unwrap_or(u64::MAX));
         shards.gather(&whole, &self.client, &self.owners, &self.keys).map(drop).map_err(failure)
+    }
+}
+
+/// Whether other rows can be paid after this error.
+fn refuses_row(error: &Error) -> bool {
+    match error {
+        Error::Rejected(answer) => !matches!(answer.status, 401 | 403 | 408 | 429),
+        Error::Payment(cause) => matches!(**cause, PaymentError::IdempotencyKeyUsed { .. }),
+        _ => false,
     }
 }

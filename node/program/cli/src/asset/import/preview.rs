@@ -41,7 +41,7 @@ pub(super) fn printed(plan: &Plan, new: Option<Vec<&Asset>>, all: bool) -> Print
         said.push_str(", for example (--all shows all)");
     }
     said.push_str(if shown.is_empty() { "\n" } else { ":\n" });
-    for Asset { row, data, owner, amount } in &shown {
+    for Asset { row, data, owner, amount, .. } in &shown {
         let amount = amount.as_ref().map_or(String::new(), |amount| format!("  amount {amount}"));
         let owner = owner.as_ref().map_or(String::new(), |it| format!("  to {}", harmless(it)));
         said.push_str(&format!("row {row}  {data}{amount}{owner}\n"));

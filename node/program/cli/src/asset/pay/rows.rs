@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use cairn_client::{Decimals, Height, PaymentError, TransactionId, Transfer};
+use cairn_client::{Decimals, Difference, Height, PaymentError, TransactionId, Transfer};
 use cairn_tables::{Asset, Plan};
 use serde_json::json;
 
@@ -21,7 +21,7 @@ pub(super) const HEAD: [&str; 7] =
 /// What a row asks for, and what has become of it.
 pub(super) struct Payment {
     pub(super) row: u64,
-    reference: String,
+    pub(super) reference: String,
     pub(super) idempotency_key: String,
     pub(super) amount: u64,
     pub(super) metadata: String,
@@ -78,6 +78,10 @@ pub(super) fn total(payments: &[Payment], status: Status) -> u128 {
 /// What is wrong with a row whose reference the ledger has.
 pub(super) fn conflict(cause: PaymentError) -> String {
     match cause {
+        PaymentError::IdempotencyKeyUsed { difference: Difference::Metadata, .. } => {
+            "this is paid already, but with other metadata, such as another spelling of the reference"
+                .to_owned()
+        }
         PaymentError::IdempotencyKeyUsed { id, difference } => format!(
             "the reference was paid by transaction {id}, which has {difference}; a further payment needs a new reference"
         ),
@@ -123,6 +127,12 @@ impl Payment {
             height: None,
             reason: None,
         })
+    }
+
+    /// Takes the reference as it is written, with which another program has paid.
+    pub(super) fn use_reference_as_key(&mut self) {
+        self.idempotency_key.clone_from(&self.reference);
+        self.transfer = self.transfer.clone().idempotency_key(&self.reference);
     }
 
     pub(super) fn line(&self, decimals: Decimals) -> Row {
