@@ -3,12 +3,13 @@
 use std::{
     fmt,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use cairn_ledger::ids::ChainId;
 use ureq::Agent;
 
 use crate::{
@@ -57,6 +58,8 @@ pub(crate) struct State {
     pub(crate) roots: Mutex<Vec<usize>>,
     pub(crate) status: Mutex<Option<RecentStatus>>,
     pub(crate) chains: Mutex<SeenChains>,
+    /// The chain of the first proof that rested on a genesis from a node.
+    pub(crate) proven_chain: OnceLock<ChainId>,
     pub(crate) queues: Queues,
     pub(crate) taken: TakenOutputs,
     pub(crate) sender: Sender,

@@ -65,8 +65,19 @@ impl Client {
         nodes.into_iter().find_map(|at| {
             let node = self.only_certified(at, self.trust_at(at)?);
             node.advance_to(self.seen_height());
-            ask(&node).ok()
+            let answer = ask(&node).ok()?;
+            if !self.is_certified() {
+                let SeenChains::One(chain) = *self.seen_chains() else { return None };
+                self.0.state.proven_chain.get_or_init(|| chain);
+            }
+            Some(answer)
         })
+    }
+
+    /// The chain that all later payments and terms name. If a liar has invented it, for example to prove a false scale,
+    /// no real ledger commits them.
+    pub(crate) fn proven_chain(&self) -> Option<ChainId> {
+        self.0.state.proven_chain.get().copied()
     }
 
     pub(crate) fn note_chain_of(&self, text: &str) {

@@ -52,7 +52,7 @@ pub(crate) struct Submission {
     pub(crate) wait: Wait,
     /// Whether an earlier request may have left it with a validator.
     pub(crate) may_be_taken: bool,
-    /// Whether a conflict needs no second opinion. That is safe with an idempotency key.
+    /// Whether a conflict needs no second opinion, unless an attempt was lost. That is safe with an idempotency key.
     pub(crate) believes_conflict: bool,
 }
 
@@ -131,7 +131,7 @@ impl Client {
         self.notify(&Notice::Sending(id));
         let answer = self.post_in_company(transaction, wait, &mut is_lost).and_then(|answer| {
             let is_conflict = || answer.error_answer().code == Some(ErrorCode::DoubleSpend);
-            match believes_conflict && !answer.is_success() && is_conflict() {
+            match believes_conflict && !is_lost && !answer.is_success() && is_conflict() {
                 true => Ok(answer),
                 false => self.cross_check(answer, transaction, &mut is_lost),
             }

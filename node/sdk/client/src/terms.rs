@@ -74,7 +74,8 @@ impl Client {
         if *terms == Terms::default() && self.1.is_none() {
             return Ok(metadata.to_owned());
         }
-        let terms = Terms { chain: Some(self.chain_for_terms()?), ..terms.clone() };
+        let chain = self.proven_chain().map_or_else(|| self.chain_for_terms(), Ok)?;
+        let terms = Terms { chain: Some(chain), ..terms.clone() };
         Ok(terms.add_to(metadata).map_err(PaymentError::Build)?)
     }
 }

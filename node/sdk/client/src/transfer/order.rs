@@ -1,6 +1,7 @@
 //! A payment in a queue, with all that another thread needs to make it.
 
 use std::{
+    any::Any,
     sync::{Arc, mpsc::Sender},
     thread::{self, ThreadId},
 };
@@ -8,7 +9,7 @@ use std::{
 use cairn_base::clock;
 
 use super::payment::Payment;
-use crate::{Client, Height, Result, Sent, SigningKey, TransactionId};
+use crate::{Client, Height, Result, Sent, SigningKey, TransactionId, idempotency::Earlier};
 
 /// What a caller receives while it waits.
 pub(super) enum Message {
@@ -16,6 +17,8 @@ pub(super) enum Message {
     Turn,
     /// The outcome of its payment with this index.
     Outcome { index: usize, outcome: Result<Sent> },
+    /// Its signer has panicked, perhaps on another thread.
+    Panic(Box<dyn Any + Send>),
 }
 
 /// A payment that has no outcome yet.
@@ -76,8 +79,18 @@ impl Order {
         Ok(self.payment.earlier(client, Height(0), self.keys.first())?.map(|it| it.sent))
     }
 
+    /// The same for a transaction that was read already.
+    pub(super) fn compare(&self, earlier: Earlier, client: &Client) -> Result<Sent> {
+        Ok(self.payment.same_as(earlier, client, self.keys.first())?.sent)
+    }
+
     pub(super) fn answer(self, outcome: Result<Sent>) -> Answer {
         Answer { message: Message::Outcome { index: self.index, outcome }, reply: self.reply }
+    }
+
+    /// Lets the panic of a signer end its own call, and no other.
+    pub(super) fn pass_panic(self, panic: Box<dyn Any + Send>) {
+        drop(self.reply.send(Message::Panic(panic)));
     }
 
     pub(super) fn offer_turn(&self) {

@@ -5,7 +5,7 @@ use cairn_ledger::{
     idempotency::IdempotencyKey,
     json::Strictness,
     limits::AMOUNT_MAX,
-    terms::add_salt,
+    terms::{Terms, add_salt},
     transaction::{
         self, Output,
         build::{self, Spend},
@@ -64,7 +64,27 @@ impl Payment {
         let payer = keys.first().ok_or(PaymentError::NoKey)?.public();
         let needs_name = transfer.named.is_empty() && keys.iter().any(|key| key.is_external());
         let name = transfer.idempotency_key.clone().or_else(|| needs_name.then(random_name));
-        Self::named(transfer, client, payer, name.as_deref())
+        let mut payment = Self::named(transfer, client, payer, name.as_deref())?;
+        // The ledger commits a body with terms once, whatever its signature is.
+        let names_chain = client.shard_name().is_some() || client.proven_chain().is_some();
+        if names_chain || transfer.terms != Terms::default() {
+            payment.make_distinct()?;
+        }
+        Ok(payment)
+    }
+
+    /// Whether only its signatures could tell it from another payment with the same inputs. Data gets salt.
+    pub(super) fn lacks_distinction(&self) -> bool {
+        self.key.is_none() && !self.has_data && self.transfer.named.is_empty()
+    }
+
+    /// Adds random salt if it lacks a distinction. That needs protocol 3.
+    pub(super) fn make_distinct(&mut self) -> Result<()> {
+        if self.lacks_distinction() {
+            self.metadata =
+                add_salt(&self.metadata, clock::random()).map_err(PaymentError::Build)?;
+        }
+        Ok(())
     }
 
     fn named(
@@ -78,8 +98,8 @@ impl Payment {
             return Err(PaymentError::NamedTwice(named[at]).into());
         }
         transfer.for_merges()?;
-        let metadata =
-            &client.with_terms(checked_metadata(&transfer.metadata)?, &transfer.terms)?;
+        let terms = Terms { chain: client.proven_chain(), ..transfer.terms.clone() };
+        let metadata = &client.with_terms(checked_metadata(&transfer.metadata)?, &terms)?;
         let has_data = has_data(&free_form("null", metadata));
         let key = key_of(client, payer, name)?;
         // Equal payments with one deadline would have one body, which the ledger commits once.
@@ -167,13 +187,14 @@ impl Payment {
         parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
     }
 
-    /// The change in its transaction, if that belongs to the payer, and to no key but these.
+    /// The change in its transaction, if that belongs to exactly these keys.
     pub(super) fn change_in(&self, transaction: &Parsed, keys: &[PublicKey]) -> Option<Unspent> {
         let last = transaction.outputs().len().checked_sub(1)?;
         let is_change = self.amount.is_some() && last >= self.transfer.shares.len();
         let output = output_of(transaction, u32::try_from(last).ok()?, self.asset).ok()?;
         let owners = &output.spend.owners;
-        let is_own = owners.contains(keys.first()?) && owners.iter().all(|it| keys.contains(it));
+        let is_own =
+            keys.iter().all(|it| owners.contains(it)) && owners.iter().all(|it| keys.contains(it));
         (is_change && is_own).then_some(output)
     }
 
@@ -226,6 +247,16 @@ impl Payment {
     ) -> Result<Option<Earlier>> {
         let Some(key) = self.key_that_may_be_used() else { return Ok(None) };
         let Some(earlier) = Earlier::find(client, key, min_height)? else { return Ok(None) };
+        self.same_as(earlier, client, payer).map(Some)
+    }
+
+    /// Fails unless the transaction of its idempotency key is this payment.
+    pub(super) fn same_as(
+        &self,
+        earlier: Earlier,
+        client: &Client,
+        payer: Option<&SigningKey>,
+    ) -> Result<Earlier> {
         let (transaction, outputs) = (&earlier.transaction, earlier.transaction.outputs());
         if transaction.operation() != Operation::Transfer || transaction.asset() != self.asset {
             return Err(earlier.differs(Difference::Asset));
@@ -245,7 +276,7 @@ impl Payment {
         if !earlier.has_content(client, &draft, self.comparer(payer)) {
             return Err(earlier.differs(Difference::Metadata));
         }
-        earlier.with_readers(&draft, &self.protection).map(Some)
+        earlier.with_readers(&draft, &self.protection)
     }
 }
 

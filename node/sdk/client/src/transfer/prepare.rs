@@ -1,7 +1,6 @@
 //! A transfer that its owners sign apart.
 
-use cairn_base::clock;
-use cairn_ledger::{terms::add_salt, transaction::build};
+use cairn_ledger::transaction::build;
 
 use super::{
     Transfer,
@@ -24,11 +23,8 @@ impl Client {
     /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
     pub fn prepare_transfer(&self, transfer: &Transfer, owners: &[PublicKey]) -> Result<Prepared> {
         let mut payment = Payment::of(transfer, self, owners)?;
-        // Data gets its salt with the protection.
-        let is_distinct = payment.key.is_some() || payment.has_data || !transfer.named.is_empty();
-        if !is_distinct && self.takes_idempotency_keys()? {
-            let salted = add_salt(&payment.metadata, clock::random());
-            payment.metadata = salted.map_err(PaymentError::Build)?;
+        if payment.lacks_distinction() && self.takes_idempotency_keys()? {
+            payment.make_distinct()?;
         }
         self.prepare_payment(&payment, owners)
     }

@@ -88,12 +88,17 @@ impl Client {
         let mut outcomes: Vec<Option<Result<Sent>>> = payments.iter().map(|_| None).collect();
         let (reply, messages) = mpsc::channel();
         queue.join(Order::all(payments, keys, reply));
+        let mut own_panic = None;
         // The channel closes when no order of this call is left.
         for message in &messages {
             match message {
                 Message::Turn => Turn(&queue).make_round(wallet),
                 Message::Outcome { index, outcome } => outcomes[index] = Some(outcome),
+                Message::Panic(panic) => own_panic = Some(panic),
             }
+        }
+        if let Some(panic) = own_panic {
+            std::panic::resume_unwind(panic);
         }
         let known = |it: Option<_>| it.expect("the thread that sent this payment has panicked");
         outcomes.into_iter().map(known).collect()

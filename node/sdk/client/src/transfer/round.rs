@@ -9,7 +9,10 @@ mod funds;
 mod lookups;
 mod sending;
 
-use std::collections::{HashSet, VecDeque};
+use std::{
+    collections::{HashSet, VecDeque},
+    panic::{AssertUnwindSafe, catch_unwind},
+};
 
 use cairn_ledger::idempotency::IdempotencyKey;
 
@@ -122,8 +125,12 @@ impl<'a> Round<'a> {
         let keys = order.keys();
         let keys = Vec::from_iter(keys.iter());
         let mut payer = Payer::new(self.wallet, &keys, &mut order.payment);
-        let outcome = payer.pay_once();
+        let outcome = catch_unwind(AssertUnwindSafe(|| payer.pay_once()));
         self.memory.change = payer.change;
+        let outcome = match outcome {
+            Ok(outcome) => outcome,
+            Err(panic) => return order.pass_panic(panic),
+        };
         if order.payment.transfer.has_idempotency_key() {
             self.memory.are_keys_new = outcome.as_ref().is_ok_and(|it| !it.resubmitted);
             self.memory.note_key(&order);
@@ -156,10 +163,15 @@ impl<'a> Round<'a> {
             let leaves_spare = self.memory.leaves_spare(spent, amount, unpaid);
             let keys = order.keys();
             let keys = Vec::from_iter(keys.iter());
-            let transaction = match order.payment.sign(spent, leaves_spare, &keys) {
-                Ok(transaction) => transaction,
-                Err(error) => {
+            let sign = AssertUnwindSafe(|| order.payment.sign(spent, leaves_spare, &keys));
+            let transaction = match catch_unwind(sign) {
+                Ok(Ok(transaction)) => transaction,
+                Ok(Err(error)) => {
                     self.fail(vec![(order, error)]);
+                    continue;
+                }
+                Err(panic) => {
+                    order.pass_panic(panic);
                     continue;
                 }
             };

@@ -38,8 +38,8 @@ impl Round<'_> {
         }
         let covers = |held: &Holdings| sum(&held.own) >= total;
         let mut outputs = self.wallet.read_until(covers, Height(0))?.own;
-        // The idempotency key belongs to the first key, which must sign.
-        outputs.retain(|it| it.spend.owners.contains(&self.wallet.keys[0]));
+        // A random idempotency key would tie a payment to the first key, while another key may have to pay it.
+        outputs.retain(|it| self.wallet.keys.iter().all(|key| it.spend.owners.contains(key)));
         self.memory.note_read(&mut outputs, amounts[0], losses > 0);
         self.wallet.client.put_taken_last(&mut outputs);
         outputs.truncate(self.count_spent(&outputs, amounts));

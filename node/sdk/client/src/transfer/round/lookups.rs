@@ -1,24 +1,35 @@
 //! Finds the payments of a round that the ledger has already, by their idempotency keys.
 
-use std::mem;
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    mem,
+};
 
 use cairn_api_types::{
     Report,
     lookup::{Lookup, LookupKey},
 };
+use cairn_ledger::{json::Strictness, transaction};
 
 use super::{Memory, Round};
-use crate::{Error, Result, Sent, transfer::order::Order};
+use crate::{
+    Error, Height, Parsed, Result, Sent, TransactionId, idempotency::Earlier,
+    transfer::order::Order,
+};
 
 /// The number of sent keys that a queue remembers.
 const RECENT_KEYS_MAX: usize = 1000;
 
+/// A block is read whole if it has so many of the wanted transactions, as when a list of payments is repeated.
+const WANTED_OF_BLOCK_MIN: usize = 16;
+
 /// What is known of an idempotency key.
-#[derive(Clone, Copy)]
 enum KeyUse {
     Unused,
     /// By a transaction that this order has sent.
     Own(Sent),
+    /// By this transaction, which has to be compared with the payment.
+    Shown(Box<Earlier>),
     /// Its transaction has to be read, and compared with the payment.
     Possible,
 }
@@ -91,24 +102,53 @@ impl Round<'_> {
                 Err(_) => {}
             }
         }
+        let mut shown = self.read_blocks(&reports);
         let mut reports = reports.into_iter();
         let key_use = |order: &&Order| {
-            if order.payment.key_that_may_be_used().is_none() {
-                return KeyUse::Unused;
+            let Some(key) = order.payment.key_that_may_be_used() else { return KeyUse::Unused };
+            let Some(found) = reports.next() else { return KeyUse::Possible };
+            let Some(report) = found else { return KeyUse::Unused };
+            let Some(id) = report.id else { return KeyUse::Possible };
+            let sent =
+                Sent { resubmitted: true, ..Sent::committed(id, order.payment.asset, &report) };
+            if order.sent.contains(&id) {
+                return KeyUse::Own(sent);
             }
-            match reports.next() {
-                Some(None) => KeyUse::Unused,
-                Some(Some(report)) => own_use(order, &report).map_or(KeyUse::Possible, KeyUse::Own),
+            match shown.remove(&id).filter(|it| it.idempotency_key() == Some(key)) {
+                Some(transaction) => KeyUse::Shown(Box::new(Earlier { transaction, sent })),
                 None => KeyUse::Possible,
             }
         };
         Ok(orders.iter().map(key_use).collect())
     }
 
+    /// The validly signed transactions of reports, from the blocks that have many of them. A block is no certified read.
+    fn read_blocks(&self, reports: &[Option<Report>]) -> HashMap<TransactionId, Parsed> {
+        let client = self.wallet.client;
+        let mut wanted = BTreeMap::<Height, HashSet<TransactionId>>::new();
+        for (height, id) in reports.iter().flatten().filter_map(|it| it.height.zip(it.id)) {
+            wanted.entry(height).or_default().insert(id);
+        }
+        wanted.retain(|_, ids| ids.len() >= WANTED_OF_BLOCK_MIN && !client.is_certified());
+        let mut parsed = Vec::new();
+        for (height, ids) in wanted {
+            // After an error the reads of single transactions say more.
+            let Ok(Some(block)) = client.block(height) else { break };
+            let listed = block.transactions.into_iter();
+            let listed = listed.filter(|it| it.id.is_some_and(|id| ids.contains(&id)));
+            parsed.extend(listed.filter_map(|it| {
+                transaction::parse(it.transaction?.get().as_bytes().into(), Strictness::Strict).ok()
+            }));
+        }
+        let signed = transaction::admit(parsed).into_iter().flatten();
+        signed.map(|it| (it.id(), Parsed::clone(&it))).collect()
+    }
+
     fn earlier(&self, order: &Order, key_use: KeyUse) -> Result<Option<Sent>> {
         match key_use {
             KeyUse::Unused => Ok(None),
             KeyUse::Own(sent) => Ok(Some(sent)),
+            KeyUse::Shown(earlier) => order.compare(*earlier, self.wallet.client).map(Some),
             KeyUse::Possible => order.earlier(self.wallet.client),
         }
     }
@@ -122,9 +162,4 @@ impl Memory {
             self.recent_keys.pop_front();
         }
     }
-}
-
-fn own_use(order: &Order, report: &Report) -> Option<Sent> {
-    let id = report.id.filter(|id| order.sent.contains(id))?;
-    Some(Sent { resubmitted: true, ..Sent::committed(id, order.payment.asset, report) })
 }

@@ -82,7 +82,9 @@ impl Round<'_> {
         list.iter().for_each(|it| client.notify(&Notice::Sending(it.id())));
         let answer = client.send_list(&Vec::from_iter(list.iter().map(|it| &it.bytes()[..])));
         list.iter().for_each(|it| client.notify(&Notice::SendingEnded(it.id())));
-        chain.may_be_taken |= answer.is_lost || !answer.reports.is_empty();
+        let decided = [TransactionStatus::Committed, TransactionStatus::Refused];
+        chain.may_be_taken |=
+            answer.is_lost || answer.reports.iter().any(|it| !decided.contains(&it.status));
         if answer.reports.is_empty() {
             chain.list_max = count / 2;
         }
@@ -144,7 +146,7 @@ impl Round<'_> {
             believes_conflict
                 && matches!(code, Some(DoubleSpend | IdempotencyKeyUsed | InputNotFound))
         };
-        if is_lost(link.refusal.as_ref()) {
+        if !may_be_taken && is_lost(link.refusal.as_ref()) {
             return Ok(Attempt::Lost(client.seen_height()));
         }
         let submission = Submission { wait: Wait::Committed, may_be_taken, believes_conflict };
