@@ -3,7 +3,10 @@
 //! The transactions of a list are checked and submitted together. Each has its own result, and
 //! invalid ones do not affect the others, except the members of their group.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use axum::{
     Json,
@@ -280,9 +283,11 @@ async fn take_many(
     Ok(reports)
 }
 
-/// Finds the admitted transactions that the mempool takes: of a group, all members or none.
+/// Finds the admitted transactions that the mempool takes: of a group, all members or none. One that spends an output of
+/// a transaction that is not taken gets the same answer, because a block could only refuse it.
 fn for_mempool(api: &Api, checked: Vec<AdmissionResult>) -> Vec<Item> {
     let (mut items, mut unit) = (Vec::with_capacity(checked.len()), Vec::new());
+    let mut not_taken = HashMap::<TransactionId, ApiError>::new();
     for answer in checked {
         match answer {
             Err(rejected) => items.push(Item::Rejected(rejected)),
@@ -293,7 +298,14 @@ fn for_mempool(api: &Api, checked: Vec<AdmissionResult>) -> Vec<Item> {
             Some(_) => check_group_size(&unit, validators(api)).map_err(ApiError::Group),
             None => Ok(()),
         };
-        let taken = size.and_then(|()| unit.iter().try_for_each(|it| may_spend(api, it)));
+        let mut spent = unit.iter().flat_map(|it| it.inputs()).filter_map(|it| it.spends);
+        let of_maker = spent.find_map(|it| not_taken.get(&it.transaction)).cloned();
+        let taken = size
+            .and(of_maker.map_or(Ok(()), Err))
+            .and_then(|()| unit.iter().try_for_each(|it| may_spend(api, it)));
+        if let Err(failure) = &taken {
+            not_taken.extend(unit.iter().map(|it| (it.id(), failure.clone())));
+        }
         items.extend(unit.drain(..).map(|admitted| match &taken {
             Ok(()) => Item::Admitted(admitted),
             Err(failure) => Item::NotTaken(admitted.id(), failure.clone()),
