@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::api::Report;
 use cairn_ledger::{signature::SigningKey, terms::Terms};
-use cairn_tables::{Options, Plan, json::Json, named_rows};
+use cairn_tables::{Asset, Options, Plan, json::Json, named_rows};
 use clap::Args;
 use serde_json::json;
 
@@ -269,15 +269,28 @@ fn send(
             ))));
         }
         let mut printed = Vec::with_capacity(window.len());
-        let items = missing(window, survey, client, &mut printed).map_err(stopped)?;
-        bulk.send(&items, |item, report| {
+        let mut reported = Vec::with_capacity(window.len());
+        let mut note = |item: &Item, report: &Json| {
             advice = match report["reason"]["code"].as_str() {
-                Some("CLASS_REQUIRED") => ": this chain allows only assets of a class; add --class with one of cairn class list",
-                Some("IDEMPOTENCY_KEY_USED") => ", because another run was faster: the same command lists the assets",
+                Some("CLASS_REQUIRED") => {
+                    ": this chain allows only assets of a class; add --class with one of cairn class list"
+                }
+                Some("IDEMPOTENCY_KEY_USED") => {
+                    ", because another run was faster: the same command lists the assets"
+                }
                 _ => advice,
             };
-            printed.push((item.from, line(item.from, report)));
-        })?;
+            reported.push((item.from, line(item.from, report)));
+        };
+        // Few values have belonged to an earlier record, so the ledger is asked only about those that it refuses.
+        let first = |class: &TargetClass, asset: &Asset| Ok(class.first_claims(asset));
+        let items = missing(window, survey, client, first, &mut printed).map_err(stopped)?;
+        let is_taken = |report: &Json| report["reason"]["code"] == "NUMBER_TAKEN";
+        let taken = bulk.send_unless(&items, is_taken, &mut note)?;
+        let again = window.iter().filter(|(draft, _)| taken.contains(&draft.asset.row));
+        let asked = |class: &TargetClass, asset: &Asset| class.claims(asset, client);
+        bulk.send(&missing(again, survey, client, asked, &mut printed).map_err(stopped)?, note)?;
+        printed.append(&mut reported);
         printed.sort_by_key(|(row, _)| *row);
         sent += window.len() as u64;
         progress.at(sent);
@@ -297,10 +310,11 @@ fn send(
 }
 
 /// Signs the rows that the ledger lacks, and adds the others to `printed`.
-fn missing(
-    rows: &[Surveyed<'_>],
+fn missing<'r, 'p: 'r>(
+    rows: impl IntoIterator<Item = &'r Surveyed<'p>>,
     Survey { issuer, class, terms, .. }: &Survey<'_>,
     client: &Client,
+    claims: impl Fn(&TargetClass, &Asset) -> Result<Vec<u32>, Failure>,
     printed: &mut Vec<(u64, Row)>,
 ) -> Result<Vec<Item>, Failure> {
     let (mut numbers, mut writes, mut items) = (Vec::new(), Vec::new(), Vec::new());
@@ -311,8 +325,7 @@ fn missing(
         } else {
             numbers.push(from);
             let mut terms = RowTerms::clone(terms);
-            terms.register.claims =
-                class.map_or(Ok(Vec::new()), |it| it.claims(draft.asset, client))?;
+            terms.register.claims = class.map_or(Ok(Vec::new()), |it| claims(it, draft.asset))?;
             writes.push(issuer.sign(draft, &terms)?);
         }
     }

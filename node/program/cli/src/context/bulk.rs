@@ -1,7 +1,7 @@
 //! Sends many signed transactions in batches, and counts what became of them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::File,
     io::{BufWriter, Write},
     path::Path,
@@ -83,16 +83,31 @@ impl<'a> Bulk<'a> {
     pub(crate) fn send(
         &mut self,
         items: &[Item],
-        mut each: impl FnMut(&Item, &Json),
+        each: impl FnMut(&Item, &Json),
     ) -> Result<(), Failure> {
+        self.send_unless(items, |_| false, each).map(drop)
+    }
+
+    /// The same, but returns the block or row of each transaction whose report `is_retried`, and does not count it.
+    pub(crate) fn send_unless(
+        &mut self,
+        items: &[Item],
+        is_retried: impl Fn(&Json) -> bool,
+        mut each: impl FnMut(&Item, &Json),
+    ) -> Result<BTreeSet<u64>, Failure> {
+        let mut retried = BTreeSet::new();
         for batch in batches(items) {
             let reports = self.client.send_batch(batch, Wait::Committed)?;
             for (item, report) in batch.iter().zip(&reports) {
-                self.count(item, report)?;
-                each(item, report);
+                if is_retried(report) {
+                    retried.insert(item.from);
+                } else {
+                    self.count(item, report)?;
+                    each(item, report);
+                }
             }
         }
-        Ok(())
+        Ok(retried)
     }
 
     /// Counts a transaction by the API's report on it.

@@ -83,11 +83,14 @@ impl TargetClass {
         }
     }
 
-    /// The claims of a new record. A value that another record had before is not taken by the first claim.
+    /// The claims of a new record whose values no record has had before. They need no request.
+    pub(super) fn first_claims(&self, asset: &Asset) -> Vec<u32> {
+        let fields = self.unique_fields().filter(|_| self.register.records);
+        fields.map(|(_, field)| u32::from(unique_form(asset, field).is_some())).collect()
+    }
+
+    /// The claims of a new record, as the ledger counts them.
     pub(super) fn claims(&self, asset: &Asset, client: &Client) -> Result<Vec<u32>, Failure> {
-        if !self.register.records {
-            return Ok(Vec::new());
-        }
         client
             .library()
             .claims((&self.rules.reference(), &self.register), None, &asset.data)
