@@ -1,13 +1,17 @@
 //! Performs the operations of the clients' specification with the Rust library: one JSON line in, one out.
 
-use std::{io, path::Path};
+use std::{io, path::Path, thread};
 
 use anyhow::{Context, Result, bail};
 use cairn_client::{
     AttachedBy, AuthorityAct, ClassDefinition, Client, Condition, Create, Error, FreezeTarget,
     Group, Height, Move, PublicKey, Query, ReaderKeys, RegisterRules, Seals, Searched, Sent,
     ShardList, Shards, SigningKey, Split, Subject, Swap, TransactionId, Transfer, Trust, Update,
-    Wait, api::erasures::PlanRequest, attachment, digest::Digest, keys,
+    Wait,
+    api::{TransactionStatus, erasures::PlanRequest},
+    attachment,
+    digest::Digest,
+    keys,
 };
 use serde_json::{Value, json};
 
@@ -25,15 +29,16 @@ fn main() -> Result<()> {
             Some(ledger) if step["do"] != "connect" => Ledger::perform(ledger, &step),
             _ => Ledger::connect(&step).map(|new| ledger = Some(new)).map(|()| json!({})),
         };
-        println!(
-            "{}",
-            result.unwrap_or_else(|error| {
-                let code = error.downcast_ref().and_then(Error::code).map(ToString::to_string);
-                json!({ "error": format!("{} {error}", code.unwrap_or_default()) })
-            })
-        );
+        println!("{}", answer(result));
     }
     Ok(())
+}
+
+fn answer(result: Result<Value>) -> Value {
+    result.unwrap_or_else(|error| {
+        let code = error.downcast_ref().and_then(Error::code).map(ToString::to_string);
+        json!({ "error": format!("{} {error}", code.unwrap_or_default()) })
+    })
 }
 
 impl Ledger {
@@ -46,6 +51,9 @@ impl Ledger {
     }
 
     fn perform(&self, step: &Value) -> Result<Value> {
+        if step["do"] == "together" {
+            return Ok(self.together(step));
+        }
         let Some(file) = step["by"].as_str() else { return self.read(step) };
         let key = keys::load(file)?;
         let key = match step["kms"].as_bool() {
@@ -63,8 +71,35 @@ impl Ledger {
             }
             "update_record" | "delete_record" | "exchange_data" => self.change_records(step, &key),
             "offer" | "accept" => self.swap(step, &key),
+            "prepare_all" => self.prepare_all(step, &key),
             _ => self.write(step, &key),
         }
+    }
+
+    /// Performs each step on a thread of its own. A call of this library cannot be cancelled.
+    fn together(&self, step: &Value) -> Value {
+        thread::scope(|scope| {
+            let start = |step| scope.spawn(move || answer(self.perform(step)));
+            let threads: Vec<_> = list(&step["steps"]).map(start).collect();
+            let results = threads.into_iter().map(|it| it.join().expect("no call panics"));
+            json!({ "results": Vec::from_iter(results) })
+        })
+    }
+
+    fn prepare_all(&self, step: &Value, key: &SigningKey) -> Result<Value> {
+        let mut signed = Vec::new();
+        for payment in list(&step["steps"]) {
+            let transfer = self.transfer(payment, key)?;
+            let mut prepared = self.client.prepare_transfer(&transfer, &[key.public()])?;
+            prepared.try_sign(&[key])?;
+            signed.push(prepared.signed().context("a signature is missing")?);
+        }
+        let reports = self.client.send_all(&signed, Wait::Committed)?.into_iter();
+        let results = reports.map(|report| match report.status {
+            TransactionStatus::Committed => json!({ "ids": [report.id] }),
+            _ => json!({ "error": report.reason.map(|it| it.code.to_string()) }),
+        });
+        Ok(json!({ "results": Vec::from_iter(results) }))
     }
 
     /// The step with shares in place of each amount that has a decimal point.

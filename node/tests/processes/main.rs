@@ -74,6 +74,7 @@ mod traces;
 mod trade;
 mod upgrade;
 mod voting;
+mod wallets;
 
 /// What a federation is made with by default.
 fn backend() -> federation::Backend {
