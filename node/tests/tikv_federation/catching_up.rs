@@ -1,13 +1,15 @@
 //! A validator that was down, or has a new volume, catches up with a chain of small blocks, while a client writes.
 
-use std::fs;
+use std::{env, fs};
+
+use cairn_base::clock::Stopwatch;
 
 use super::{
     client::Load,
     federation::{Federation, Node, until},
 };
 
-/// The blocks that the validator lacks.
+/// The blocks that the validator lacks. For a measurement, `CAIRN_BEHIND_BLOCKS` names more.
 const BEHIND: u64 = 200;
 
 #[test]
@@ -18,9 +20,12 @@ fn a_validator_that_is_behind_stores_ten_blocks_and_more_in_a_write() {
     late.votes_again();
     late.kill();
     let load = Load::start(&[first.api], 1);
-    for height in (0..=BEHIND + 10).step_by(10) {
+    let behind = env::var("CAIRN_BEHIND_BLOCKS").map_or(BEHIND, |it| it.parse().unwrap());
+    let watch = Stopwatch::start();
+    for height in (0..=behind + 10).step_by(10) {
         until("the chain grows", || (first.height()? >= height).then_some(()));
     }
+    println!("{behind} blocks were made in {:.1} s", watch.seconds());
     catches_up(late, first);
     late.votes_again();
 
@@ -32,13 +37,15 @@ fn a_validator_that_is_behind_stores_ten_blocks_and_more_in_a_write() {
 
 fn catches_up(late: &mut Node, first: &Node) {
     let before = first.height().unwrap();
+    let watch = Stopwatch::start();
     late.start_and_serve();
     until("it is level", || (first.height()? <= late.height()?).then_some(()));
+    println!("it was level {:.1} s after its start", watch.seconds());
     // Each block that was made meanwhile may have taken a write of its own.
     let (writes, made) = (calls(late, "put_each"), first.height().unwrap() - before);
     println!("{writes} writes for {before} blocks and {made} new ones");
     assert!(
-        writes <= BEHIND / 10 + made,
+        writes <= before / 10 + made,
         "{writes} writes for {before} blocks and {made} new ones"
     );
 }
