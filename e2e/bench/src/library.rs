@@ -100,7 +100,7 @@ impl<'a> Payer<'a> {
         for first in (0..count).step_by(PIECE) {
             let numbers = first..count.min(first + PIECE);
             let payments: Vec<Transfer> = numbers.map(|number| self.payment(number)).collect();
-            for outcome in self.client.transfer_each(&[&self.key], &payments) {
+            for outcome in self.client.transfer_each(&payments, &[&self.key]) {
                 outcome?;
             }
         }

@@ -136,7 +136,7 @@ fn each_payment_of_a_list_has_its_own_outcome() {
     let asset = shop.issue(&[1, 1, 1, 500]);
     let named = |row: usize| shop.payment(asset, 1).idempotency_key(format!("row {row}"));
     let rows: Vec<_> = (0..200).map(named).collect();
-    let (first, requests) = shop.count(|| shop.client.transfer_each(&signers, &rows));
+    let (first, requests) = shop.count(|| shop.client.transfer_each(&rows, &signers));
     let first: Vec<_> = first.into_iter().map(Result::unwrap).collect();
     assert!(first.is_sorted_by_key(|it| (it.height, it.index)));
     assert!(requests <= 6, "{requests} requests");
@@ -164,12 +164,12 @@ fn each_payment_of_a_list_has_its_own_outcome() {
         }
         Err(error) => error.code().map_or_else(|| error.to_string(), ErrorCode::to_string),
     };
-    let outcomes = shop.client.transfer_each(&signers, &mixed).into_iter().map(describe);
+    let outcomes = shop.client.transfer_each(&mixed, &signers).into_iter().map(describe);
     #[rustfmt::skip]
     let wanted = ["paid", "EXPIRED", "paid", "earlier", "differs", "too much", "earlier", "AMOUNT_RANGE", "paid"];
     assert_eq!(Vec::from_iter(outcomes), wanted);
 
-    let (again, requests) = shop.count(|| shop.client.transfer_each(&signers, &rows));
+    let (again, requests) = shop.count(|| shop.client.transfer_each(&rows, &signers));
     assert!(requests <= 20, "{requests} requests");
     for (again, first) in again.into_iter().map(Result::unwrap).zip(first) {
         assert_eq!((again.id, again.resubmitted), (first.id, true));

@@ -284,7 +284,7 @@ impl<'a> Account<'a> {
         let due: Vec<&mut Payment> =
             window.iter_mut().filter(|it| it.status == Status::Due).collect();
         let transfers: Vec<Transfer> = due.iter().map(|it| it.transfer.clone()).collect();
-        let outcomes = self.client.transfer_each(&self.keys, &transfers);
+        let outcomes = self.client.transfer_each(&transfers, &self.keys);
         let mut first_error = None;
         for (payment, outcome) in due.into_iter().zip(outcomes) {
             match outcome {

@@ -14,15 +14,15 @@ impl Client {
     /// # Errors
     /// The payment can be in the ledger only after [`crate::Error::OutcomeUnknown`].
     pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<Sent> {
-        self.transfer_each(keys, std::slice::from_ref(transfer)).remove(0)
+        self.transfer_each(std::slice::from_ref(transfer), keys).remove(0)
     }
 
     /// Makes payments in their order, and returns for each what [`Client::transfer`] would. One that fails does not stop
     /// the others. Up to 1,000 neighbours of the same asset share a request.
     pub fn transfer_each(
         &self,
-        signers: &[&SigningKey],
         transfers: &[Transfer],
+        signers: &[&SigningKey],
     ) -> Vec<Result<Sent>> {
         let keys: Vec<PublicKey> = signers.iter().map(|key| key.public()).collect();
         let is_same_run = |it: &Transfer, next: &Transfer| {
