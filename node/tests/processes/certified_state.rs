@@ -60,7 +60,8 @@ fn a_list_from_the_state_is_certified_only_if_it_is_true_at_its_height() {
     let first = certified.outputs(from_state.clone()).next().unwrap().unwrap();
     let next = from_state.cursor(&first.next_cursor.unwrap());
     let second = certified.outputs(next.clone()).next().unwrap().unwrap();
-    assert_eq!(second.items.len(), 1);
+    let truth = plain.outputs(unspent.as_of(first.as_of)).nth(1).unwrap().unwrap();
+    assert_eq!(rows(&second), rows(&truth));
     pay();
     for client in [&plain, &certified] {
         let again = client.outputs(next.clone()).next().unwrap().unwrap();
