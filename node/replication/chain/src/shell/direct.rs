@@ -3,9 +3,8 @@
 //!
 //! The tasks of a validator's process: [`sender`] makes its own batches, [`lines`] sends batches to peers,
 //! [`receiver`] receives theirs, [`checks`] checks them, [`references`] writes and reads the ordered log. [`tasks`] starts
-//! them. [`packed`] finds the packed transactions of batches for the journal. [`busy`] tells whether the cores are busy.
+//! them. [`packed`] finds the packed transactions of batches for the journal.
 
-mod busy;
 mod checks;
 mod lines;
 pub(super) mod packed;

@@ -8,7 +8,7 @@ use cairn_ledger::{federation::FederationTip, ids::Position};
 use cairn_mesh::Contact;
 use cairn_telemetry::traces::DecisionTimes;
 
-use super::{direct::tasks::DirectTasks, *};
+use super::*;
 use crate::{
     executor::Stored,
     fetch::{BlockSource, MANY_BLOCKS},
@@ -43,7 +43,7 @@ pub(super) struct ProcessHost {
     pub(super) ahead: reader::Ahead,
     pub(super) bodies: ProposedBodies,
     /// Set if the chain has the direct path.
-    pub(super) direct: Option<DirectTasks>,
+    pub(super) direct: Option<direct::tasks::DirectTasks>,
     /// Set before the chain starts.
     pub(super) status: Option<watch::Sender<ChainStatus>>,
 }
@@ -57,7 +57,6 @@ impl Host for ProcessHost {
         if let Some(status) = &self.status {
             status.send_modify(|it| it.precommitted = it.precommitted.max(height));
         }
-        self.direct.iter().for_each(DirectTasks::block_precommitted);
     }
 
     fn send(&mut self, to: Peer, message: &Message) {
@@ -87,7 +86,6 @@ impl Host for ProcessHost {
 
     fn serve_body(&mut self, block: BlockId, body: Body) {
         self.bodies.put(block, body);
-        self.direct.iter_mut().for_each(DirectTasks::block_examined);
     }
 
     fn admit_guests(&mut self, federation: &FederationTip) {
@@ -105,7 +103,7 @@ impl Host for ProcessHost {
 
     fn stored(&mut self, stored: &Stored, times: &DecisionTimes, waiting_bytes: usize) {
         self.bodies.clear();
-        self.direct.iter().for_each(DirectTasks::block_stored);
+        self.direct.iter().for_each(direct::tasks::DirectTasks::block_stored);
         self.ahead.store(waiting_bytes, Ordering::Relaxed);
         self.tip.send_replace(stored.tip.clone());
         self.mempool.decided(&stored.block, &stored.ids, times);

@@ -75,9 +75,7 @@ pub(super) fn read(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error
         // Real processor time and memory would make runs differ. Files of `/proc` have no length.
         let path = || fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
         let is_usage = metadata.len() == 0
-            && path().is_ok_and(|it| {
-                it.starts_with("/proc") && (it.ends_with("stat") || it.ends_with("schedstat"))
-            });
+            && path().is_ok_and(|it| it.starts_with("/proc") && it.ends_with("stat"));
         return Ok(if is_usage { Answer::error(libc::EACCES) } else { Answer::Execute });
     }
     if metadata.file_type().is_char_device() && RANDOM_DEVICES.contains(&metadata.rdev()) {

@@ -7,7 +7,6 @@ use cairn_mesh::{Channel, Mesh};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 
 use super::{
-    busy::CoreLoad,
     checks::Checks,
     lines::Lines,
     receiver::BatchReceiver,
@@ -25,20 +24,10 @@ pub(in crate::shell) struct DirectTasks {
     lines: Arc<Lines>,
     window: Arc<Window>,
     checks: Arc<Checks>,
-    cores: CoreLoad,
 }
 
 impl DirectTasks {
-    pub(in crate::shell) fn block_examined(&mut self) {
-        self.window.set_vote_slow(self.cores.is_busy());
-    }
-
-    pub(in crate::shell) fn block_precommitted(&self) {
-        self.window.set_vote_slow(false);
-    }
-
     pub(in crate::shell) fn block_stored(&self) {
-        self.window.set_vote_slow(false);
         self.checks.block_stored();
     }
 
@@ -87,7 +76,6 @@ pub(in crate::shell) fn start(
     };
     tasks.push(runtime.spawn(sender.run()));
     let lines = Lines::new(mesh.clone(), runtime.clone());
-    chain.host.direct =
-        Some(DirectTasks { mesh: mesh.clone(), lines, window, checks, cores: CoreLoad::new() });
+    chain.host.direct = Some(DirectTasks { mesh: mesh.clone(), lines, window, checks });
     tasks
 }
