@@ -297,6 +297,13 @@ fn a_vote_is_verified_once_and_a_forged_one_spoils_no_other() {
         assert_eq!(verified.verify(&message, 1), Ok(()));
     }
     assert_eq!(verified.checks(), checks);
+
+    let blocks = (0..20).map(|number| Some(BlockId([number; 32])));
+    let replayed: Vec<_> = blocks.map(|block| cast(VoteKind::Prevote, 0, 0, block)).collect();
+    verified.verify_each(&replayed);
+    let checks = verified.checks();
+    assert_eq!(verified.verify_each(&votes[..1]), [true]);
+    assert_eq!(verified.checks(), checks, "old votes displace no later one");
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub struct VerifiedVotes {
 
 #[derive(Default)]
 struct Memory {
-    /// The last votes of each validator, the oldest first.
+    /// The votes of each validator with the latest steps, in their order.
     votes: Vec<VecDeque<SignedVote>>,
     checks: CheckCounts,
     #[cfg(feature = "planted-bugs")]
@@ -150,9 +150,12 @@ impl Memory {
 
     fn add(&mut self, vote: SignedVote) {
         let Some(votes) = self.votes.get_mut(usize::from(vote.validator)) else { return };
-        if votes.len() == VOTES_EACH_MAX {
+        // By their steps, because a liar can send old votes of others at any time.
+        let step = |it: &SignedVote| (it.height, it.round, it.kind);
+        let at = votes.partition_point(|known| step(known) <= step(&vote));
+        votes.insert(at, vote);
+        if votes.len() > VOTES_EACH_MAX {
             votes.pop_front();
         }
-        votes.push_back(vote);
     }
 }
