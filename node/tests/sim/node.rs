@@ -41,7 +41,7 @@ use crate::{
             executor::{Executor, prepare},
             identity::SignatureCheck,
             journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
-            message::{CheckCounts, Message},
+            message::{self, CheckCounts, Message},
             reports::ReportResponse,
             role::{Role, Signer},
             shell::{
@@ -590,6 +590,11 @@ impl Node {
         let messages = process.chain.intake().receive(from, message);
         if messages.is_empty() {
             return;
+        }
+        let liar = scene.invariants.byzantine.map(|liar| self.roster.index(liar));
+        for received in messages.iter().filter(|received| Some(received.from) == liar) {
+            let verdict = message::verify(&self.roster.set, &received.message, received.from);
+            assert_eq!(verdict, Ok(()), "validator {} accepts {received:?}", self.me);
         }
         let claimed = messages.iter().find_map(|received| match &received.message {
             Message::Status(status) => Some(status.height),
