@@ -126,8 +126,12 @@ fn simple_shares(row: &OutputRow) -> Option<Shares> {
 /// Whether a text may have terms that concern accounts: it has the reserved name with such terms, or an escape that may
 /// be a part of a name.
 fn may_have_terms(text: &[u8]) -> bool {
+    let mut is_repeated = false;
     memchr::memchr2_iter(b'$', b'\\', text).any(|at| match text[at..].strip_prefix(b"$cairn") {
-        Some(rest) => has_only_neutral_terms(rest) != Some(true),
+        // Only the first name is examined, so that the work does not grow with the square of a text.
+        Some(rest) => {
+            std::mem::replace(&mut is_repeated, true) || has_only_neutral_terms(rest) != Some(true)
+        }
         None => text[at..].starts_with(b"\\u00"),
     })
 }

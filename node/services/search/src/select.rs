@@ -148,8 +148,13 @@ impl<'s> Reading<'s> {
         let outputs = match self.selection.unspent_list() {
             Some(list) => {
                 let range = UnspentRange::first(list, self.as_of, EXAMINED_MAX + 1);
-                let unspent = range.read_all(|range| self.store.unspent_outputs(range))?;
-                Some(unspent.into_iter().map(|it| it.at).collect())
+                let unspent = range.read_bounded(|range| self.store.unspent_outputs(range))?;
+                if unspent.next.is_some() {
+                    let advice =
+                        "there are too many outputs to sort them by a field: leave out `sort`";
+                    return Err(SearchError::TooMuch(advice.to_owned()));
+                }
+                Some(unspent.outputs.into_iter().map(|it| it.at).collect())
             }
             None => self.selection.owner.as_ref().map(of_owner).transpose()?,
         };

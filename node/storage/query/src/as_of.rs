@@ -11,9 +11,7 @@ use cairn_ledger::{
 };
 
 use super::{Query, missing_at};
-use cairn_store::{
-    Located, StoreError, Stretch, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
-};
+use cairn_store::{Located, StoreError, Stretch, UnspentList, UnspentPart, UnspentRange};
 
 impl Query {
     /// The header of a block.
@@ -91,14 +89,18 @@ impl Query {
         self.store.unspent_outputs(range)
     }
 
-    /// The length of such a list.
-    pub fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+    /// The length of such a list; `None` at an old height.
+    pub fn unspent_count(
+        &self,
+        list: UnspentList,
+        as_of: Height,
+    ) -> Result<Option<usize>, StoreError> {
         self.store.unspent_count(list, as_of)
     }
 
-    /// As many outputs as a range allows, or all that it has.
-    pub fn unspent_outputs(&self, range: UnspentRange) -> Result<Vec<UnspentOutput>, StoreError> {
-        range.read_all(|range| self.unspent_part(range))
+    /// As many outputs as a range allows, or all that it has. At an old height it may end early.
+    pub fn unspent_outputs(&self, range: UnspentRange) -> Result<UnspentPart, StoreError> {
+        range.read_bounded(|range| self.unspent_part(range))
     }
 
     /// The transaction that had spent each output at `as_of`, in the order of `outputs`.

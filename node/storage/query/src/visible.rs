@@ -106,7 +106,7 @@ impl StoreReader for VisibleStore {
         fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
             -> Result<Vec<(Height, OutputReference)>, StoreError>;
         fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
-        fn unspent_count(list: UnspentList, as_of: Height) -> Result<usize, StoreError>;
+        fn unspent_count(list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError>;
         fn pruned_to() -> Height;
         fn dropped_to() -> Height;
         fn unavailable_because() -> Option<String>;

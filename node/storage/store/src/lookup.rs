@@ -129,6 +129,9 @@ pub struct UnspentRange {
 }
 
 impl UnspentRange {
+    /// A request ends after so many outputs that it does not return. They take about half a second.
+    pub const PASSED_MAX: usize = 100_000;
+
     /// The first outputs of a list, in the order of the chain.
     pub fn first(list: UnspentList, as_of: Height, most: usize) -> Self {
         Self { list, as_of, newest_first: false, after: None, most }
@@ -148,16 +151,34 @@ impl UnspentRange {
         self,
         read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
     ) -> Result<Vec<UnspentOutput>, StoreError> {
-        let (mut outputs, mut rest) = (Vec::new(), self);
-        while rest.most > 0 {
+        Ok(self.join(usize::MAX, read)?.outputs)
+    }
+
+    /// The same for a request: it also ends when it has passed [`Self::PASSED_MAX`] other outputs.
+    pub fn read_bounded(
+        self,
+        read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
+    ) -> Result<UnspentPart, StoreError> {
+        self.join(Self::PASSED_MAX, read)
+    }
+
+    fn join(
+        self,
+        passed_max: usize,
+        read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
+    ) -> Result<UnspentPart, StoreError> {
+        let (mut all, mut rest) = (UnspentPart::default(), self);
+        while rest.most > 0 && all.passed() < passed_max {
             let part = read(&rest)?;
             (rest.after, rest.most) = (part.next, rest.most - part.outputs.len());
-            outputs.extend(part.outputs);
+            all.outputs.extend(part.outputs);
+            all.examined += part.examined;
+            all.next = part.next;
             if part.next.is_none() {
                 break;
             }
         }
-        Ok(outputs)
+        Ok(all)
     }
 }
 
@@ -181,4 +202,25 @@ pub struct UnspentPart {
     pub next: Option<OutputPlace>,
     /// How many outputs were looked at for it.
     pub examined: usize,
+}
+
+impl UnspentPart {
+    /// How many outputs were looked at, and are not in it.
+    pub fn passed(&self) -> usize {
+        self.examined.saturating_sub(self.outputs.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_ends_in_an_endless_history() {
+        let place = OutputPlace { transaction: Place { height: Height(1), index: 0 }, index: 0 };
+        let spent = UnspentPart { outputs: Vec::new(), next: Some(place), examined: 30_000 };
+        let range = UnspentRange::first(UnspentList::Owner(PublicKey([1; 32])), Height(1), 5);
+        let read = range.read_bounded(|_| Ok(spent.clone())).unwrap();
+        assert_eq!((read.examined, read.next), (120_000, Some(place)));
+    }
 }

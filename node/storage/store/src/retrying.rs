@@ -158,7 +158,7 @@ impl StoreReader for RetryingStore {
         self.wait("reading an index", || self.store.unspent_outputs(range))
     }
 
-    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
         self.wait("reading an index", || self.store.unspent_count(list, as_of))
     }
 

@@ -175,10 +175,10 @@ pub trait StoreReader: Send + Sync + 'static {
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError>;
 
     /// The length of such a list after a block. An index reads no output for it, so it also counts those of another list
-    /// with the same 48-bit hash.
-    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<usize, StoreError> {
+    /// with the same 48-bit hash. `None` at a height for which it would have to pass the history.
+    fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
         let all = UnspentRange::first(list, as_of, usize::MAX);
-        Ok(all.read_all(|range| self.unspent_outputs(range))?.len())
+        Ok(Some(all.read_all(|range| self.unspent_outputs(range))?.len()))
     }
 
     /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it fail with

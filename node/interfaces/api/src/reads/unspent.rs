@@ -2,7 +2,9 @@
 
 use cairn_api_types::OutputEscrow;
 use cairn_ledger::ids::{Height, OutputReference, PublicKey, TransactionId};
-use cairn_query::{Query, StoreError, UnspentList, UnspentOutput, UnspentRange, pruned::details};
+use cairn_query::{
+    Query, StoreError, UnspentList, UnspentOutput, UnspentPart, UnspentRange, pruned::details,
+};
 
 use super::{owners::Owners, stored::StoredTransaction};
 
@@ -32,21 +34,24 @@ pub fn of_asset(
     as_of: Height,
     most: usize,
 ) -> Result<(Vec<Unspent>, bool), StoreError> {
-    let mut outputs = newest(query, UnspentList::Asset(asset), as_of, most + 1)?;
-    let is_complete = outputs.len() <= most;
+    let UnspentPart { mut outputs, next, .. } =
+        newest(query, UnspentList::Asset(asset), as_of, most + 1)?;
+    let is_complete = outputs.len() <= most && next.is_none();
     outputs.truncate(most);
     Ok((described(query, outputs)?, is_complete))
 }
 
-/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `most` outputs.
+/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `most` outputs, or if
+/// finding them takes too much work.
 pub fn of_key(
     query: &Query,
     key: &PublicKey,
     as_of: Height,
     most: usize,
 ) -> Result<Option<Vec<Unspent>>, StoreError> {
-    let mut outputs = newest(query, UnspentList::Owner(*key), as_of, most + 1)?;
-    if outputs.len() > most {
+    let UnspentPart { mut outputs, next, .. } =
+        newest(query, UnspentList::Owner(*key), as_of, most + 1)?;
+    if outputs.len() > most || next.is_some() {
         return Ok(None);
     }
     let without_shares = query.without_shares(&outputs)?;
@@ -59,7 +64,7 @@ fn newest(
     list: UnspentList,
     as_of: Height,
     most: usize,
-) -> Result<Vec<UnspentOutput>, StoreError> {
+) -> Result<UnspentPart, StoreError> {
     query.unspent_outputs(UnspentRange { list, as_of, newest_first: true, after: None, most })
 }
 

@@ -127,7 +127,8 @@ struct BalanceRow {
 #[derive(Serialize)]
 struct HoldingDetails {
     asset: Option<AssetOrigin>,
-    outputs: usize,
+    /// `None` at an old height.
+    outputs: Option<usize>,
 }
 
 impl HoldingDetails {

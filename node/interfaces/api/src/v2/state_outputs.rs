@@ -134,6 +134,7 @@ impl StateList {
         let mut after = self.start.as_ref().map(|it| it.after(query, newest_first)).transpose()?;
         let mut reader = OutputReader::new(false);
         let (mut items, mut bytes, mut left_out) = (Vec::new(), 0, 0);
+        let mut passed = 0;
         let end = 'parts: loop {
             // One output more shows whether there is another page.
             let part = query.unspent_part(&UnspentRange { after, most: most + 1, ..self.range })?;
@@ -154,8 +155,9 @@ impl StateList {
                     left_out += 1;
                 }
             }
-            if part.next.is_none() {
-                break None;
+            passed += part.passed();
+            if part.next.is_none() || passed >= UnspentRange::PASSED_MAX {
+                break part.next;
             }
             after = part.next;
         };

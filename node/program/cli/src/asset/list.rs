@@ -174,13 +174,15 @@ fn from_balances(
         #[serde(flatten)]
         entry: BalanceEntry,
         asset: Option<AssetOrigin>,
-        outputs: u64,
+        outputs: Option<u64>,
     }
     let (mut held, library) = (Holdings::new(), client.library());
     let path = format!("/api/v2/accounts/{owner}/balances");
     for page in library.pages::<Listed>(&path, query.parameter("include", "holding")) {
         let page = page.map_err(failure)?;
         for Listed { entry, asset: origin, outputs } in page.items {
+            let outputs =
+                outputs.ok_or_else(|| Failure::general("the node has not counted the outputs"))?;
             let Balance { asset_id, home, amounts } = entry.balance;
             if amounts == (Amounts { own: amounts.own, ..Amounts::default() }) {
                 let own = Total { amount: amounts.own.unsigned_abs(), outputs };

@@ -69,12 +69,12 @@ struct Lists {
     /// While they are built, the first key of the transactions that they lack.
     unscanned: Option<u64>,
     runs: Vec<Arc<Run>>,
-    /// The height of the runs without `recent`; `None` until a complete build is saved.
-    saved_height: Option<Height>,
+    /// How far the runs are without `recent`; `None` until one is saved.
+    saved: Option<Reached>,
     /// The number of the last run that was begun.
     last_run: u64,
     recent: BTreeSet<Entry>,
-    /// A measure of the work since they were saved: changes of `recent`, blocks, and scanned transactions.
+    /// A measure of the work since they were saved: changes of `recent`, blocks, and scanned outputs.
     changes: usize,
     /// The entries of the outputs that were spent last, with those heights, for reads at an earlier height.
     spent: VecDeque<(Height, Entry)>,
@@ -82,14 +82,25 @@ struct Lists {
     oldest: Height,
 }
 
+/// The fields of [`Lists`] that say which outputs they have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Reached {
+    height: Height,
+    unscanned: Option<u64>,
+}
+
 impl Lists {
+    fn reached(&self) -> Reached {
+        Reached { height: self.height, unscanned: self.unscanned }
+    }
+
     fn unbuilt(last_run: u64) -> Self {
         Self {
             salt: u64::from_le_bytes(cairn_base::clock::random()),
             height: Height(0),
             unscanned: Some(0),
             runs: Vec::new(),
-            saved_height: None,
+            saved: None,
             last_run,
             recent: BTreeSet::new(),
             changes: 0,

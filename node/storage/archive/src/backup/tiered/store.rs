@@ -127,7 +127,7 @@ impl StoreReader for TieredStore {
         fn last_transaction_of(asset: &TransactionId) -> Option<Place>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Vec<OutputReference>;
         fn unspent_outputs(range: &UnspentRange) -> UnspentPart;
-        fn unspent_count(list: UnspentList, as_of: Height) -> usize;
+        fn unspent_count(list: UnspentList, as_of: Height) -> Option<usize>;
         fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
             -> Vec<(Height, OutputReference)>;
     }

@@ -101,7 +101,7 @@ macro_rules! read_from_index {
             &self,
             list: crate::UnspentList,
             as_of: Height,
-        ) -> Result<usize, StoreError> {
+        ) -> Result<Option<usize>, StoreError> {
             self.index.unspent_count(list, as_of)
         }
 
@@ -213,7 +213,7 @@ impl Indexer {
         &self,
         list: UnspentList,
         as_of: Height,
-    ) -> Result<usize, StoreError> {
+    ) -> Result<Option<usize>, StoreError> {
         self.read_unspent(as_of, |index| index.unspent_count(list, as_of))
     }
 

@@ -35,7 +35,9 @@ impl Model {
             let all = UnspentRange { newest_first, ..UnspentRange::first(list, as_of, usize::MAX) };
             let found = all.read_all(|it| index.unspent_outputs(&UnspentRange { most: 11, ..*it }));
             assert_eq!(found.unwrap(), expected, "{list:?} at {as_of}");
-            assert_eq!(index.unspent_count(list, as_of).unwrap(), expected.len());
+            assert!(
+                index.unspent_count(list, as_of).unwrap().is_none_or(|it| it == expected.len())
+            );
         }
     }
 
@@ -107,6 +109,8 @@ fn a_page_reads_the_same_rows_after_ten_times_the_payments_also_after_a_start() 
             assert_eq!(page(&index, UnspentList::Owner(PAYER)), (1, 1));
             assert_eq!(page(&index, UnspentList::Holding(SHOP, asset)), (10, 10));
             assert_eq!(page(&index, UnspentList::Asset(asset)), (10, 10));
+            let count = index.unspent_count(UnspentList::Owner(SHOP), index.height());
+            assert_eq!(count.unwrap(), Some(model.blocks.len() * payments as usize));
         }
         assert!(files_of_lists(&index).len() <= 1 + 3, "runs are merged, and then removed");
         // The read adds the block itself: its row, and the one that it spends from.
@@ -150,7 +154,8 @@ fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
         let copy = Scratch::copy_of(&scratch.0);
         let file = copy.0.join(file.strip_prefix(&scratch.0).unwrap());
         let mut bytes = fs::read(&file).unwrap();
-        (9..bytes.len() / 2).step_by(256).for_each(|at| bytes[at] ^= 1);
+        // Each page of a run is damaged, and not its footer.
+        (9..(bytes.len() / 1024 * 1024).max(10)).step_by(256).for_each(|at| bytes[at] ^= 1);
         if is_lost { fs::remove_file(&file) } else { fs::write(&file, bytes) }.unwrap();
         let index = reopen(&home(&copy));
         model.check_unspent(&index, Height(2));
@@ -174,5 +179,23 @@ fn lists_that_are_ahead_of_their_index_are_not_used() {
     let index = reopen(&index.home);
     (model.unspent, _) = (unspent, model.blocks.pop());
     model.add(&index, (1, 7), 2);
+    model.check(&index);
+}
+
+#[test]
+fn a_build_continues_after_a_start() {
+    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let mut index = Index::create(&home(&scratch)).unwrap();
+    model.add(&index, (4, 60), 2);
+    // Each step scans a quarter, and each start follows one step.
+    for _ in 0..4 {
+        assert_eq!(index.unspent_count(UnspentList::Owner(SHOP), Height(1)).unwrap(), None);
+        index.advance_lists().unwrap();
+        let unsaved = index.copy_lists();
+        index.flush().unwrap();
+        index.save_lists(&unsaved).unwrap();
+        index = reopen(&index.home);
+    }
+    assert_eq!(index.unspent_count(UnspentList::Owner(SHOP), Height(1)).unwrap(), Some(0));
     model.check(&index);
 }

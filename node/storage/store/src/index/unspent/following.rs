@@ -8,7 +8,7 @@ use cairn_ledger::{
     registry,
 };
 
-use super::{Lists, entries_of};
+use super::{Lists, Reached, entries_of};
 use crate::{
     StoreError,
     files::corrupt,
@@ -70,46 +70,73 @@ impl Index {
             if changes >= STEP_CHANGES || lists.recent.len() >= RECENT_MAX {
                 return Ok(false);
             }
+            if lists.unscanned.is_some() {
+                drop(lists);
+                if !self.scan()? {
+                    return Ok(false);
+                }
+                continue;
+            }
             let before = lists.changes;
-            let added = match lists.unscanned {
-                Some(first) => self.scan(&mut lists, first),
-                None => self.add_next_block(&mut lists),
-            };
+            let added = self.add_next_block(&mut lists);
             changes += lists.changes - before;
-            let is_built = lists.unscanned.is_none();
             drop(lists);
-            if self.unless_lists_are_damaged(added)?.is_none() || !is_built {
+            if self.unless_lists_are_damaged(added)?.is_none() {
                 return Ok(false);
             }
         }
     }
 
-    /// Adds the unspent outputs of the next transactions in the order of their ids. Ids are spread evenly.
-    fn scan(&self, lists: &mut Lists, first: u64) -> Result<(), StoreError> {
-        if first == 0 {
-            lists.height = self.height();
-            lists.oldest = lists.height;
-        }
+    /// Adds the unspent outputs of the next transactions in the order of their ids, which are spread evenly. It reads
+    /// them without the lock. Returns whether the lists are built.
+    fn scan(&self) -> Result<bool, StoreError> {
+        let (salt, start) = {
+            let mut lists = self.unspent.lists.write();
+            if lists.unscanned == Some(0) {
+                lists.height = self.height();
+                lists.oldest = lists.height;
+            }
+            (lists.salt, lists.reached())
+        };
+        let Reached { height, unscanned: Some(first) } = start else { return Ok(true) };
         let steps = self.count(Family::Transactions).div_ceil(SCANNED_MAX).max(1);
+        if first == 0 && steps > 1 {
+            tracing::info!(target: "cairn_node::store::index", height = height.0, "builds the lists of unspent outputs");
+        }
         let last = ID_KEY_MAX.min(first + ID_KEY_MAX / steps);
+        let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
         // A transaction that a snapshot had too has two rows.
         let mut found = BTreeSet::new();
+        let (mut scanned, mut previous_key) = (0, first);
         for entry in self.entries(Family::Transactions, (first, 0)..=(last, u64::MAX), false) {
             let entry = entry?;
-            if entry.place().height > lists.height {
+            if found.len() + scanned >= STEP_CHANGES && entry.key != previous_key {
+                unscanned = Some(entry.key);
+                break;
+            }
+            previous_key = entry.key;
+            if entry.place().height > height {
                 continue;
             }
             let row = self.look(|it| it.transaction_row(Family::Transactions, &entry))?;
-            lists.changes += 1;
             for (at, output) in row.outputs() {
-                if !self.is_spent(&at, lists.height)? {
+                scanned += 1;
+                if !self.is_spent(&at, height)? {
                     found.extend(entries_of(entry.place(), &at, row.asset, &output));
                 }
             }
         }
-        found.into_iter().for_each(|entry| lists.toggle(entry));
-        lists.unscanned = (last < ID_KEY_MAX).then_some(last + 1);
-        Ok(())
+        let lists = &mut *self.unspent.lists.write();
+        // Another thread may have taken the same step.
+        if (lists.salt, lists.reached()) == (salt, start) {
+            found.into_iter().for_each(|entry| lists.toggle(entry));
+            lists.changes += scanned;
+            lists.unscanned = unscanned;
+            if unscanned.is_none() && first > 0 {
+                tracing::info!(target: "cairn_node::store::index", height = height.0, "the lists of unspent outputs are built");
+            }
+        }
+        Ok(lists.unscanned.is_none())
     }
 
     fn add_next_block(&self, lists: &mut Lists) -> Result<(), StoreError> {

@@ -40,22 +40,22 @@ impl Index {
         &self,
         list: UnspentList,
         as_of: Height,
-    ) -> Result<usize, StoreError> {
+    ) -> Result<Option<usize>, StoreError> {
         let as_of = as_of.min(self.height());
         let mut rest = Some(UnspentRange::first(list, as_of, COUNTED_MAX));
         let mut count = 0;
         while let Some(range) = rest {
             let counted = self.listed(&range, |mut entries| {
-                entries.try_fold((0, None), |(count, _), it| Ok((count + 1, Some(place_of(&it?)))))
+                entries.try_fold((0_usize, None), |(count, _), it| {
+                    Ok((count + 1, Some(place_of(&it?))))
+                })
             })?;
-            let (length, next) = match counted {
-                Some((length, last)) => (length, last.filter(|_| length == range.most)),
-                None => self.pass_history(&range).map(|it| (it.outputs.len(), it.next))?,
-            };
+            let Some((length, last)) = counted else { return Ok(None) };
+            let next = last.filter(|_| length == range.most);
             count += length;
             rest = next.map(|_| UnspentRange { after: next, ..range });
         }
-        Ok(count)
+        Ok(Some(count))
     }
 
     /// Passes the entries of a range to `read`. `None` if the lists do not have its height.

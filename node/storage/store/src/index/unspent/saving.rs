@@ -1,7 +1,7 @@
 //! Writes the newest entries of the lists as a run, and merges runs. Only the thread of the index does that.
 //!
 //! ```text
-//! manifest = tag ‖ salt of the index ‖ salt of the runs ‖ height ‖ last run ‖ runs ‖ CRC-32
+//! manifest = tag ‖ salt of the index ‖ salt of the runs ‖ height ‖ last run ‖ runs ‖ first unscanned key ‖ CRC-32
 //! ```
 
 use std::{
@@ -20,7 +20,7 @@ use cairn_ledger::{
     ids::Height,
 };
 
-use super::{Lists, SECTION, following::RECENT_MAX, without_pairs};
+use super::{Lists, Reached, SECTION, following::RECENT_MAX, without_pairs};
 use crate::{
     StoreError,
     files::io_error,
@@ -33,6 +33,8 @@ use crate::{
     },
 };
 
+/// Stands for the first unscanned key of lists that are built. No id has that key.
+const BUILT: u64 = u64::MAX;
 const TAG: &[u8] = b"cairn/unspent/1";
 
 /// Lists with fewer changes are not saved, because a start repeats these in some milliseconds.
@@ -44,8 +46,7 @@ const PASSED_MIN: u64 = 256 * 1024;
 /// A copy of the entries in memory.
 pub(in crate::index) struct UnsavedLists {
     salt: u64,
-    /// `None` during a build.
-    height: Option<Height>,
+    reached: Reached,
     entries: BTreeSet<Entry>,
     changes: usize,
 }
@@ -59,6 +60,7 @@ pub(super) fn load(directory: &Path, index_salt: u64, index_height: Height) -> L
         let (of_index, salt, height) = (number()?, number()?, Height(number()?));
         let last_run = number()?;
         let names = manifest::read_runs(&mut reader).ok()?;
+        let unscanned = Some(reader.u64().ok()?).filter(|it| *it != BUILT);
         if of_index != index_salt || height > index_height {
             return None;
         }
@@ -66,9 +68,9 @@ pub(super) fn load(directory: &Path, index_salt: u64, index_height: Height) -> L
         Some(Lists {
             salt,
             height,
-            unscanned: None,
+            unscanned,
             runs: names.iter().map(open).collect::<Option<_>>()?,
-            saved_height: Some(height),
+            saved: Some(Reached { height, unscanned }),
             oldest: height,
             ..Lists::unbuilt(last_run)
         })
@@ -87,8 +89,9 @@ impl Index {
     /// ended, or reads pass many cancelled entries.
     pub(in crate::index) fn lists_need_saving(&self) -> bool {
         let lists = self.unspent.lists.read();
+        let is_build_saved = lists.saved.is_some_and(|it| it.unscanned.is_none());
         let is_just_built =
-            lists.unscanned.is_none() && lists.saved_height.is_none() && lists.oldest > Height(0);
+            lists.unscanned.is_none() && !is_build_saved && lists.oldest > Height(0);
         let was_long = !lists.runs.is_empty() || lists.changes >= SAVED_CHANGES_MIN;
         lists.recent.len() >= RECENT_MAX / 2
             || (is_just_built && was_long)
@@ -111,7 +114,7 @@ impl Index {
         let lists = self.unspent.lists.read();
         UnsavedLists {
             salt: lists.salt,
-            height: lists.unscanned.is_none().then_some(lists.height),
+            reached: lists.reached(),
             entries: lists.recent.clone(),
             changes: lists.changes,
         }
@@ -119,6 +122,10 @@ impl Index {
 
     /// Writes a run. The index must be durable up to its height, so that no saved list has a block of another branch.
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
+        // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
+        let reserves = if unsaved.reached.unscanned.is_some() { 4 } else { 1 };
+        check_room(&self.home.path, reserves * RESERVE_BYTES)
+            .map_err(io_error("writing", &self.home.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
         let run = self.write_list_run(unsaved.salt, entries)?;
         {
@@ -130,7 +137,7 @@ impl Index {
             lists.runs.push(run);
             lists.recent = &lists.recent ^ &unsaved.entries;
             lists.changes -= unsaved.changes;
-            lists.saved_height = unsaved.height;
+            lists.saved = Some(unsaved.reached);
         }
         self.unspent.request_work();
         self.write_lists_manifest()
@@ -204,9 +211,10 @@ impl Index {
         let mut writer = Writer::tagged(TAG);
         {
             let lists = self.unspent.lists.read();
-            let Some(height) = lists.saved_height else { return Ok(()) };
+            let Some(Reached { height, unscanned }) = lists.saved else { return Ok(()) };
             writer.u64(self.salt).u64(lists.salt).u64(height.0).u64(lists.last_run);
             manifest::write_runs(&mut writer, &Vec::from_iter(lists.runs.iter().map(|it| it.name)));
+            writer.u64(unscanned.unwrap_or(BUILT));
         }
         let saved = self.saved.lock();
         saved.as_ref().ok_or_else(replaced)?;
