@@ -45,7 +45,7 @@ fn catches_up(late: &mut Node, first: &Node) {
     let (writes, made) = (calls(late, "put_each"), first.height().unwrap() - before);
     println!("{writes} writes for {before} blocks and {made} new ones");
     assert!(
-        writes <= before / 10 + made,
+        writes <= BEHIND / 10 + made,
         "{writes} writes for {before} blocks and {made} new ones"
     );
 }
