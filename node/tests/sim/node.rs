@@ -227,7 +227,7 @@ impl Node {
 
     /// The checks of votes by its process so far.
     pub(crate) fn checks(&self) -> CheckCounts {
-        self.process.as_ref().expect("it is up").chain.intake().verified().checks()
+        self.process.as_ref().expect("it is up").chain.verifier().verified().checks()
     }
 
     /// Returns up to `count` blocks for a peer.
@@ -395,7 +395,8 @@ impl Node {
         let process = self.process.as_ref()?;
         let asking = self.roster.validator(peer);
         let index_at = |height| process.history.at(height).index_of(&asking?.consensus_key);
-        let (newest, index) = (process.chain.intake().newest_signatures(), self.roster.index(peer));
+        let (newest, index) =
+            (process.chain.verifier().newest_signatures(), self.roster.index(peer));
         let message = newest.of(index, &*process.store, &index_at);
         Some(message.map(|message| message.encode()).unwrap_or_default())
     }
@@ -587,7 +588,7 @@ impl Node {
         {
             return;
         }
-        let messages = process.chain.intake().receive(from, message);
+        let messages = process.chain.verifier().receive(from, message);
         if messages.is_empty() {
             return;
         }

@@ -59,7 +59,6 @@ mod certified;
 mod direct;
 mod effects;
 mod host;
-mod intake;
 mod pace;
 mod peer_reports;
 mod peers;
@@ -73,16 +72,17 @@ mod signing;
 mod snapshots;
 mod thread;
 mod timers;
+mod verifier;
 
 pub use abstention::{AbstainError, AbstentionRequest, Precommitted};
 pub use cairn_consensus::direct::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
 pub use direct::DirectEvent;
 pub use host::{Clock, Host};
-pub use intake::{Intake, Received};
 pub use peer_reports::PeerReports;
 pub use peers::ProposedBodies;
 pub use purge::PurgeRequest;
 pub use quorum_height::{QuorumHeightReader, highest_of_a_quorum};
+pub use verifier::{MessageVerifier, Received};
 
 use self::{
     block_sync::{BlockSync, PendingCommit},
@@ -106,7 +106,7 @@ const LOG_GRACE: Duration = Duration::from_millis(150);
 
 /// Something that happened outside of a [`Chain`].
 pub enum Event {
-    /// Messages from peers, as [`Intake::receive`] returns them.
+    /// Messages from peers, as [`MessageVerifier::receive`] returns them.
     Messages(Vec<Received>),
     /// A peer was connected or disconnected.
     Peer(PeerEvent),
@@ -423,7 +423,7 @@ impl Shell {
         let waiting = Arc::new(peers::QueuedMessages::default());
 
         let messages = peers::Messages {
-            intake: chain.intake.clone(),
+            verifier: chain.verifier.clone(),
             inbox: inbox.clone(),
             waiting: waiting.clone(),
         };
@@ -433,7 +433,7 @@ impl Shell {
             store: parts.store.clone(),
             bodies: chain.host.bodies.clone(),
             status: status.clone(),
-            intake: chain.intake.clone(),
+            verifier: chain.verifier.clone(),
             reports: reports.clone(),
             sign_consent: parts.sign_consent.clone(),
             snapshots: snapshots::SnapshotServer::new(parts.store.clone(), parts.history.clone()),
@@ -545,7 +545,7 @@ pub struct Chain<H> {
     history: Arc<History>,
     set: Arc<ValidatorSet>,
     me: Option<ValidatorIndex>,
-    intake: Arc<Intake>,
+    verifier: Arc<MessageVerifier>,
     machine: Machine,
     /// Inputs that the machine has not handled yet.
     inputs: VecDeque<Input>,
@@ -608,7 +608,12 @@ impl<H: Host> Chain<H> {
         metrics.duplicate_identity.set(0);
         let verified = VerifiedVotes::new(set.clone());
         Self {
-            intake: Arc::new(Intake::new(verified.clone(), me, signing.replay(), metrics.clone())),
+            verifier: Arc::new(MessageVerifier::new(
+                verified.clone(),
+                me,
+                signing.replay(),
+                metrics.clone(),
+            )),
             machine: Machine::new(set.clone(), me, signer, tip, Timeouts::default())
                 .with_turns(turns)
                 .with_verified(verified),
@@ -643,8 +648,8 @@ impl<H: Host> Chain<H> {
     }
 
     /// Where the messages of peers go first.
-    pub fn intake(&self) -> &Intake {
-        &self.intake
+    pub fn verifier(&self) -> &MessageVerifier {
+        &self.verifier
     }
 
     /// The executor, with the part of the log that is in no block yet.
@@ -703,7 +708,7 @@ impl<H: Host> Chain<H> {
     pub fn plant(&mut self, plant: cairn_consensus::machine::Plant) {
         self.plant = Some(plant);
         self.machine.plant(plant);
-        self.intake.verified().plant(plant);
+        self.verifier.verified().plant(plant);
         self.direct.iter_mut().for_each(|direct| direct.plant(plant));
     }
 }

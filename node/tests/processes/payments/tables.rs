@@ -36,7 +36,7 @@ fn a_table_is_checked_whole_before_any_row_is_paid() {
     let faulty = [
         ("@B,1,A-1",     "row 3: the reference is that of row 2"),
         ("@C,2,a-1",     "row 3: the reference is that of row 2"),
-        ("@C,0.001,A-2", "never rounded"),
+        ("@C,0.0001,A-2", "never rounded"),
         ("@C,-2,A-2",    "row 3: the amount -2"),
         ("bob,2,A-2",    "row 3: the recipient is invalid"),
         ("@C,2,",        "row 3: there is no reference"),

@@ -39,7 +39,7 @@ impl<H: Host> Chain<H> {
         if has_event {
             let is_first_round = self.machine.round() == Some(0);
             let deciding = is_first_round.then(|| self.machine.tip().height.next());
-            self.intake.begin_wait(deciding, self.timers.now());
+            self.verifier.begin_wait(deciding, self.timers.now());
         }
         Ok(())
     }
@@ -49,7 +49,7 @@ impl<H: Host> Chain<H> {
         let (timer, log) = (self.timers.next(), self.proposals.next());
         let turn = self.pace.turn.map(|(at, ..)| at);
         let direct = self.direct.as_ref().and_then(|direct| direct.deadline(self.announced_work));
-        let votes = self.intake.deadline();
+        let votes = self.verifier.deadline();
         let at =
             [timer, log, self.decided.retry_at, turn, direct, votes].into_iter().flatten().min()?;
         Some(at.saturating_sub(self.timers.now()))
@@ -102,12 +102,12 @@ impl<H: Host> Chain<H> {
     /// Handles the waiting votes at their deadline, and before any timer: a timeout must not overtake them, and a status
     /// without them would make peers send them again.
     fn end_wait_of_votes(&mut self) -> Result<(), Fatal> {
-        let Some(deadline) = self.intake.deadline() else { return Ok(()) };
+        let Some(deadline) = self.verifier.deadline() else { return Ok(()) };
         if self.timers.next().map_or(deadline, |timer| timer.min(deadline)) > self.timers.now() {
             return Ok(());
         }
-        self.intake.end_wait();
-        self.receive(self.intake.take_due())
+        self.verifier.end_wait();
+        self.receive(self.verifier.take_due())
     }
 
     /// Queues an input for the machine, to be handled after the current effects.
@@ -174,7 +174,7 @@ impl<H: Host> Chain<H> {
     fn record_own_vote(&mut self, message: &Message) {
         let Message::Vote(vote @ SignedVote { kind, block, height, .. }) = message else { return };
         self.signing.precommits.add(vote);
-        self.intake.voted(vote);
+        self.verifier.voted(vote);
         self.reports.voted(*height);
         if block.is_some() {
             self.missed.voted(*height);

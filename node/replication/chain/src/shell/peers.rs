@@ -43,7 +43,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    ChainStatus, DirectEvent, Event, Inbox, Intake, PeerReports, SignConsent, certified,
+    ChainStatus, DirectEvent, Event, Inbox, MessageVerifier, PeerReports, SignConsent, certified,
     quorum_height,
     snapshots::{SnapshotRequest, SnapshotServer},
 };
@@ -86,7 +86,7 @@ impl QueuedMessages {
 
 /// Receives proposals, votes and statuses, and the notes of the direct path.
 pub(super) struct Messages {
-    pub(super) intake: Arc<Intake>,
+    pub(super) verifier: Arc<MessageVerifier>,
     pub(super) inbox: Inbox,
     pub(super) waiting: Arc<QueuedMessages>,
 }
@@ -94,7 +94,7 @@ pub(super) struct Messages {
 #[async_trait::async_trait]
 impl Service for Messages {
     fn notify(&self, from: Peer, bytes: Bytes) {
-        let drop = |why: &'static str| self.intake.count_dropped(from, why);
+        let drop = |why: &'static str| self.verifier.count_dropped(from, why);
         if Note::is_note(&bytes) {
             let Ok(note) = Note::decode(&bytes) else { return drop("malformed") };
             if !self.waiting.add(from, note.weight()) {
@@ -106,11 +106,11 @@ impl Service for Messages {
         let Ok(message) = message::Message::decode(&bytes, VALIDATORS_MAX) else {
             return drop("malformed");
         };
-        let mut messages = self.intake.receive(from, message);
+        let mut messages = self.verifier.receive(from, message);
         messages.retain(|received| {
             let has_room = self.waiting.add(received.from, 1);
             if !has_room {
-                self.intake.count_dropped(received.from, "full");
+                self.verifier.count_dropped(received.from, "full");
             }
             has_room
         });
@@ -217,7 +217,7 @@ pub(super) struct Blocks {
     pub(super) store: Arc<dyn Store>,
     pub(super) bodies: ProposedBodies,
     pub(super) status: watch::Receiver<ChainStatus>,
-    pub(super) intake: Arc<Intake>,
+    pub(super) verifier: Arc<MessageVerifier>,
     pub(super) reports: Arc<PeerReports>,
     pub(super) sign_consent: SignConsent,
     pub(super) snapshots: SnapshotServer,
@@ -256,10 +256,10 @@ impl Service for Blocks {
                 serde_json::to_vec(&consent).map(Bytes::from).map_err(|error| error.to_string())
             }
             Request::OwnSignature => {
-                let (intake, store) = (self.intake.clone(), self.store.clone());
+                let (verifier, store) = (self.verifier.clone(), self.store.clone());
                 let history = self.history.clone();
                 tokio::task::spawn_blocking(move || {
-                    identity::answer(intake.newest_signatures(), from, store.as_ref(), &history)
+                    identity::answer(verifier.newest_signatures(), from, store.as_ref(), &history)
                 })
                 .await
                 .map_err(|_| "reading blocks failed".to_owned())

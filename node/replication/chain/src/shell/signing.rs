@@ -246,7 +246,7 @@ impl<H: Host> Chain<H> {
         }
         self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default())
             .with_turns(self.machine.turns().cloned())
-            .with_verified(self.intake.verified().clone());
+            .with_verified(self.verifier.verified().clone());
         #[cfg(feature = "planted-bugs")]
         if let Some(plant) = self.plant {
             self.machine.plant(plant);

@@ -27,14 +27,14 @@ pub struct Received {
 }
 
 /// The way of messages into one [`Chain`](super::Chain).
-pub struct Intake {
+pub struct MessageVerifier {
     verified: VerifiedVotes,
     waiting: Mutex<WaitingVotes>,
     newest: NewestSignatures,
     metrics: Arc<Metrics>,
 }
 
-impl Intake {
+impl MessageVerifier {
     /// `journal` has the records of the height in progress.
     pub(super) fn new(
         verified: VerifiedVotes,
