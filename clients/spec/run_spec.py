@@ -10,6 +10,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from gateway_scope import is_covered
 from ledgers import KINDS, USUAL_KINDS, Ledger, first_port
 from model import Model
 from player import Player, Step
@@ -17,7 +18,7 @@ from processes import Process
 from proxies import Network
 
 HERE = Path(__file__).resolve().parent
-CLIENTS = ("command", "rust", "python", "typescript")
+CLIENTS = ("command", "rust", "python", "typescript", "gateway")
 
 
 def exceptions() -> dict[str, str]:
@@ -30,7 +31,8 @@ def scenarios(options: argparse.Namespace) -> dict[str, Step]:
     found = tomllib.loads("\n".join(it.read_text() for it in sorted(HERE.glob("scenarios/*.toml"))))
     assert exceptions().keys() <= found.keys(), "the table of exceptions names an unknown scenario"
     assert all(set(it.get("on", KINDS)) <= KINDS.keys() for it in found.values()), "an unknown ledger"
-    found |= {f"random-{seed}": {"steps": Model(seed).scenario()} for seed in options.seeds}
+    for seed in options.seeds:
+        found[f"random-{seed}"] = {"steps": Model(seed).scenario(), "gateway": Model(seed, splits=False).scenario()}
     return {name: it for name, it in found.items() if re.search(options.only, name)}
 
 
@@ -42,6 +44,7 @@ class Runner:
             "command": [sys.executable, HERE / "runners/command.py", options.cairn],
             "rust": [Path(options.cairn).with_name("cairn-spec-runner")],
             "python": [options.python, HERE / "runners/python.py"],
+            "gateway": [options.python, HERE / "runners/gateway.py", options.cairn],
             "typescript": ["node", options.typescript],
         }[client]
         self.client, self.ledger, self.network = client, ledger, Network(ledger.ports, port)
@@ -61,11 +64,13 @@ class Runner:
         outcomes = Counter[str]()
         for name, scenario in chosen.items():
             is_excused = self.client in exceptions().get(name, "").lower()
+            steps = scenario.get(self.client, scenario["steps"])
+            is_excused |= self.client == "gateway" and (self.ledger.has_shards or not all(map(is_covered, steps)))
             is_elsewhere = self.ledger.kind not in scenario.get("on", USUAL_KINDS)
             if is_excused or is_elsewhere or scenario.get("alone", False) != alone:
                 continue
             try:
-                Player(self.ledger, self.network, self.processes).play([{"do": "connect"}, *scenario["steps"]])
+                Player(self.ledger, self.network, self.processes).play([{"do": "connect"}, *steps])
                 outcomes["passed"] += 1
             except AssertionError as error:
                 print(f"FAILED {name}, {self.client} on {self.ledger.kind}: {error}", flush=True)

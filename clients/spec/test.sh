@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the specification through all four clients.
+# Runs the specification through all four clients and the gateway.
 # Usage: test.sh PATH/TO/cairn [OPTIONS OF run_spec.py]
 set -euo pipefail
 cairn=$(realpath "$1")

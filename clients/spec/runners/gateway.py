@@ -1,0 +1,244 @@
+"""Performs the operations of the clients' specification through `cairn gateway`: one JSON line in, one out.
+
+The player's key files become existing accounts, so the gateway is started again when a step has a new signer.
+"""
+
+import hashlib
+import http.client
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlencode
+
+from cairn_client import SigningKey
+
+Step = dict[str, Any]
+
+# All processes need the same reader keys.
+SECRET = "5e" * 32
+# A stand-in for a KMS.
+SIGNER = "import sys, cairn_client as it; print(it.SigningKey.read(sys.argv[1]).sign(sys.stdin.buffer.read()).hex())"
+
+
+class ProblemError(Exception):
+    pass
+
+
+class Gateway:
+    def __init__(self, cairn: str, urls: str) -> None:
+        self.cairn, self.urls, self.port = cairn, urls, 0
+        self.accounts: dict[str, str] = {}
+        self.record_classes: set[str] = set()
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def admit(self, steps: list[Step]) -> None:
+        """Makes sure that it runs, and has the signers of these steps."""
+        accounts = self.accounts | {account(it): key_file(it) for it in steps if "by" in it}
+        if accounts == self.accounts and self.process:
+            return
+        self.stop()
+        self.accounts = accounts
+        folder = Path(next(iter(accounts.values()))).parent / f"gateway-{os.getpid()}"
+        folder.mkdir(exist_ok=True)
+        (folder / "secret").write_text(SECRET)
+        lines = ['secret_file = "secret"', f'fingerprint = "{hashlib.sha256(SECRET.encode()).hexdigest()[:16]}"']
+        lines += ["[accounts]", *(f'"{name}" = "{file}"' for name, file in accounts.items())]
+        (folder / "gateway.toml").write_text("\n".join(lines))
+        flags = [f"--config={folder}/gateway.toml", "--listen=127.0.0.1:0", f"--url={self.urls}", "--profile=/dev/null"]
+        with (folder / "log").open("w") as log:
+            command = [self.cairn, "gateway", *flags]
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        while not (found := re.search(r"listens.*127\.0\.0\.1:(\d+)", said := (folder / "log").read_text())):
+            assert self.process.poll() is None, said
+            time.sleep(0.01)
+        self.port = int(found[1])
+
+    def stop(self) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def call(self, method: str, path: str, body: Step | None = None, headers: Step | None = None) -> Step:
+        given = {name: str(it) for name, it in (headers or {}).items() if it is not None}
+        text = None if body is None else json.dumps(body)
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
+            connection.request(method, path, text, given | {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            answer: Step = json.load(response)
+        if response.status != 200:
+            raise ProblemError(f"{answer['code']} {answer['detail']}")
+        return answer
+
+    def post(self, path: str, step: Step, body: Step) -> Step:
+        return self.call("POST", f"/v1/{path}", body, {"Idempotency-Key": step.get("key")})
+
+
+def account(step: Step) -> str:
+    path = Path(step["by"])
+    return f"{path.parent.name}:{path.stem}"
+
+
+def key_file(step: Step) -> str:
+    if "kms" not in step:
+        return str(step["by"])
+    command = [sys.executable, "-c", SIGNER, step["by"]] if step["kms"] else ["false"]
+    file = Path(step["by"]).with_suffix(f".signer-{step['kms']}")
+    file.write_text(f'public_key = "{SigningKey.read(step["by"]).public}"\ncommand = {json.dumps(command)}\n')
+    return str(file)
+
+
+def seals(step: Step) -> list[Step]:
+    return [{"field": field, "reader_addresses": [reader]} for field, reader in step.get("seal", {}).items()]
+
+
+def notes(step: Step) -> Step:
+    return {"metadata": step.get("metadata"), "seal": seals(step)}
+
+
+def recipients(step: Step) -> list[Step]:
+    return [{"to_address": owner, "amount": str(amount)} for owner, amount in step.get("to", ())]
+
+
+def ids(answer: Step) -> Step:
+    return {"ids": [answer["transaction_id"]]}
+
+
+def create(gateway: Gateway, step: Step) -> Step:
+    issuer, to = account(step), recipients(step)
+    if "issue" in step:
+        return gateway.post("issues", step, {"asset": step["issue"], "issuer": issuer} | to[0] | notes(step))
+    content = {"class": step.get("class"), "data": step["data"]} | notes(step)
+    if step.get("class") in gateway.record_classes:
+        return gateway.post("records", step, content | {"owner": issuer})
+    if len(to) < 2:
+        return gateway.post("assets", step, content | {"issuer": issuer} | (to[0] if to else {}))
+    # A creation has one recipient, so the issuer passes the shares on.
+    made = gateway.post("assets", step, content | {"issuer": issuer, "amount": str(sum(it for _, it in step["to"]))})
+    transfer(gateway, {"by": step["by"], "asset": made["asset_id"], "to": step["to"]})
+    return made
+
+
+def transfer(gateway: Gateway, step: Step) -> Step:
+    payment, to = {"asset": step["asset"], "from": account(step)} | notes(step), recipients(step)
+    if "retire" in step:
+        return gateway.post("retirements", step, payment | {"amount": str(step["retire"])})
+    if "escrow_until" in step:
+        until = datetime.fromtimestamp(step["escrow_until"] / 1000, UTC).isoformat()
+        return gateway.post("holds", step, payment | to[0] | {"until": until})
+    if len(to) == 1:
+        return gateway.post("transfers", step, payment | to[0])
+    return dict(gateway.post("transfer-groups", step, {"transfers": [payment | it for it in to]})["items"][0])
+
+
+def declare(gateway: Gateway, step: Step) -> Step:
+    body = {name: it for name, it in step.items() if name not in ("do", "by", "seal", "issuers")}
+    body |= {"administrator": account(step), "issuer_addresses": step.get("issuers"), "sealed": seals(step)}
+    if "authority" in step:
+        body["authority"] = {"address": step["authority"]["keys"][0], "may": step["authority"]["may"]}
+    if step.get("records"):
+        gateway.record_classes.add(step["name"])
+    return gateway.post("classes", step, body)
+
+
+def act(gateway: Gateway, step: Step) -> Step:
+    body = {"authority": account(step), "reason": step["reason"], "asset": step.get("asset")}
+    if "freeze" in step["do"]:
+        return gateway.post(
+            f"{step['do']}s", step, body | {"class": step.get("class"), "account_address": step.get("owner")}
+        )
+    body |= {"from_address": step["from"], "amount": str(step.get("amount") or balance(gateway, step["from"], step))}
+    if step["do"] == "withdraw":
+        return gateway.post("withdrawals", step, body)
+    return gateway.post("reassignments", step, body | {"to_address": step["receiver"]})
+
+
+def balance(gateway: Gateway, owner: str, step: Step) -> int:
+    """The player's owners are bare keys, so this passes through."""
+    if "until" in step:
+        query = urlencode({"asset_id": step["asset"], "until": step["until"]})
+        return int(gateway.call("GET", f"/api/v2/accounts/{owner}/balances?{query}")["items"][0]["amounts"]["own"])
+    height = gateway.call("GET", "/api/v2/status?current=true")["height"]
+    query = urlencode({"public_key": owner, "asset_id": step["asset"], "spent": "false", "min_height": height})
+    return sum(int(it["amount"]) for it in gateway.call("GET", f"/api/v2/outputs?{query}")["items"])
+
+
+def opened(gateway: Gateway, step: Step) -> object:
+    value = gateway.call("GET", f"/v1/transactions/{step['id']}?reader={account(step)}")
+    for name in step["field"].split("."):
+        value = value[name]
+    if isinstance(value, dict) and "sealed" in value:
+        raise ProblemError("the field is not sealed for this reader")
+    return value
+
+
+def perform(gateway: Gateway, step: Step) -> Step:
+    record, revision = f"/v1/records/{step.get('id')}", {"If-Match": f'"{step.get("revision")}"'}
+    match step["do"]:
+        case "create":
+            return ids(create(gateway, step))
+        case "transfer":
+            return ids(transfer(gateway, step))
+        case "declare":
+            return ids(declare(gateway, step))
+        case "attest":
+            about = "about_asset" if re.fullmatch("[0-9a-f]{64}", step["about"]) else "about_address"
+            body = {"issuer": account(step), about: step["about"], "data": step["data"]}
+            return ids(gateway.post("attestations", step, body | notes(step)))
+        case "claim" | "refund":
+            end = "capture" if step["do"] == "claim" else "cancel"
+            return ids(gateway.post(f"holds/{step['id']}/{end}", step, {"by": account(step)}))
+        case "freeze" | "unfreeze" | "reassign" | "withdraw":
+            return {"value": int("transaction_id" in act(gateway, step))}
+        case "update_record":
+            return ids(gateway.call("PUT", record, {"owner": account(step), "data": step["data"]}, revision))
+        case "delete_record":
+            return ids(gateway.call("DELETE", f"{record}?owner={account(step)}", None, revision))
+        case "record":
+            found = gateway.call("GET", record)
+            return {"value": [found["revision"], "deleted" if found["deleted"] else found["data"]]}
+        case "publish":
+            gateway.post(f"accounts/{account(step)}/reader-key", step, {})
+            return {}
+        case "open":
+            return {"value": opened(gateway, step)}
+        case "balance":
+            return {"value": balance(gateway, step["owner"], step)}
+    raise NotImplementedError(step["do"])
+
+
+def outcome(gateway: Gateway, step: Step) -> Step:
+    try:
+        return perform(gateway, step)
+    except ProblemError as error:
+        return {"error": str(error)}
+
+
+def main() -> None:
+    gateway = Gateway(sys.argv[1], "")
+    try:
+        for step in map(json.loads, sys.stdin):
+            result: Step = {}
+            if step["do"] == "connect":
+                gateway.stop()
+                gateway = Gateway(sys.argv[1], step["urls"])
+            elif step["do"] == "together":
+                gateway.admit(step["steps"])
+                with ThreadPoolExecutor(len(step["steps"])) as pool:
+                    result = {"results": list(pool.map(outcome, [gateway] * len(step["steps"]), step["steps"]))}
+            else:
+                gateway.admit([step])
+                result = outcome(gateway, step)
+            print(json.dumps(result), flush=True)
+    finally:
+        gateway.stop()
+
+
+main()
