@@ -83,7 +83,8 @@ pub(crate) fn run(
     let result = (route.handler)(&call);
     let (outcome, ids, code) = match &result {
         Ok(reply) => {
-            let ids = Vec::from_iter(reply.sent.iter().map(|it| it.id.to_string())).join(",");
+            let ids = reply.sent.iter().map(|it| it.id).chain(reply.published);
+            let ids = Vec::from_iter(ids.map(|it| it.to_string())).join(",");
             (if reply.is_repeated() { "repeated" } else { "committed" }, Some(ids), None)
         }
         Err(rejection) => {

@@ -6,7 +6,7 @@ use axum::{
     http::{HeaderValue, header},
     response::{IntoResponse, Response},
 };
-use cairn_client::{PublicKey, Sent, keys::address_of};
+use cairn_client::{PublicKey, Sent, TransactionId, keys::address_of};
 
 /// The result of a handler.
 #[derive(Debug, Default)]
@@ -15,6 +15,8 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
     /// The transactions of a write.
     pub(crate) sent: Vec<Sent>,
+    /// The statement of a reader key. The library does not say whether it is new.
+    pub(crate) published: Option<TransactionId>,
     /// The revision of a record, for `ETag`.
     pub(crate) revision: Option<u32>,
     /// The height at which an answer of API v2 is true.
@@ -105,7 +107,7 @@ impl Reply {
 
     /// Whether the ledger had the write already.
     pub(crate) fn is_repeated(&self) -> bool {
-        self.sent.iter().all(|it| it.resubmitted)
+        self.published.is_none() && self.sent.iter().all(|it| it.resubmitted)
     }
 
     pub(crate) fn into_response(self) -> Response {

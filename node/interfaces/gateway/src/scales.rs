@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 const REMEMBERED_MAX: usize = 10_000;
 
-/// A scale never changes. But 0 is the word of one validator, so it is not believed for ever.
+/// A scale never changes. But it can be the word of one validator, so it is not believed for ever.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ pub(crate) struct Scales(Mutex<HashMap<TransactionId, (Decimals, Stopwatch)>>);
 impl Scales {
     pub(crate) fn of(&self, client: &Client, asset: &TransactionId) -> Result<Decimals> {
         if let Some((scale, since)) = self.0.lock().get(asset)
-            && (!scale.is_zero() || since.elapsed() < REMEMBERED_FOR)
+            && since.elapsed() < REMEMBERED_FOR
         {
             return Ok(*scale);
         }

@@ -63,7 +63,8 @@ pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {
         let why = "the account has published a reader key whose secret the gateway lacks: name its file in `reader_keys`";
         return Err(Rejection::own(NOT_POSSIBLE, why));
     }
-    Ok(Reply::of(Object::default().text("transaction_id", &published.statement)))
+    let answer = Object::default().text("transaction_id", &published.statement);
+    Ok(Reply { published: Some(published.statement), ..Reply::of(answer) })
 }
 
 /// The data under its class, and those rules of the class that no version changes.
