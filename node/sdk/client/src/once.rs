@@ -133,7 +133,7 @@ impl Client {
                 0 => IdempotencyKey::of_text(payer, text),
                 before => IdempotencyKey::of_text(payer, &format!("{text}\0write {before}")),
             };
-            let secret = hmac::Key::new(hmac::HMAC_SHA256, &signer.seed());
+            let secret = hmac::Key::new(hmac::HMAC_SHA256, &request_secret(signer));
             let tag =
                 hmac::sign(&secret, format!("cairn/request/1 {} {request}", key.hash).as_bytes());
             terms.push(Term { key, request: Hash(tag.as_ref().as_chunks().0[0]).to_string() });
@@ -236,6 +236,15 @@ impl Term {
         let own = format!(r#"{{"metadata":{}}}"#, self.add_to("null"));
         let found = request_in(&String::from_utf8_lossy(earlier.transaction.bytes()));
         earlier.transaction.mark().is_some() || found.is_some() && found == request_in(&own)
+    }
+}
+
+/// A secret that is the same for a key in a file and in a signer: the seed that [`SigningKey::external`] derives.
+fn request_secret(signer: &SigningKey) -> Vec<u8> {
+    match signer.is_external() {
+        true => signer.seed().to_vec(),
+        // The given key may have entropy.
+        false => SigningKey::from_seed(signer.seed()).sign(b"cairn/secret/1")[32..].to_vec(),
     }
 }
 
