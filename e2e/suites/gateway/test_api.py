@@ -10,6 +10,7 @@ from waiting import until
 
 from gateways import BASE_PORT, Caller, Json, Process, Replica, request, run, scratch
 
+BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 KEY_USED = (409, "IDEMPOTENCY_KEY_USED", "Idempotency-Key")
 
 
@@ -109,7 +110,9 @@ class Api(unittest.TestCase):
             self.assertEqual(self.api.ask("POST", "transfers", good | change).problem, expected, change)
         twice = json.dumps(good).replace("{", '{"amount": "2", ')
         self.assertEqual(self.api.ask("POST", "transfers", twice).problem, (400, "JSON_DUPLICATE_KEY", "amount"))
-        self.assertEqual(self.api.ask("GET", "accounts/ann/balances?assets=1").problem[:2], (400, "PARAM_UNKNOWN"))
+        self.assertEqual(
+            self.api.ask("GET", "accounts/ann/balances?min_height=1").problem, (400, "PARAM_UNKNOWN", "min_height")
+        )
         self.assertEqual(self.api.ask("GET", "accounts/Ann/balances").problem, (400, "PARAM_INVALID", "name"))
         self.assertEqual(self.api.ask("GET", "transfers").headers["Allow"], "POST")
         for headers, status in [
@@ -130,6 +133,10 @@ class Api(unittest.TestCase):
         short = self.api.ask("POST", "transfer-groups", {"transfers": [deal[0], deal[1] | {"amount": "2"}]})
         self.assertEqual(short.problem, (409, "INSUFFICIENT_FUNDS", "transfers[1].amount"))
         items = self.once("transfer-groups", {"transfers": deal}, {"transfers": [deal[1], deal[0], deal[2]]})["items"]
+        respelled = {"transfers": [it | {"amount": it["amount"] + ".0", "metadata": None, "seal": []} for it in deal]}
+        self.assertEqual(
+            self.api.post("transfer-groups", respelled, f"{self.id()} POST transfer-groups")["items"], items
+        )
         self.assertEqual(([it["asset_id"] for it in items], items[0]), ([coin, book, coin], items[2]))
         self.assertEqual(
             self.api.balances(coin, "buyer", "seller", "fees") + self.api.balances(book, "buyer"),
@@ -204,6 +211,12 @@ class Api(unittest.TestCase):
         freeze = act | {"class": "kwh", "account": "plant"}
         frozen = self.once("freezes", freeze, {"reason": "other"})
         self.assertEqual(self.api.post("freezes", freeze), {"frozen": True})
+        self.assertEqual(
+            self.api.ask("POST", "freezes", freeze | {"authority": "ann"}).problem[1:],
+            ("AUTHORITY_SIGNER", "authority"),
+        )
+        too_much = act | payment(asset, "plant", "ann", "101")
+        self.assertEqual(self.api.ask("POST", "reassignments", too_much).problem, (409, "INSUFFICIENT_FUNDS", "amount"))
         self.assertEqual(self.api.ask("POST", "transfers", payment(asset, "plant", "ann", "1")).problem[1], "FROZEN")
         self.once("reassignments", act | payment(asset, "plant", "ann", "30"), {"reason": "other"})
         self.once("withdrawals", act | {"asset": asset, "from": "plant", "amount": "20"}, {"amount": "21"})
@@ -213,6 +226,9 @@ class Api(unittest.TestCase):
         )
         self.api.post("transfers", payment(asset, "plant", "ann", "1"))
         self.assertEqual(self.api.balances(asset, "plant", "ann"), ["49", "31"])
+        weaker = authority | {"may": ["freeze"], "dropped": ["reassign", "withdraw"]}
+        self.api.post("classes", {"name": "kwh", "administrator": "agency", "version": 2, "authority": weaker})
+        self.assertEqual(self.api.ask("POST", "reassignments", too_much).problem[1], "AUTHORITY_POWER")
 
     def test_an_exported_key_signs_for_its_account(self) -> None:
         asset, file = self.api.create("leaver", "10"), self.folder / "leaver.key"
@@ -224,3 +240,25 @@ class Api(unittest.TestCase):
             run("asset", "transfer", "--asset", asset, "--to", to, "--key", file, "--url", self.url).returncode, 0
         )
         self.assertEqual(self.api.balances(asset, "leaver", "heir"), ["6", "4"])
+
+    def test_a_key_that_moves_into_a_signer_repeats_its_writes(self) -> None:
+        """OpenSSL stands in for a KMS."""
+        declaration, config, file = (
+            {"name": "moved", "administrator": "kms"},
+            self.folder / "kms.toml",
+            self.folder / "kms.key",
+        )
+        first = self.api.post("classes", declaration, "k")
+        run("gateway", "export", "kms", "--config", self.folder / "gateway.toml", "--out", file)
+        seed = 0
+        for digit in file.read_text().split()[-1]:
+            seed = 58 * seed + BASE58.index(digit)
+        (self.folder / "kms.der").write_bytes(bytes.fromhex(f"302e020100300506032b657004220420{seed:064x}"))
+        sign = "cat >message; openssl pkeyutl -sign -rawin -keyform DER -inkey kms.der -in message"
+        file.write_text(
+            f'public_key = "{self.api.get("accounts/kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n'
+        )
+        config.write_text((self.folder / "gateway.toml").read_text() + '[accounts]\nkms = "kms.key"\n')
+        moved = Caller(Replica(self.enterContext(ExitStack()), config, BASE_PORT + 14, self.url).port)
+        self.assertEqual(moved.post("classes", declaration, "k"), first)
+        self.assertEqual(moved.balances(moved.create("kms", "3", **{"class": "moved"}), "kms"), ["3"])

@@ -60,6 +60,7 @@ class Operation(unittest.TestCase):
             ("transfer-groups", {"transfers": [pay, pay | {"from": "treasury"}]}, "transfers[1].from"),
             ("withdrawals", take | {"from": "treasury"}, "from"),
             ("withdrawals", take | {"from_address": address}, "from_address"),
+            ("freezes", {"authority": "customers:1", "asset": asset, "reason": "none"}, "asset"),
             ("assets", {"issuer": "customers:1", "data": {}}, None),
             ("accounts/treasury/reader-key", {}, "name"),
             ("accounts/treasury/balances", None, "name"),

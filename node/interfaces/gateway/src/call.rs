@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use cairn_api::{guard::AdmittedRequest, pages::QueryParameters};
+use cairn_api::{
+    guard::AdmittedRequest,
+    pages::{ApiError, QueryParameters},
+};
 use cairn_client::{
     Client, Decimals, ErrorCode, NamedRequest, PublicKey, Query, Seals, Sent, SigningKey,
     TransactionId, Write,
@@ -116,7 +119,16 @@ fn parameter_texts(
     let segment = percent_decode_str(segment).decode_utf8_lossy();
     texts.extend(in_path.iter().map(|it| (it.name, segment.to_string())));
     let names = Vec::from_iter(in_query.iter().map(|it| it.name));
-    let query = QueryParameters::of(&request.head.uri, &names)?;
+    let unknown = |name: &str| {
+        let why = format!("is unknown: the parameters are [{}]", names.join(", "));
+        Rejection::at(name, ErrorCode::ParamUnknown, &why)
+    };
+    let query = match QueryParameters::of(&request.head.uri, &names) {
+        Err(ApiError::UnknownParameter { name, .. }) => return Err(unknown(&name)),
+        // API v2 takes it everywhere.
+        Ok(query) if query.text("min_height").is_some() => return Err(unknown("min_height")),
+        query => query?,
+    };
     texts.extend(names.into_iter().filter_map(|name| Some((name, query.text(name)?.to_owned()))));
     texts.sort();
     Ok(texts)
@@ -254,8 +266,9 @@ impl Call<'_> {
         condition: &str,
     ) -> cairn_client::Result<Vec<Sent>> {
         let name = self.idempotency_key.map(|key| {
-            let (label, parameters, body) =
-                (self.route.label, self.parameters.whole(), self.body.whole());
+            let Route { label, parameters, body, .. } = self.route;
+            let parameters = self.parameters.meaning(parameters);
+            let body = self.body.meaning(body.map_or(&[][..], |it| it.fields));
             NamedRequest::new(key, format!("{label} {parameters} {condition} {body}"))
         });
         self.client.write_once(writes, name.as_ref())
@@ -270,10 +283,13 @@ impl Call<'_> {
                 query = query.parameter(name, value);
             }
         }
-        Ok(match self.parameters.parsed("asset") {
-            Some(asset) => query.asset(&asset),
-            None => query,
-        })
+        if self.parameters.parsed("limit") == Some(0_u64) {
+            return Err(Rejection::at("limit", ErrorCode::ParamInvalid, "must be at least 1"));
+        }
+        if self.parameters.has("asset") {
+            query = query.asset(&self.asset(&self.parameters)?.0);
+        }
+        Ok(query)
     }
 }
 

@@ -31,6 +31,8 @@ pub(crate) enum Role {
     Signer,
     /// The request reads, freezes or takes its shares.
     Holder,
+    /// The request freezes an asset, and so every account that has it.
+    AllHolders,
     /// Its reader key opens sealed fields.
     Reader,
     /// It is paid, or named as an issuer, a reader or a subject.
@@ -42,7 +44,7 @@ pub(crate) enum Role {
 pub(crate) struct Mention<'a> {
     pub(crate) field: String,
     pub(crate) role: Role,
-    /// `None` for an address.
+    /// `None` for an address or an asset.
     pub(crate) name: Option<&'a str>,
 }
 
@@ -139,7 +141,8 @@ pub(crate) fn authorize(
     let mut left = Vec::from_iter(grants.iter().filter(|it| Some(&it.credential) == credential));
     left.retain(|grant| grant.has(action));
     if left.is_empty() {
-        let why = format!("no grant of this credential has the action `{}`", action.name());
+        let who = credential.map_or("this request".to_owned(), ToString::to_string);
+        let why = format!("no grant for {who} has the action `{}`", action.name());
         return Err(Rejection::new(ErrorCode::Forbidden, why));
     }
     for mention in mentions {
@@ -162,6 +165,7 @@ impl Grant {
         match (mention.role, mention.name) {
             (Role::Recipient, None) => self.has(Action::External),
             (Role::Recipient, name) => is_own || covers(&self.recipients, name),
+            (Role::AllHolders, _) => is_own,
             (Role::Reader, _) => is_own && self.has(Action::Unseal),
             (Role::Signer | Role::Holder, name) => {
                 is_own && (name.is_some() || self.has(Action::External))
@@ -178,6 +182,7 @@ impl Mention<'_> {
                 "is not among the `accounts` or `recipients` of this credential's grant"
             }
             (Role::Reader, _) => "needs a grant for this account with the action `unseal`",
+            (Role::AllHolders, _) => "stops every owner, and so needs a grant for all accounts",
             (_, None) => "needs a grant for all accounts with the action `external`",
             (_, Some(_)) => "is not among the `accounts` of this credential's grant",
         }

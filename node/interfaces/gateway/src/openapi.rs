@@ -112,6 +112,7 @@ impl Components {
             | Kind::Name(_)
             | Kind::Address(_)
             | Kind::Id
+            | Kind::WholeAsset
             | Kind::ClassName
             | Kind::Amount => {
                 json!({"type": "string"})

@@ -152,7 +152,11 @@ fn of_answer(answer: &ErrorAnswer) -> Rejection {
     let Some(code) = code else { return Rejection::own(LEDGER_UNAVAILABLE, answer) };
     let mut rejection = Rejection::new(code, answer.detail.as_deref().unwrap_or_default());
     rejection.0.status = answer.status;
-    rejection.0.field = answer.field.as_deref().and_then(request_field);
+    rejection.0.field = match rejection.0.code {
+        ErrorCode::CursorInvalid => Some("cursor".to_owned()),
+        ErrorCode::AuthoritySigner => Some("authority".to_owned()),
+        _ => answer.field.as_deref().and_then(request_field),
+    };
     rejection
 }
 
@@ -209,6 +213,9 @@ pub(crate) fn key_used(id: TransactionId, detail: &str) -> Rejection {
 fn of_terms(error: &TermsError) -> Rejection {
     let (code, field) = match error {
         TermsError::Unconfirmed(_) => return Rejection::own(LEDGER_UNAVAILABLE, error),
+        TermsError::NotTakeable(_) => {
+            return Rejection::own(INSUFFICIENT_FUNDS, error).in_field("amount");
+        }
         TermsError::UnknownClass(_) => (ErrorCode::ClassUnknown, "class"),
         TermsError::NoClass(_) => (ErrorCode::SupplyFixed, "asset"),
         TermsError::NoPower(..) => (ErrorCode::AuthorityPower, "asset"),

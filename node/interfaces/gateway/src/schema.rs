@@ -47,6 +47,8 @@ pub(crate) enum Kind {
     Name(Role),
     Address(Role),
     Id,
+    /// The id of an asset, where the request acts on all its owners.
+    WholeAsset,
     ClassName,
     /// Its scale is known only with its asset.
     Amount,
@@ -168,9 +170,13 @@ impl<'a> Fields<'a> {
         self.get(name).map(text_of)
     }
 
-    /// The same for the whole object. It does not depend on white space or on the order of members.
-    pub(crate) fn whole(&self) -> String {
-        text_of(self.value)
+    /// A text that is the same for all spellings of the object, because a repetition may be built anew.
+    pub(crate) fn meaning(&self, known: &[Field]) -> String {
+        let member =
+            |it: &Field| Some(format!("{}={}", it.name, meaning(self.get(it.name)?, it.kind)));
+        let mut members = Vec::from_iter(known.iter().filter_map(member));
+        members.sort();
+        format!("({})", members.join(","))
     }
 
     pub(crate) fn texts(&self, name: &str) -> Vec<&'a str> {
@@ -195,6 +201,24 @@ pub(crate) fn text_of(value: &Value<'_>) -> String {
     let mut text = Vec::new();
     json::write_spelled(value, Spelling::Written, &mut text);
     String::from_utf8(text).expect("JSON is UTF-8")
+}
+
+/// The ledger has hashes of these texts, so they never change.
+fn meaning(value: &Value<'_>, kind: Kind) -> String {
+    match (kind, value) {
+        (Kind::Object(schema), _) => Fields::of(value).meaning(schema.fields),
+        (Kind::List(kind), Value::Array(elements)) => {
+            format!("[{}]", Vec::from_iter(elements.iter().map(|it| meaning(it, *kind))).join(","))
+        }
+        (Kind::Amount, Value::String(text)) => {
+            let (whole, fraction) = text.split_once('.').unwrap_or((&**text, ""));
+            format!("{}.{}", whole.trim_start_matches('0'), fraction.trim_end_matches('0'))
+        }
+        (Kind::Address(_), Value::String(text)) => {
+            parse_key(text).map(|it| it.to_string()).unwrap_or_default()
+        }
+        _ => text_of(value),
+    }
 }
 
 fn check_value<'a>(
@@ -229,6 +253,9 @@ fn check_value<'a>(
             match kind {
                 Kind::Name(role) => mentions.push(Mention { field: path, role, name: Some(text) }),
                 Kind::Address(role) => mentions.push(Mention { field: path, role, name: None }),
+                Kind::WholeAsset => {
+                    mentions.push(Mention { field: path, role: Role::AllHolders, name: None })
+                }
                 _ => {}
             }
             return Ok(());
@@ -246,7 +273,7 @@ fn check_text(text: &str, kind: Kind) -> Result<(), String> {
             return parse_key(text).map(drop).map_err(|it| format!("is invalid: {it}"));
         }
         Kind::Word(_, words) if !words.contains(&text) => words.join(" or "),
-        Kind::Id if text.parse::<TransactionId>().is_err() => {
+        Kind::Id | Kind::WholeAsset if text.parse::<TransactionId>().is_err() => {
             "an id of 64 hexadecimal digits".to_owned()
         }
         Kind::ClassName if !class::is_name(text) => {

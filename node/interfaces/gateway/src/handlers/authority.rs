@@ -1,6 +1,6 @@
 //! The acts of a class's authority.
 
-use cairn_client::{AuthorityAct, Condition, ErrorCode, FreezeTarget, Write};
+use cairn_client::{AuthorityAct, Client, Condition, ErrorCode, FreezeTarget, PublicKey, Write};
 
 use super::{Answer, TO, only};
 use crate::{
@@ -57,6 +57,29 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Answer {
     let write = Write::Freeze { target: &target, frozen, reason: body.required("reason")? };
     let authority = call.signer(body, "authority")?;
     let sent = call.write_once(&[(write, &*authority)], "")?;
+    if sent.is_empty() && !is_authority(call.client, &target, &authority.public())? {
+        return Err(body.rejection(
+            "authority",
+            ErrorCode::AuthoritySigner,
+            "is not the authority of the class",
+        ));
+    }
     let state = sent.iter().fold(Object::default().json("frozen", &frozen), Object::committed);
     Ok(Reply { sent, ..Reply::of(state) })
+}
+
+/// The ledger checks that only where a freeze changes something.
+fn is_authority(
+    client: &Client,
+    target: &FreezeTarget,
+    key: &PublicKey,
+) -> cairn_client::Result<bool> {
+    let authority = match target {
+        FreezeTarget::Asset(asset) => client.standing(asset)?.authority,
+        FreezeTarget::Key(class, _) => {
+            client.class(class)?.and_then(|it| it.register_rules().ok()?.authority)
+        }
+        _ => None,
+    };
+    Ok(authority.is_some_and(|it| it.keys.contains(key)))
 }

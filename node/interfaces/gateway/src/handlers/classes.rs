@@ -73,8 +73,13 @@ fn rules(call: &Call<'_>, mut rules: RegisterRules) -> Result<RegisterRules, Rej
         let authority = rules.authority.get_or_insert_default();
         authority.keys = vec![call.party(&given, ["account", "address"])?];
         authority.threshold = None;
-        let powers = given.texts("may");
-        authority.may = Power::ALL.into_iter().filter(|it| powers.contains(&it.name())).collect();
+        let powers = |name: &str| -> Vec<Power> {
+            Power::ALL.into_iter().filter(|it| given.texts(name).contains(&it.name())).collect()
+        };
+        authority.may = powers("may");
+        if given.has("dropped") {
+            authority.dropped = powers("dropped");
+        }
     }
     Ok(rules)
 }

@@ -87,6 +87,10 @@ fn send(call: &Call<'_>, content: Create, issuer: &SigningKey) -> Answer {
             call.client.current_height()?;
             call.client.create(&content, issuer)?
         }
+        Err(error) if error.code() == Some(&ErrorCode::ClassIssuer) => {
+            let field = if call.body.has("owner") { "owner" } else { "issuer" };
+            return Err(Rejection::at(field, ErrorCode::ClassIssuer, "is no issuer of the class"));
+        }
         outcome => outcome?,
     };
     Ok(Reply::written(sent))

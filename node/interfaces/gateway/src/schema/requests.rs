@@ -4,7 +4,7 @@ use super::{
     Field,
     Kind::{
         self, Address, Amount, Boolean, ClassName, FreeForm, Id, Integer, List, Name, Object, Text,
-        Time, Word,
+        Time, WholeAsset, Word,
     },
     Schema, optional, required,
 };
@@ -12,6 +12,7 @@ use crate::grants::Role::{Holder, Reader, Recipient, Signer};
 
 const NAMES: Kind = List(&Name(Recipient));
 const ADDRESSES: Kind = List(&Address(Recipient));
+const POWERS: Kind = List(&Word("Power", &["freeze", "reassign", "withdraw"]));
 const SEALS: Kind = List(&Object(&SEAL));
 
 const ASSET: Field = required("asset", Id, "The id of the asset");
@@ -48,7 +49,8 @@ const SEAL: Schema = Schema { name: "Seal", fields: &[
 const CLASS_AUTHORITY: Schema = Schema { name: "Authority", fields: &[
     optional("account", Name(Recipient),    "The account that can act in place of the owners"),
     optional("address", Address(Recipient), "In place of `account`"),
-    required("may",     List(&Word("Power", &["freeze", "reassign", "withdraw"])), "Its powers"),
+    required("may",     POWERS,             "Its powers"),
+    optional("dropped", POWERS,             "The powers that earlier versions had, and that it gives up for ever"),
 ]};
 
 #[rustfmt::skip]
@@ -58,7 +60,7 @@ pub(crate) const CLASS: Schema = Schema { name: "ClassRequest", fields: &[
     optional("version",          Integer(u32::MAX as u64), "By default 1. A later version keeps what the request leaves out"),
     optional("description",      Text,         "A text for people"),
     optional("issuers",          NAMES,        "The accounts that may create and issue; by default the administrator"),
-    optional("issuer_addresses", ADDRESSES,    "Other parties that may create and issue"),
+    optional("issuer_addresses", ADDRESSES,    "Other parties that may. With `issuers` they are one list, which either replaces whole"),
     optional("reissuable",       Boolean,      "Whether more of an asset can be issued"),
     optional("decimals",         Integer(18),  "The decimal places of amounts. They never change"),
     optional("records",          Boolean,      "Whether its assets are records. It never changes"),
@@ -145,7 +147,7 @@ pub(crate) const UPDATE: Schema =
 #[rustfmt::skip]
 pub(crate) const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
     AUTHORITY, REASON,
-    optional("asset",           Id,              "An asset, whoever owns it"),
+    optional("asset",           WholeAsset,      "An asset, whoever owns it"),
     optional("class",           ClassName,       "In place of `asset`: all that one owner has of this class"),
     optional("account",         Name(Holder),    "With `class`: that owner"),
     optional("account_address", Address(Holder), "In place of `account`"),
