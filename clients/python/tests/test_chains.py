@@ -6,8 +6,10 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
-from threading import Event
+from multiprocessing import get_context
+from threading import Event, Thread
 from typing import Any
 
 import httpx
@@ -346,3 +348,91 @@ def test_a_proof_replaces_a_second_node_of_the_same_chain(
     assert client.transaction(sent.id).terms["chain"] == client.chain_for_terms()
     with pytest.raises(Exception, match="has another chain"):
         create(Response(second, 200, json.dumps({"chain_id": "0" * 64}).encode()))
+
+
+def test_the_first_write_that_relies_on_a_proof_names_the_chain(
+    wire: Wire, client: Client, alice: SigningKey
+) -> None:
+    name = f"c{alice.public.lower()}"
+    client.declare_class({"name": name}, alice)
+    asset = client.create(Create(class_=name), alice).asset
+    wire.fault = lambda it, answer: answer if it.url == URLS[0] else Response(it.url, UNREACHABLE, b"")
+    with patient(URLS[:2]) as two:
+        sent = two.transfer(to_bob(asset, metadata={"note": 1}), alice)
+        assert two.transaction(sent.id).terms.get("chain") == two.chain_for_terms()
+
+
+@dataclass
+class Kms:
+    """An external signer that calls `before` for each signature."""
+
+    key: SigningKey
+    before: Callable[[], object]
+
+    @property
+    def public(self) -> str:
+        return self.key.public
+
+    def sign(self, message: bytes) -> bytes:
+        self.before()
+        return self.key.sign(message)
+
+
+def held_payment(client: Client, coin: str, key: SigningKey) -> tuple[Thread, Event]:
+    """A payment that leads a round, and stays in its signer until the event is set."""
+    signing, released = Event(), Event()
+    signer = Kms(key, lambda: (signing.set(), released.wait()))
+    thread = Thread(target=client.transfer, args=[to_bob(coin), signer], daemon=True)
+    thread.start()
+    assert signing.wait(60)
+    return thread, released
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_the_child_of_a_fork_waits_for_no_round_of_its_parent(
+    client: Client, alice: SigningKey, coin: str
+) -> None:
+    leader, released = held_payment(client, coin, alice)
+    child = get_context("fork").Process(target=client.transfer, args=[to_bob(coin), alice], daemon=True)
+    child.start()
+    child.join(60)
+    assert child.exitcode == 0
+    released.set()
+    leader.join()
+    assert paid(client, coin) == 2
+
+
+def test_a_round_runs_in_its_leader_if_no_thread_can_start(
+    client: Client, alice: SigningKey, coin: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Unstartable(Thread):
+        def start(self) -> None:
+            raise RuntimeError("can't start new thread")
+
+    monkeypatch.setattr(transport, "Thread", Unstartable)
+    leader, released = held_payment(client, coin, alice)
+    others = [Thread(target=client.transfer, args=[to_bob(coin), alice], daemon=True) for _ in range(2)]
+    for it in others:
+        it.start()
+    while len(client._session.payers.get((coin, alice.public))._queue) < 2:
+        time.sleep(0.01)
+    released.set()
+    for it in (leader, *others):
+        it.join(60)
+    assert paid(client, coin) == 3
+
+
+def test_a_signer_has_the_context_of_its_own_call(alice: SigningKey, coin: str) -> None:
+    tenant, seen = ContextVar[int]("tenant"), set()
+
+    async def pay(client: AsyncClient, number: int) -> None:
+        tenant.set(number)
+        await client.transfer(to_bob(coin), Kms(alice, lambda: seen.add((number, tenant.get()))))
+
+    async def pay_all() -> None:
+        async with AsyncClient(URLS, retries=100) as client:
+            await client.chain_for_terms()
+            await asyncio.gather(*(pay(client, it) for it in range(4)))
+
+    asyncio.run(pay_all())
+    assert seen == {(it, it) for it in range(4)}

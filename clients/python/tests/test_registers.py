@@ -564,3 +564,31 @@ def test_a_record_is_updated_on_its_shard(shards: Shards, client: Client) -> Non
     ]
     shards.delete_record(id, 2, alice)
     assert shards.count_records(filter="asset.far = 2").total == 0
+
+
+def test_what_a_false_chain_has_said_is_forgotten_with_it(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    money, fooled = euros(client, 100), patient(url)
+    lie(monkeypatch, url, "status", lambda it: it | {"chain_id": "0" * 64})
+    lie(monkeypatch, url, "/standing", lambda it: it | {"rules": {"decimals": 6}})
+    assert fooled.decimals(money) == 6
+    with pytest.raises(Rejected, match="CHAIN_MISMATCH"):
+        fooled.transfer(Transfer(money, to={bob.public: 1}, until=LATER), alice)
+    monkeypatch.undo()
+    assert fooled.decimals(money) == 2
+
+
+def test_a_lone_proof_of_a_name_or_of_decimals_needs_the_creation(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.declare_class({"name": "yen", "decimals": 1}, alice)
+    yen, other = client.create(Create(class_="yen"), alice).asset, euros(client, 1)
+    fail(monkeypatch, url.replace("127.0.0.1", "localhost"), "", 429)
+    assert (twice(url, monkeypatch).resolve("yen"), twice(url, monkeypatch).decimals(yen)) == (yen, 1)
+    report = json.loads(httpx.get(f"{url}/api/v2/transactions/{other}").content)
+    lie(monkeypatch, url, f"transactions/{yen}", lambda _: report)
+    alone = twice(url, monkeypatch)
+    for read, name in ((alone.resolve, "yen"), (alone.decimals, yen), (alone.decimals, "yen")):
+        with pytest.raises(Transient, match="nothing shows"):
+            read(name)

@@ -36,7 +36,8 @@ def confirmed_current(session: Session, name: str, listed: Json) -> Flow[Json]:
     """The current definition of a class. One validator alone could list a version from before a demand."""
     if len(session.urls) == 1:
         return listed
-    known, since = session.current_classes.get(name, (None, 0.0))
+    remembered = session.current_classes
+    known, since = remembered.get(name, (None, 0.0))
     if known and known["version"] >= listed["version"] and time.monotonic() - since < _CURRENT_FOR_S:
         return known
 
@@ -47,16 +48,17 @@ def confirmed_current(session: Session, name: str, listed: Json) -> Flow[Json]:
 
     what = f"the fields that {name} wants sealed"
     found = yield from session.shared.run(what, lambda: session.agreed(current, what))
-    if len(session.current_classes) >= _REMEMBERED_MAX:
-        session.current_classes.clear()
-    session.current_classes[name] = found, time.monotonic()
+    if len(remembered) >= _REMEMBERED_MAX:
+        remembered.clear()
+    remembered[name] = found, time.monotonic()
     return found
 
 
 def _remembered(session: Session, name: str, read: Callable[[], Flow[Demands]]) -> Flow[Demands]:
     def unless_known() -> Flow[Demands]:
-        if (found := session.demands.get(name)) is None:
-            session.demands.put(name, found := (yield from read()))
+        remembered = session.demands
+        if (found := remembered.get(name)) is None:
+            remembered.put(name, found := (yield from read()))
         return found
 
     known = session.demands.get(name)

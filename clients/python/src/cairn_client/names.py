@@ -46,4 +46,7 @@ def _candidates(at: Session, name: str) -> Flow[set[str]]:
     for field in definition.get("unique", ()) if text else ():
         for value in {text, *(text.removeprefix(f"{it}=") for it in (field, field.removesuffix("?")))}:
             found += (yield from at.read("unique-values", class_=class_, field=field, value=value))["assets"]
-    return {checked_id(it) for it in found if it}
+    assets = {checked_id(it) for it in found if it}
+    for asset in assets:
+        yield from at.check_chain_of(asset)
+    return assets

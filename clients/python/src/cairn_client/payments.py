@@ -5,6 +5,7 @@ import secrets
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextvars import copy_context
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
@@ -155,10 +156,11 @@ class _Payment:
 
     def _pay_in_queue(self, keys: Sequence[Signer]) -> Flow[Sent]:
         session, terms = self.wallet.session, self.metadata[TERMS]
+        context = copy_context()
 
         def signed(spent: list[Unspent], rest: list[Share]) -> Flow[Submission]:
             prepared = self.protection.apply(self.paid_by(spent, rest))
-            return Submission(session, [(yield from sign(prepared, keys))])
+            return Submission(session, [(yield from sign(prepared, keys, context))])
 
         order = Order(
             wallet=self.wallet,

@@ -27,15 +27,18 @@ class Protection:
     readers: Mapping[str, Readers]
     chain: str
     checker: SigningKey | None
+    # Whether the demands may rest on a proof, which holds only on `chain`.
+    names_chain: bool = False
 
     def apply(self, prepared: Prepared, salt: str | None = None) -> Prepared:
         """Envelopes are bound to the rest, so only a deadline and a group can follow."""
         if not has_data(prepared):
             return prepared
         prepared = prepared.with_terms(salt=salt or secrets.token_hex(32))
+        if self.readers or self.names_chain:
+            prepared = prepared.with_terms(chain=self.chain)
         if not self.readers:
             return prepared
-        prepared = prepared.with_terms(chain=self.chain)
         envelopes = seal_fields(prepared.body, self.readers, self.checker)
         return Prepared(with_fields(parse(prepared.to_json()), envelopes))
 
@@ -69,6 +72,8 @@ def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | 
         raise ValueError(f"{path} is an envelope, which opens only in its own transaction: seal its value")
     values = fields_of(content)
     wanted = named_readers(seal, values)
+    # Before the demands, because another call may meanwhile forget the chain that they are from.
+    chain = yield from session.chain_for_terms()
     demands = (yield from demands_of(session, content)) if values else {}
     for path, demanded in demands.items():
         if (around := covering(path, wanted)) or path in values:
@@ -88,7 +93,7 @@ def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | 
         keys[reader] = yield from reader_key(session, reader)
     found = {path: {it: keys[it] for it in sorted(readers)} for path, readers in wanted.items()}
     checker = signer if isinstance(signer, SigningKey) else None
-    return Protection(content, found, (yield from session.chain_for_terms()), checker)
+    return Protection(content, found, chain, checker, session.names_chain)
 
 
 def has_data(prepared: Prepared) -> bool:

@@ -3,6 +3,7 @@
 import json
 import random
 from collections.abc import Callable, Sequence
+from contextvars import Context
 from copy import copy
 from dataclasses import dataclass
 from functools import partial
@@ -88,11 +89,12 @@ def send(session: Session, transaction: bytes) -> Flow[Sent]:
     return outcome
 
 
-def sign(prepared: Prepared, keys: Sequence[Signer]) -> Flow[bytes]:
+def sign(prepared: Prepared, keys: Sequence[Signer], context: Context | None = None) -> Flow[bytes]:
+    """`context` is that of the caller, if the round of another call signs for it."""
     if all(map(is_in_memory, keys)):
         prepared.sign(*keys)
     else:
-        yield from call(prepared.sign, *keys)
+        yield from call(partial(context.run, prepared.sign) if context else prepared.sign, *keys)
     return prepared.signed()
 
 

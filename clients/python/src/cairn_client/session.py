@@ -1,14 +1,16 @@
 """The state of a client: the current validator, and the highest block that it has seen."""
 
+import os
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from threading import Lock
+from threading import Lock, RLock
 from typing import TYPE_CHECKING
 from urllib.parse import parse_qs, urlencode
+from weakref import WeakSet
 
 from .addresses import public_key
-from .canonical import Json
+from .canonical import Json, is_id
 from .effects import Flow, Request, Sleep, T, call
 from .errors import CairnError, InvalidAnswer, PaymentError, Pruned, Rejected, ShardError, Transient
 from .queues import Queue, Registry, SharedReads
@@ -58,15 +60,7 @@ class Session:
         self.retries = retries
         self.request_timeout, self.decision_timeout = request_timeout, decision_timeout
         self.height = 0
-        self.demands = Recent[str, dict[str, list[str]]](10_000)
-        # By name: the current version of a class, and the time of its confirmation.
-        self.current_classes: dict[str, tuple[Json, float]] = {}
-        self.decimals: dict[str, int] = {}
         self.creations = Recent[str, Parsed](256)
-        self.shared = SharedReads()
-        self.writes: Queue[Write] = Queue(_WRITES_MAX)
-        self.lookups: Queue[Lookup] = Queue()
-        self.payers: Registry[Payer] = Registry()
         self.list_max = _LIST_MAX
         # The outputs in prepared payments, and those that were spent past the queues.
         self.taken = Recent[OutputReference, bool](10_000, _TAKEN_S)
@@ -78,7 +72,26 @@ class Session:
         self._failed = Recent[str, bool](len(self.urls), _FAILED_S)
         self._has_registers = False
         self._chain: str | None = None
+        self._reset_rules()
+        self.reset_queues()
+        _sessions.add(self)
+
+    def _reset_rules(self) -> None:
+        """New containers, so that a read that is still under way fills the old ones."""
+        self.demands = Recent[str, dict[str, list[str]]](10_000)
+        # By name: the current version of a class, and the time of its confirmation.
+        self.current_classes: dict[str, tuple[Json, float]] = {}
+        self.decimals: dict[str, int] = {}
+
+    def reset_queues(self) -> None:
+        """The child of a fork lacks the threads that lead rounds and hold locks, and must not do their jobs."""
+        self.shared = SharedReads()
+        self.writes: Queue[Write] = Queue(_WRITES_MAX)
+        self.lookups: Queue[Lookup] = Queue()
+        self.payers: Registry[Payer] = Registry()
         self._lock = Lock()
+        for it in (self.demands, self.creations, self.taken, self.ancestors, self._failed):
+            it.lock = RLock()
 
     def advance_to(self, height: int) -> None:
         with self._lock:
@@ -214,6 +227,10 @@ class Session:
                 return (found,)
         return None
 
+    def check_chain_of(self, asset: str) -> Flow[None]:
+        """For a result that the caller keeps. A proof fails unless it is from the chain of this asset."""
+        yield from ()
+
     def current_height(self) -> Flow[int]:
         """The height of a quorum. Later reads see all that was committed before."""
         answer = last_answer((yield from self.request("status?current=true")))
@@ -267,6 +284,8 @@ class Session:
     def forget_chain(self) -> None:
         """The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another."""
         self._chain = self.trust = None
+        # They may be what an invented federation has proved.
+        self._reset_rules()
         self.fail_over(self.url)
 
     def _drop_height(self, seen: int) -> Flow[None]:
@@ -294,6 +313,17 @@ class _Proving(Session):
         """A certified read has the height of a quorum."""
         yield from ()
         return self.height
+
+    def check_chain_of(self, asset: str) -> Flow[None]:
+        """The id of an asset proves the chain in its CREATE. Nothing proves that of a class."""
+        if self._client.listed_chain:
+            return
+        if self.trust and is_id(asset):
+            report = yield from self._client.alone(self.url).read(f"transactions/{asset}")
+            created = Parsed(report["transaction"])
+            if (created.id, created.terms.get("chain")) == (asset, self.trust.chain_id):
+                return
+        raise Transient(f"nothing shows that {asset} is of the chain of {self.url}")
 
     def request(self, path: str, body: bytes | None = None, timeout: float = 0) -> Flow[list[Response]]:
         if body is not None or path.startswith(_UNCERTIFIED):
@@ -331,6 +361,16 @@ class _Proving(Session):
                     self._client.forget_chain()
                     raise ValueError(f"{other} has another chain than {chain}")
         return trust
+
+
+def _after_fork() -> None:
+    for session in _sessions:
+        session.reset_queues()
+
+
+_sessions = WeakSet[Session]()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
 
 
 def last_answer(answers: list[Response]) -> Response:

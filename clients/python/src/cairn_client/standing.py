@@ -46,15 +46,18 @@ def decimals(session: Session, asset: str) -> Flow[int]:
             rules = yield from reads.listed_class(at, asset)
         if (found := rules.get("decimals", 0)) not in range(_DECIMALS_MAX + 1):
             raise ValueError(f"{found!r} is no number of decimal places")
+        if found:
+            yield from at.check_chain_of(asset)
         return int(found)
 
-    if (known := session.decimals.get(asset)) is None:
+    remembered = session.decimals
+    if (known := remembered.get(asset)) is None:
         yield from session.current_height()
         with answer_of(session.url):
             known = yield from session.agreed(places, f"the decimal places of {asset}")
-        if len(session.decimals) >= _REMEMBERED_MAX:
-            session.decimals.clear()
-        session.decimals[asset] = known
+        if len(remembered) >= _REMEMBERED_MAX:
+            remembered.clear()
+        remembered[asset] = known
     return known
 
 

@@ -105,17 +105,24 @@ class Transport(Settings):
                     case Wait(future):
                         future.result()
                     case Detach():
-                        Thread(
-                            target=copy_context().run, args=[self._run_detached, effect], daemon=True
-                        ).start()
+                        self._detach(effect)
                     case Emit(item):
                         yield item
+
+    def _detach(self, effect: Detach) -> None:
+        try:
+            Thread(target=copy_context().run, args=[self._run_detached, effect], daemon=True).start()
+        except RuntimeError:
+            # The process has reached its limit of threads, or is exiting.
+            self._run_detached(effect)
 
     def _run_detached(self, effect: Detach) -> None:
         try:
             list(self._run(_once(effect.flow)))
-        except BaseException as error:  # noqa: BLE001
+        except BaseException as error:
             effect.ended(error)
+            if isinstance(error, KeyboardInterrupt):
+                raise
         else:
             effect.ended(None)
 
