@@ -13,7 +13,8 @@ export async function resolve(
   const [className, found] = [written.trim().toLowerCase(), new Set<string>()]
   for (const ledger of await ledgersOf(className)) {
     await ledger.currentHeight()
-    for (const id of await agreed(ledger, `the asset ${name}`, (at) => candidates(at, className, value))) found.add(id)
+    const ask = (at: Reads) => candidates(at, className, value)
+    for (const id of await agreed(ledger, `the asset ${name}`, ask, undefined, { assetsIn: (it) => it })) found.add(id)
   }
   const [first, second] = found
   if (!first) throw new Rejected(`there is no asset ${name}`, { code: 'NOT_FOUND' })

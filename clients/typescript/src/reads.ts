@@ -306,11 +306,13 @@ export const PROVEN = Symbol()
 type Opinion<T> = { url: string; found: T; essence: string | typeof PROVEN } | { url: string; error: CairnError }
 
 /** What ties a proof to its chain. */
-interface About {
+interface About<T> {
   /** The proof must be from the chain of this asset. */
   asset?: string
   /** The caller may use the result in a write that names another chain, so the CREATE has to name this one. */
   isKeptByCaller?: boolean
+  /** The assets that the result names, and that the caller keeps. */
+  assetsIn?: (found: T) => string[]
 }
 
 /** A result whose essence two validators give, or the only one, or that one proves. `ask` gets a client of each. */
@@ -319,13 +321,13 @@ export async function agreed<T>(
   what: string,
   ask: (at: Reads) => Promise<T>,
   essenceOf = (it: T): unknown => it,
-  about: About = {},
+  about: About<T> = {},
 ): Promise<T> {
   const ended = new AbortController()
   const http = client.http.withSignal(ended.signal)
-  const opinionAt = async (url: string, at: Http | Promise<Http>): Promise<Opinion<T>> => {
+  const opinionAt = async (url: string, read: () => Promise<T>): Promise<Opinion<T>> => {
     try {
-      const found = await ask(new Reads(await at))
+      const found = await read()
       const essence = essenceOf(found)
       return { url, found, essence: essence === PROVEN ? essence : canonical(essence) }
     } catch (cause) {
@@ -339,7 +341,7 @@ export async function agreed<T>(
   try {
     while (unasked.length + open.size > 0) {
       const url = unasked.shift()
-      if (url) open.set(url, opinionAt(url, http.alone(url)))
+      if (url) open.set(url, opinionAt(url, () => ask(new Reads(http.alone(url)))))
       const next = await within(HEDGE_AFTER_MS, Promise.race(open.values()), client.http.signal)
       if (next) open.delete(next.url)
       if (next && 'error' in next) errors.push(next.error)
@@ -350,7 +352,7 @@ export async function agreed<T>(
       }
       if (unasked.length > 0 || (next && open.size > 0)) continue
       for (const url of unproven.splice(0)) {
-        const proof = await opinionAt(url, provingHttp(client, url, about))
+        const proof = await opinionAt(url, () => proven(client, url, ask, about))
         if ('found' in proof) return proof.found
         withoutProof.push(`${url} gave no proof: ${proof.error.message}`)
       }
@@ -370,17 +372,21 @@ export async function agreed<T>(
  * The proofs must be of the chain that this client writes into its terms. So a liar that invents a federation gets only
  * transactions that the real ledger refuses. The id of an asset proves the chain in its CREATE.
  */
-async function provingHttp(client: Reads, url: string, { asset, isKeptByCaller }: About): Promise<Http> {
+async function proven<T>(client: Reads, url: string, ask: (at: Reads) => Promise<T>, about: About<T>): Promise<T> {
   const { http } = client
   if (!http.state.provenAt) throw new Transient('this client verifies none')
   const chain = await client.chainForTerms()
-  if (asset && !http.trust && !http.state.shard?.chain) {
+  const checkChainOf = async (asset: string, isKeptByCaller?: boolean) => {
+    if (http.trust || http.state.shard?.chain) return
     const created = (await http.alone(url).read(route`transactions/${asset}`)).transaction()
     const isOfChain = created.terms.chain ? created.terms.chain === chain : !isKeptByCaller
     if (created.id !== asset || created.erased || !isOfChain)
       throw new InvalidAnswer(`nothing shows that ${asset} is of chain ${chain}: give the client the setting trust`)
   }
-  return http.state.provenAt(http, url, chain)
+  if (about.asset) await checkChainOf(about.asset, about.isKeptByCaller)
+  const found = await ask(new Reads(await http.state.provenAt(http, url, chain)))
+  for (const asset of about.assetsIn?.(found) ?? []) await checkChainOf(asset, true)
+  return found
 }
 
 /** Repeats a read that a lagging validator may have answered with `NOT_FOUND`. */

@@ -22,7 +22,7 @@ function withTwo({ first = fetch, other = down, roots = [urls[0], OTHER], trust 
   }
   const own = new Client(roots, { fetch: ask, trust })
   own.advanceTo(client.seenHeight)
-  return { wallet: new Wallet(own, key), sent: () => bodies.join() }
+  return { client: own, wallet: new Wallet(own, key), sent: () => bodies.join() }
 }
 
 test('a write in a class is made and sealed while the other node is down, starts or hangs', async () => {
@@ -53,4 +53,13 @@ test('a proof does not count against a node that names another chain, or from an
   const naming = (rest) => (url, init) => (url.includes('/status') ? Response.json(status) : rest(url, init))
   await assert.rejects(withTwo({ other: naming(down) }).wallet.create(creation), /has chain 0+, not/)
   await assert.rejects(withTwo({ first: naming(fetch) }).wallet.create(creation), /the proof is of chain/)
+})
+
+test('a lone proof resolves a name only to an asset whose CREATE names that chain', async () => {
+  await wallet.declareClass({ name: 'named' })
+  const { asset } = await wallet.create({ class: 'named' })
+  const { asset: plain } = await wallet.create({})
+  assert.equal(await withTwo({}).client.resolve('named'), asset)
+  const first = (url, init) => fetch(url.replace(`transactions/${asset}`, `transactions/${plain}`), init)
+  await assert.rejects(withTwo({ first }).client.resolve('named'), { name: 'Transient', message: /nothing shows/ })
 })
