@@ -453,10 +453,10 @@ mod tests {
             });
             (200, version.to_string())
         };
-        // A node answers for its status, for the class, and then for its status again.
+        // A node answers for its status, for the class, and then with its status again, also when asked for a proof.
         let node = |protocol, (code, class): (u16, String)| {
             let status = status_of(protocol, true);
-            let mut answers = vec![(200, status.as_str()); 5];
+            let mut answers = vec![(200, status.as_str()); 9];
             answers[1] = (code, &class);
             Stub::start(answers)
         };
