@@ -91,7 +91,8 @@ def key_file(step: Step) -> str:
         return str(step["by"])
     command = [sys.executable, "-c", SIGNER, step["by"]] if step["kms"] else ["false"]
     file = Path(step["by"]).with_suffix(f".signer-{step['kms']}")
-    file.write_text(f'public_key = "{SigningKey.read(step["by"]).public}"\ncommand = {json.dumps(command)}\n')
+    public = SigningKey.read(step["by"]).public
+    file.write_text(f'public_key = "{public}"\ncommand = {json.dumps(command)}\ntimeout_seconds = 300\n')
     return str(file)
 
 
