@@ -165,7 +165,7 @@ def balance(gateway: Gateway, owner: str, step: Step) -> int:
     """The player's owners are bare keys, so this passes through."""
     if "until" in step:
         query = urlencode({"asset_id": step["asset"], "until": step["until"]})
-        return int(gateway.call("GET", f"/api/v2/accounts/{owner}/balances?{query}")["items"][0]["amounts"]["own"])
+        return int(gateway.call("GET", f"/api/v2/accounts/{owner}/balances?{query}")["items"][0]["own"])
     height = gateway.call("GET", "/api/v2/status?current=true")["height"]
     query = urlencode({"public_key": owner, "asset_id": step["asset"], "spent": "false", "min_height": height})
     return sum(int(it["amount"]) for it in gateway.call("GET", f"/api/v2/outputs?{query}")["items"])
