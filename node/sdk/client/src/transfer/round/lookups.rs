@@ -65,10 +65,24 @@ impl Round<'_> {
     /// Ends orders with their errors, unless the ledger has their payments after all.
     pub(super) fn fail(&mut self, failures: Vec<(Order, Error)>) {
         let orders = Vec::from_iter(failures.iter().map(|(order, _)| order));
-        let mut uses = self.key_uses(&orders).unwrap_or_default().into_iter();
+        let uses = self.key_uses(&orders);
+        let outage = uses.as_ref().err().and_then(Error::for_other_calls);
+        let mut uses = uses.unwrap_or_default().into_iter();
         for (order, error) in failures {
-            let earlier = uses.next().and_then(|it| self.earlier(&order, it).ok().flatten());
-            self.answer(order, earlier.ok_or(error));
+            let earlier = match uses.next() {
+                Some(key_use) => self.earlier(&order, key_use),
+                None => outage.as_ref().and_then(Error::for_other_calls).map_or(Ok(None), Err),
+            };
+            // A refusal would say that a repeated payment was never made.
+            let may_be_repeated = order.payment.transfer.has_idempotency_key()
+                && !order.is_looked_up
+                && !matches!(error, Error::OutcomeUnknown { .. });
+            let outcome = match earlier {
+                Ok(Some(sent)) => Ok(sent),
+                Err(lookup_error) if may_be_repeated => Err(lookup_error),
+                Ok(None) | Err(_) => Err(error),
+            };
+            self.answer(order, outcome);
         }
     }
 
