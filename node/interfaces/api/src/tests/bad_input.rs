@@ -241,8 +241,9 @@ async fn transfers_that_the_state_does_not_allow() {
         chain.world.post("/api/v2/transactions", moves(contested, &[(&one, contested)], 1)).await;
     let reported = (reply.status.as_u16(), reply.json()["code"].clone());
     assert_eq!(reported, (409, json!("INPUT_PENDING")), "A32, while another spender waits");
-    let parent = transfer(contested.id, &[(&one, contested.output(0))], &[(&[two.public()], 1)]);
-    let list = format!("[{},{}]", text(&parent), moves(contested, &[(&two, &parent)], 1));
+    let three = key(3);
+    let parent = transfer(contested.id, &[(&one, contested.output(0))], &[(&[three.public()], 1)]);
+    let list = format!("[{},{}]", text(&parent), moves(contested, &[(&three, &parent)], 1));
     let reports = chain.world.post("/api/v2/transactions", list).await.json();
     assert_eq!(reports[1]["reason"]["code"], "INPUT_PENDING", "its child enters no block");
     let again = chain.world.post("/api/v1/transactions", text(&chain.waits)).await;
