@@ -216,7 +216,7 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
 
     let history = market.list("asset history EUR");
     assert!(history.is_sorted_by_key(|it| it["time_ms"].as_u64().unwrap()));
-    one_validator_decides_neither_a_link_nor_a_repetition(&ledgers);
+    one_validator_decides_no_link_and_proves_that_a_move_is_new(&ledgers);
     a_copy_on_another_shard_is_neither_added_nor_bought(&ledgers);
 
     ledgers.others[1].nodes[0].kill();
@@ -224,7 +224,7 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     ledgers.market.run(&format!("asset transfer --asset {asset} --to b:1"));
 }
 
-fn one_validator_decides_neither_a_link_nor_a_repetition(ledgers: &Ledgers) {
+fn one_validator_decides_no_link_and_proves_that_a_move_is_new(ledgers: &Ledgers) {
     let honest = Client::new([ledgers.url(1)]).unwrap();
     let other = json!(honest.link("s2", None).unwrap()).to_string();
     let liar = Stub::start(vec![(200, &other)]);
@@ -237,7 +237,7 @@ fn one_validator_decides_neither_a_link_nor_a_repetition(ledgers: &Ledgers) {
     list["shards"][0]["urls"] = json!([ledgers.url(0), gone.url]);
     market.write("alone.json", &list.to_string());
     let home = "asset move EUR 1 --to-ledger s1 --to b --key c --shards alone.json";
-    market.refuses(home, "whether this has run before");
+    market.run(home);
 }
 
 fn a_copy_on_another_shard_is_neither_added_nor_bought(ledgers: &Ledgers) {
