@@ -719,6 +719,24 @@ groups:
       summary: "A prepared transaction waits for the ledger {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
       description: "It has waited for {{ $value | humanizeDuration }}. It keeps its locks in PostgreSQL, and holds up VACUUM in its database."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md"
+- name: cairn.gateways
+  rules:
+  - alert: CairnGatewayFailing
+    expr: |-
+      (
+        count by (namespace, cairndb_io_cluster) (up{cairndb_io_gateway!=""})
+        unless count by (namespace, cairndb_io_cluster) (cairn_gateway_ledger_up == 1)
+      )
+      or
+      sum by (namespace, cairndb_io_cluster) (rate(cairn_gateway_writes_total{outcome=~"unknown|failed"}[3m]))
+      / sum by (namespace, cairndb_io_cluster) (rate(cairn_gateway_writes_total[3m])) > 0.05
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Applications cannot write through the gateway of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
+      description: "No replica runs and reaches the ledger, or more than 5 % of the writes fail. A write that is repeated with its Idempotency-Key is made once."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnGatewayFailing.md"
 - name: cairn.links
   rules:
   - alert: CairnLinkFrozen

@@ -1276,6 +1276,65 @@ tests:
     exp_alerts:
     - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical","sink":"postgres"}
       exp_annotations: {"description":"It has waited for 5m 0s. It keeps its locks in PostgreSQL, and holds up VACUUM in its database.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnPreparedTransactionWaiting.md","summary":"A prepared transaction waits for the ledger ledgers/demo"}
+- name: "CairnGatewayFailing: both replicas have a wrong secret"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one"}'
+    values: '0+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one"}'
+    values: '0+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="two"}'
+    values: '0+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="two"}'
+    values: '0+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnGatewayFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"No replica runs and reaches the ledger, or more than 5 % of the writes fail. A write that is repeated with its Idempotency-Key is made once.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnGatewayFailing.md","summary":"Applications cannot write through the gateway of ledgers/demo"}
+- name: "CairnGatewayFailing: the validators refuse its API key"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'cairn_gateway_ledger_up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one"}'
+    values: '1 0+0x20'
+  - series: 'cairn_gateway_ledger_up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one"}'
+    values: '1 0+0x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnGatewayFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"No replica runs and reaches the ledger, or more than 5 % of the writes fail. A write that is repeated with its Idempotency-Key is made once.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnGatewayFailing.md","summary":"Applications cannot write through the gateway of ledgers/demo"}
+- name: "CairnGatewayFailing: every tenth write has no outcome"
+  interval: 1m
+  input_series:
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'cairn_gateway_ledger_up{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'cairn_gateway_ledger_up{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one"}'
+    values: '1+0x20'
+  - series: 'cairn_gateway_writes_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one", outcome="committed"}'
+    values: '0+90x20'
+  - series: 'cairn_gateway_writes_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one", outcome="committed"}'
+    values: '0+90x20'
+  - series: 'cairn_gateway_writes_total{namespace="ledgers",cairndb_io_cluster="demo",cairndb_io_validator="",job="ledgers/demo",instance="",cairndb_io_gateway="one", outcome="unknown"}'
+    values: '0+10x20'
+  - series: 'cairn_gateway_writes_total{namespace="ledgers",cairndb_io_cluster="other",cairndb_io_validator="",job="ledgers/other",instance="",cairndb_io_gateway="one", outcome="unknown"}'
+    values: '0+10x20'
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: CairnGatewayFailing
+    exp_alerts:
+    - exp_labels: {"cairndb_io_cluster":"demo","namespace":"ledgers","severity":"critical"}
+      exp_annotations: {"description":"No replica runs and reaches the ledger, or more than 5 % of the writes fail. A write that is repeated with its Idempotency-Key is made once.","runbook_url":"https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnGatewayFailing.md","summary":"Applications cannot write through the gateway of ledgers/demo"}
 - name: "CairnLinkFrozen: the other ledger was restored"
   interval: 1m
   input_series:
