@@ -64,7 +64,7 @@ class Runner:
         outcomes = Counter[str]()
         for name, scenario in chosen.items():
             is_excused = self.client in exceptions().get(name, "").lower()
-            steps = scenario.get(self.client, scenario["steps"])
+            steps = scenario[self.client if self.client in scenario else "steps"]
             is_excused |= self.client == "gateway" and (self.ledger.has_shards or not all(map(is_covered, steps)))
             is_elsewhere = self.ledger.kind not in scenario.get("on", USUAL_KINDS)
             if is_excused or is_elsewhere or scenario.get("alone", False) != alone:

@@ -167,7 +167,7 @@ def schema_of(method: str, path: str) -> Json:
 def check(value: Json, schema: Json) -> None:
     if "$ref" in schema:
         schema = OPENAPI["components"]["schemas"][schema["$ref"].split("/")[-1]]
-    types = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
+    types: dict[str, type[Json]] = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
     assert type(value) is types[schema["type"]], (value, schema)
     if "properties" in schema:
         assert set(schema["required"]) <= value.keys() <= schema["properties"].keys(), (value, schema)
