@@ -35,9 +35,10 @@ fn away() -> BackupBlocks {
     BackupBlocks::new(&Federation::new(1).genesis, |_| Err("the bucket is away".to_owned()))
 }
 
+/// Without empty files: a look at the tree of blocks makes one.
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let read = |it: PathBuf| (it.strip_prefix(directory).unwrap().into(), fs::read(&it).unwrap());
-    files_below(directory).into_iter().map(read).collect()
+    files_below(directory).into_iter().map(read).filter(|(_, bytes)| !bytes.is_empty()).collect()
 }
 
 const LOSSES: [fn(&Path); 4] = [
@@ -190,7 +191,7 @@ fn with_several_segments() -> (Scratch, Federation, Vec<Arc<Block>>) {
     let (scratch, federation) = (Scratch::in_memory(), Federation::newest(1));
     let store = open(&scratch.0, &federation).unwrap();
     let asset = |number| create(&key(1), &format!("<{number}>"), &[(&[key(1).public()], 1)]);
-    let assets = Vec::from_iter((1..=24).map(asset));
+    let assets = Vec::from_iter((1..=48).map(asset));
     let mut bodies = Vec::from_iter(assets.iter().map(|it| Arc::clone(&it.bytes)));
     let targets = vec![Target::new(assets[2].id, assets[2].id)];
     let erasure = Erasure::split(Ground::Election, targets, None).remove(0);
@@ -198,7 +199,7 @@ fn with_several_segments() -> (Scratch, Federation, Vec<Arc<Block>>) {
     bodies.push(erasure.vote(chain, &federation.member(0)).unwrap().into());
     bodies.push(erasure.declaration(chain, &[&key(1)]).unwrap().into());
     let blocks = Vec::from_iter(bodies.into_iter().map(|it| federation.commit(&store, &[it])));
-    let mark = blocks[25].erasures()[0].mark;
+    let mark = blocks[49].erasures()[0].mark;
     store.block_tree().catch_up(&store).unwrap();
     store.prune(Height(1)).unwrap();
     store.erase(&[Height(3)], &mut |it| assert!(it.erase(0, mark).unwrap())).unwrap();
@@ -257,14 +258,14 @@ fn no_segment_is_refilled_from_a_backup_that_is_away_short_or_of_another_branch(
     let (scratch, federation, blocks) = with_several_segments();
     let last = kept_segments(&scratch.0).into_iter().max().unwrap();
     fs::remove_file(scratch.0.join(last)).unwrap();
-    let mut twin = Block::clone(&blocks[25]);
+    let mut twin = Block::clone(&blocks[49]);
     twin.header.time_ms += 1;
     twin.certificate = federation.certify(&twin.header);
     let before = contents(&scratch.0);
     for (backup, cause) in [
         (away(), "the bucket is away"),
-        (backup_of(&federation, &blocks[..25]), "it ends before block 26"),
-        (backup_of(&federation, &[&blocks[..25], &[twin.into()]].concat()), "another block 26"),
+        (backup_of(&federation, &blocks[..49]), "it ends before block 50"),
+        (backup_of(&federation, &[&blocks[..49], &[twin.into()]].concat()), "another block 50"),
     ] {
         let error = open_alone(&scratch.0, &federation, Some(backup)).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
