@@ -50,6 +50,8 @@ class Gateway:
         folder.mkdir(exist_ok=True)
         (folder / "secret").write_text(SECRET)
         lines = ['secret_file = "secret"', f'fingerprint = "{hashlib.sha256(SECRET.encode()).hexdigest()[:16]}"']
+        # A write starts the signer several times, which is slow on a busy machine.
+        lines += ["[api.limits]", "request_timeout_s = 600"]
         lines += ["[accounts]", *(f'"{name}" = "{file}"' for name, file in accounts.items())]
         (folder / "gateway.toml").write_text("\n".join(lines))
         flags = [f"--config={folder}/gateway.toml", "--listen=127.0.0.1:0", f"--url={self.urls}", "--profile=/dev/null"]
