@@ -42,6 +42,18 @@ def get(port: int, path: str) -> Any:
         return json.load(error)
 
 
+def current_height(port: int) -> int:
+    """A busy validator may not hear from a quorum in time."""
+    status: dict[str, int] = {}
+
+    def is_current() -> bool:
+        status.update(get(port, "status?current=true"))
+        return "height" in status
+
+    until("the validator is current", is_current)
+    return status["height"]
+
+
 def first_port(kind: str, start: int) -> int:
     """Each chain has a hundred ports."""
     before = list(KINDS)[: list(KINDS).index(kind)]
@@ -86,10 +98,7 @@ class Ledger:
     def read(self, path: str) -> list[Any]:
         """The answer of each chain, with all blocks that it has decided."""
         ports = self.ports if self.has_shards else self.ports[:1]
-        return [
-            get(it, f"{path}{'&' if '?' in path else '?'}min_height={get(it, 'status?current=true')['height']}")
-            for it in ports
-        ]
+        return [get(it, f"{path}{'&' if '?' in path else '?'}min_height={current_height(it)}") for it in ports]
 
     def balance(self, owner: str, asset: str) -> int:
         ids = [asset, *(voucher_id(get(it, "status")["chain_id"], asset) for it in self.ports if self.has_shards)]
