@@ -1,6 +1,7 @@
 """Performs effects, with and without asyncio. No other module uses httpx."""
 
 import asyncio
+import errno
 import inspect
 import os
 import ssl
@@ -78,9 +79,8 @@ class Transport(Settings):
                 match effect:
                     case Request():
                         opened.close()
-                        stream = self._http.stream(**self._arguments(effect))
                         try:
-                            answer = opened.enter_context(stream)
+                            answer = self._send(effect, opened)
                             if effect.is_stream and answer.is_success:
                                 chunks, body = answer.iter_bytes(), b""
                             else:
@@ -108,6 +108,15 @@ class Transport(Settings):
                         self._detach(effect)
                     case Emit(item):
                         yield item
+
+    def _send(self, request: Request, opened: ExitStack) -> httpx.Response:
+        while True:
+            try:
+                return opened.enter_context(self._http.stream(**self._arguments(request)))
+            except httpx.ReadError as error:
+                # A write may have arrived, so its caller decides about a repetition.
+                if request.body is not None or not _is_closed_by_pool(error):
+                    raise
 
     def _detach(self, effect: Detach) -> None:
         try:
@@ -258,6 +267,12 @@ def _response(request: Request, answer: httpx.Response, body: bytes) -> Response
         number("Retry-After"),
         "Cairn-Incomplete" in answer.headers,
     )
+
+
+def _is_closed_by_pool(error: httpx.ReadError) -> bool:
+    """The pool of httpx can take a connection for idle and close it, just when another thread begins to use it."""
+    causes = error.__cause__.args if error.__cause__ else ()
+    return any(isinstance(it, OSError) and it.errno == errno.EBADF for it in causes)
 
 
 def _failure(request: Request, error: Exception) -> Response:
