@@ -11,8 +11,8 @@ from cairn_client import Client
 class Status(BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
+        self.send_header("Cairn-Height", "7")
         self.end_headers()
-        self.wfile.write(b'{"height": 7}')
 
 
 def test_a_read_is_repeated_if_the_pool_has_closed_its_connection(monkeypatch):
@@ -28,6 +28,6 @@ def test_a_read_is_repeated_if_the_pool_has_closed_its_connection(monkeypatch):
     with ThreadingHTTPServer(("127.0.0.1", 0), Status) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         with Client(f"http://127.0.0.1:{server.server_port}") as client:
-            assert client.status()["height"] == 7
+            assert client.current_height() == 7
         server.shutdown()
     assert not errors
