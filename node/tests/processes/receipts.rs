@@ -1,7 +1,7 @@
 //! A receipt proves what it says: member keys and keys of long ago forge nothing, and receipts stay
 //! small while the validators change.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fs, sync::Arc};
 
 use cairn_ledger::{
     block::{self, Block, Tip},
@@ -195,20 +195,18 @@ fn every_place_in_a_block_has_a_receipt() {
     let mut federation = Federation::found_of(3, "places", 4, 4, &super::backend());
     federation.start_all();
     let (shell, client) = (shell(&federation), Client::new());
+    let node = &federation.nodes[0];
     // Two validators may both put a transaction into the log before either sees it decided.
     let (height, index) = until("a block has a duplicate", || {
-        let ([create, _], from) = (asset_and_transfer(0), federation.nodes[0].end()?);
-        // Their requests wait in the sockets, so all validators get them at the same moment.
-        federation.nodes.iter_mut().for_each(Node::pause);
+        let ([create, _], from) = (asset_and_transfer(0), node.end()?);
         std::thread::scope(|scope| {
             for api in federation.ports() {
-                let create = &create;
-                scope.spawn(move || Client::new().commit(api, create));
+                // A batch with nothing new may never reach a block.
+                let [own, _] = asset_and_transfer(0);
+                let list = [own, create.clone()];
+                scope.spawn(move || Client::new().commit_many(api, &list));
             }
-            std::thread::sleep(Duration::from_millis(200));
-            federation.nodes.iter_mut().for_each(Node::resume);
         });
-        let node = &federation.nodes[0];
         (from..=node.end()?).find_map(|height| {
             let block = client.json(node.api, &format!("/api/v2/blocks/{height}"))?;
             let all = block["transactions"].as_array()?;
