@@ -18,10 +18,12 @@ impl Protocol {
     pub const V3: Self = Self(3);
     /// Headers commit to the whole state and to all earlier blocks, and what a stranger writes can be erased.
     pub const V4: Self = Self(4);
+    /// Records follow their class and have editors, an authority consents to its replacement, and work has a bound.
+    pub const V5: Self = Self(5);
     /// The protocol of new chains and of upgrades, unless another is asked for: the last one whose rules are final.
     pub const DEFAULT: Self = Self::V3;
     /// The last protocol that this program supports.
-    pub const NEWEST: Self = Self::V4;
+    pub const NEWEST: Self = Self::V5;
 
     /// The protocol with this number, supported or not.
     pub const fn of(number: u16) -> Self {
@@ -161,6 +163,17 @@ impl Protocol {
     /// The revocation of a statement meets the demands of its class on metadata.
     pub fn checks_revocations(self) -> bool {
         self >= Self::V4
+    }
+
+    /// Registers change: revisions take the current version of their class, classes name editors, owners accept new
+    /// powers, an authority consents to its replacement, and a frozen key no longer acts for its class.
+    pub fn has_living_registers(self) -> bool {
+        self >= Self::V5
+    }
+
+    /// The steps of a schema follow their real cost, and the work of a block has a bound.
+    pub fn bounds_work(self) -> bool {
+        self >= Self::V5
     }
 }
 

@@ -200,10 +200,10 @@ impl Parsed {
     /// The first protocol that certainly has its syntax. Only the parser of an earlier one knows whether a class fits it.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
+            Some(reserved) if reserved.has_classes() => Protocol::V5,
             Some(Reserved { motion: Some(_), .. } | Reserved { register: Some(_), .. }) => {
                 Protocol::V4
             }
-            Some(reserved) if reserved.has_classes() => Protocol::V4,
             reserved if reserved.is_some() || self.is_salted => Protocol::V3,
             _ if self.needs_protocol_2 => Protocol::V2,
             _ => Protocol::V1,
