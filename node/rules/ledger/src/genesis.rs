@@ -1,4 +1,8 @@
 //! The genesis: the initial validator set. The hash of this record is the chain's id.
+//!
+//! Up to protocol 4, the format of the record is the protocol with which the chain begins. A verifier refuses a
+//! format that it does not know, although receipts and certified reads are the same since protocol 3. So the
+//! record of a later protocol has format 3, and names the protocol at the beginning of its salt.
 
 use std::sync::Arc;
 
@@ -14,6 +18,15 @@ use crate::{
 
 /// Domain tag of the binary record.
 const GENESIS_TAG: &[u8] = b"cairn/genesis/1";
+
+/// The formats of the record.
+const FORMATS: std::ops::RangeInclusive<u16> = 1..=4;
+
+/// The format of a record whose salt can name the protocol.
+const FORMAT_OF_LATER_PROTOCOLS: u16 = 3;
+
+/// Precedes the protocol in a salt. It is no UTF-8, so no salt that somebody made of a text begins with it.
+const SALT_TAG: &[u8] = b"cairn\xff";
 
 /// The protocols that this version knows: the formats of headers, and which changes of the
 /// validators are possible.
@@ -39,6 +52,7 @@ pub struct Validator {
 /// The genesis record. It contains no addresses, because those may change while the chain exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genesis {
+    format: u16,
     protocol: u16,
     name: String,
     salt: [u8; 16],
@@ -71,6 +85,9 @@ pub enum GenesisError {
 #[serde(deny_unknown_fields)]
 struct GenesisFile {
     format: u16,
+    /// Only for [`Genesis::without_later_protocol`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    protocol: Option<u16>,
     name: String,
     salt: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,28 +105,54 @@ impl Genesis {
     ) -> Result<Self, GenesisError> {
         Self::of_protocol(1, name, salt, validators)
     }
-    /// The same for a chain that begins with any of [`PROTOCOLS`].
+    /// The same for a chain that begins with any of [`PROTOCOLS`]. From protocol 5 on, only the second half of
+    /// the salt is kept.
     pub fn of_protocol(
         protocol: u16,
+        name: String,
+        mut salt: [u8; 16],
+        validators: Vec<Validator>,
+    ) -> Result<Self, GenesisError> {
+        if protocol <= *FORMATS.end() {
+            return Self::of_record(protocol, name, salt, validators);
+        }
+        let beginning = [SALT_TAG, &protocol.to_be_bytes()].concat();
+        salt[..beginning.len()].copy_from_slice(&beginning);
+        Self::of_record(FORMAT_OF_LATER_PROTOCOLS, name, salt, validators)
+    }
+    fn of_record(
+        format: u16,
         name: String,
         salt: [u8; 16],
         validators: Vec<Validator>,
     ) -> Result<Self, GenesisError> {
-        if !Protocol::of(protocol).is_supported() {
-            let (first, last) = (PROTOCOLS.start(), PROTOCOLS.end());
+        if !FORMATS.contains(&format) {
+            let (first, last) = (FORMATS.start(), FORMATS.end());
             return invalid(format!(
-                "format is {protocol}: this version reads {first} to {last}; run a later one"
+                "format is {format}: this version reads {first} to {last}; run a later one"
+            ));
+        }
+        let protocol = later_protocol(format, &salt).unwrap_or(format);
+        if !Protocol::of(protocol).is_supported() {
+            return invalid(format!(
+                "the chain begins with protocol {protocol}: this version supports up to {}; run a later one",
+                Protocol::NEWEST
             ));
         }
         check_name(&name)?;
         let founders = validators.len();
         let sorted = ValidatorSet::new(ChainId::default(), founders, validators);
         let validators = sorted.map_err(GenesisError::Invalid)?.validators().to_vec();
-        let chain = ChainId(Sha256::digest(encode(protocol, &name, &salt, &validators)).into());
+        let chain = ChainId(Sha256::digest(encode(format, &name, &salt, &validators)).into());
         let set = ValidatorSet::new(chain, founders, validators).map_err(GenesisError::Invalid)?;
-        Ok(Self { protocol, name, salt, set: Arc::new(set) })
+        Ok(Self { format, protocol, name, salt, set: Arc::new(set) })
     }
-    /// The protocol with which the chain begins. It is also the format of the record.
+    /// The same chain as validators run it that do not look for a protocol in the salt. `None` if that makes no
+    /// difference. Its file says so in the field `protocol`.
+    pub fn without_later_protocol(&self) -> Option<Self> {
+        (self.protocol != self.format).then(|| Self { protocol: self.format, ..self.clone() })
+    }
+    /// The protocol with which the chain begins.
     pub fn protocol(&self) -> u16 {
         self.protocol
     }
@@ -124,17 +167,24 @@ impl Genesis {
     /// The binary record, whose SHA-256 is the chain's id: domain tag, format, name, salt, number
     /// of validators, and for each, sorted by name, its name, consensus key, member key and power.
     pub fn encode(&self) -> Vec<u8> {
-        encode(self.protocol, &self.name, &self.salt, self.validators())
+        encode(self.format, &self.name, &self.salt, self.validators())
     }
     /// Reads a genesis file. When it contains a `chain_id`, this must match the record.
     pub fn from_json(text: &str) -> Result<Self, GenesisError> {
-        let GenesisFile { format, name, salt, chain_id, validators } =
+        let GenesisFile { format, protocol, name, salt, chain_id, validators } =
             serde_json::from_str(text).map_err(|error| GenesisError::Syntax(error.to_string()))?;
         let mut salt_bytes = [0; 16];
         if hex::decode_to_slice(&salt, &mut salt_bytes).is_err() {
             return invalid("salt is not 16 bytes: 32 hexadecimal digits are".to_owned());
         }
-        let genesis = Self::of_protocol(format, name, salt_bytes, validators)?;
+        let mut genesis = Self::of_record(format, name, salt_bytes, validators)?;
+        match protocol {
+            None => {}
+            Some(protocol) if protocol == format => genesis.protocol = protocol,
+            Some(other) => {
+                return invalid(format!("protocol is {other}, and the format {format}: remove it"));
+            }
+        }
         match chain_id {
             Some(written) if written != genesis.chain() => {
                 Err(GenesisError::Chain { written, computed: genesis.chain() })
@@ -144,8 +194,10 @@ impl Genesis {
     }
     /// The genesis file: indented JSON that ends in a newline.
     pub fn to_json(&self) -> String {
+        let later = later_protocol(self.format, &self.salt);
         let file = GenesisFile {
-            format: self.protocol,
+            format: self.format,
+            protocol: later.is_some_and(|it| it != self.protocol).then_some(self.protocol),
             name: self.name.clone(),
             salt: hex::encode(self.salt),
             chain_id: Some(self.chain()),
@@ -179,6 +231,12 @@ fn invalid<T>(what: String) -> Result<T, GenesisError> {
     Err(GenesisError::Invalid(what))
 }
 
+/// The protocol that a salt names.
+fn later_protocol(format: u16, salt: &[u8; 16]) -> Option<u16> {
+    let protocol = u16::from_be_bytes(*salt.strip_prefix(SALT_TAG)?.first_chunk()?);
+    (format == FORMAT_OF_LATER_PROTOCOLS && protocol > *FORMATS.end()).then_some(protocol)
+}
+
 /// The name of a chain may contain anything printable.
 fn check_name(name: &str) -> Result<(), GenesisError> {
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
@@ -189,9 +247,9 @@ fn check_name(name: &str) -> Result<(), GenesisError> {
     Ok(())
 }
 
-fn encode(protocol: u16, name: &str, salt: &[u8; 16], validators: &[Validator]) -> Vec<u8> {
+fn encode(format: u16, name: &str, salt: &[u8; 16], validators: &[Validator]) -> Vec<u8> {
     let mut writer = Writer::tagged(GENESIS_TAG);
-    writer.u16(protocol).bytes(name.as_bytes()).raw(salt);
+    writer.u16(format).bytes(name.as_bytes()).raw(salt);
     validator_set::write(&mut writer, validators);
     writer.finish()
 }

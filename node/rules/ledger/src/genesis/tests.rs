@@ -168,3 +168,39 @@ fn the_protocol_is_part_of_the_record() {
     assert_eq!(Genesis::from_json(&second.to_json()).unwrap(), second);
     assert_eq!((first.protocol(), second.protocol()), (1, 2));
 }
+
+#[test]
+fn a_later_protocol_is_in_the_salt_of_a_record_that_released_verifiers_read() {
+    let genesis = founders_of(5, &[1; 4]).0;
+    let text = genesis.to_json();
+    let file: serde_json::Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(file["format"], 3);
+    assert_eq!(file["salt"], "636169726eff00050707070707070707");
+    assert!(file.get("protocol").is_none());
+    assert_eq!((genesis.protocol(), Genesis::from_json(&text).unwrap()), (5, genesis.clone()));
+    assert_ne!(genesis.chain(), founders_of(3, &[1; 4]).0.chain());
+
+    let protocol_of = |format: u16, beginning: &str| {
+        let mut file = file.clone();
+        file.as_object_mut().unwrap().remove("chain_id");
+        file["format"] = format.into();
+        file["salt"] = format!("{beginning}0707070707070707").into();
+        Genesis::from_json(&file.to_string()).map(|it| it.protocol()).map_err(|it| it.to_string())
+    };
+    assert_eq!(protocol_of(2, "636169726eff0005"), Ok(2));
+    assert_eq!(protocol_of(4, "636169726eff0005"), Ok(4));
+    assert_eq!(protocol_of(3, "636169726eff0001"), Ok(3));
+    assert_eq!(protocol_of(3, "636169726e2f0005"), Ok(3));
+    assert!(protocol_of(3, "636169726eff0100").unwrap_err().contains("begins with protocol 256"));
+}
+
+#[test]
+fn a_file_can_say_that_earlier_validators_began_the_chain() {
+    let genesis = founders_of(5, &[1; 4]).0;
+    let earlier = genesis.without_later_protocol().unwrap();
+    assert_eq!((earlier.protocol(), earlier.chain()), (3, genesis.chain()));
+    assert_eq!(earlier.without_later_protocol(), None);
+    let text = earlier.to_json();
+    assert_eq!(Genesis::from_json(&text).unwrap(), earlier);
+    assert!(Genesis::from_json(&text.replace("\"protocol\": 3", "\"protocol\": 4")).is_err());
+}
