@@ -141,6 +141,7 @@ impl From<Error> for Rejection {
             Error::Signer(_) => Self::own(SIGNER_FAILED, error),
             Error::Terms(error) => of_terms(&error),
             Error::Sealing(error) => of_sealing(&error),
+            Error::Shard(_) if !error.is_transient() => Self::own(NOT_POSSIBLE, error),
             _ => Self::own(LEDGER_UNAVAILABLE, error),
         }
     }

@@ -67,6 +67,8 @@ pub(crate) static ROUTES: &[Route] = &[
     Route { label: "gateway/transferGroup", path: "/v1/transfer-groups", summary: "Make several transfers, all or none",
         action: Action::Transfer, body: Some(&requests::TRANSFER_GROUP), answer: Kind::Object(&answers::WRITTEN_GROUP),
         handler: payments::transfer_group, ..POST },
+    Route { label: "gateway/reverse", path: "/v1/reversals", summary: "Pay a payment back, once",
+        action: Action::Transfer, body: Some(&requests::REVERSAL), handler: payments::reverse, ..POST },
     Route { label: "gateway/retire", path: "/v1/retirements", summary: "Take an amount out of circulation for ever",
         action: Action::Retire, body: Some(&requests::RETIRE), handler: payments::retire, ..POST },
     Route { label: "gateway/hold", path: "/v1/holds", summary: "Set an amount aside for a receiver. The transaction's id names the hold",

@@ -13,6 +13,7 @@ mod pay;
 mod quantity;
 mod recipient;
 mod relations;
+mod reverse;
 mod sending;
 mod show;
 mod split;
@@ -63,6 +64,8 @@ pub(super) enum Command {
     Transfer(transfer::Arguments),
     /// Pay each row of a table of recipients, amounts and references, once
     Pay(pay::Arguments),
+    /// Pay a payment back, once, as its receiver or as the authority
+    Reverse(reverse::Arguments),
     /// Move shares to a key on a linked ledger or another shard, and wait until they have arrived
     Move(moving::Arguments),
     /// Issue more of an asset whose class is reissuable
@@ -120,6 +123,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
         Command::Split(arguments) => split::run(&arguments, context),
         Command::Transfer(arguments) => transfer::run(&arguments, context),
         Command::Pay(arguments) => pay::run(&arguments, context),
+        Command::Reverse(arguments) => reverse::run(&arguments, context),
         Command::Move(arguments) => moving::run(&arguments, context),
         Command::Show(arguments) => show::run(&arguments, context),
         Command::History(arguments) => history::run(&arguments, context),

@@ -1,13 +1,15 @@
 //! `cairn attest`: attestations about assets and keys.
 
 use cairn_base::exit::Failure;
-use cairn_client::{Create, PublicKey, Query, Subject, TransactionId};
+use cairn_client::{Create, ErrorCode, PublicKey, Query, Subject, TransactionId};
 use cairn_tables::json::Json;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
-    asset::{Annotations, acts::Numbered, cells, json_text, only_signer, sent_as, signers},
+    asset::{
+        Annotations, Idempotency, acts::Numbered, cells, json_text, only_signer, sent_as, signers,
+    },
     certified::ReadSource,
     console::{
         pasted::pasted,
@@ -71,6 +73,8 @@ pub(super) struct Attestation {
     #[command(flatten)]
     annotations: Annotations,
     #[command(flatten)]
+    idempotency: Idempotency,
+    #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
     connection: Connection,
@@ -123,10 +127,18 @@ impl Attestation {
         let issuer = only_signer(&self.signer, context)?;
         let content = Create::new(json_text("--data", data.as_deref().unwrap_or("null"))?);
         let content = self.class.iter().fold(self.annotations.on_create(content)?, Create::class);
+        let content =
+            self.idempotency.idempotency_key.iter().fold(content, Create::idempotency_key);
         let subject = subject(&ledgers)?;
         let client =
             ledgers.choose(|all| all.for_create(&content.clone().about(subject), &issuer))?;
-        let sent = client.library().attest(subject, &content, &issuer).map_err(failure)?;
+        let sent = client.library().attest(subject, &content, &issuer);
+        let sent = sent.map_err(|error| match error.code() {
+            Some(ErrorCode::SearchOff) => failure(error).advise(
+                "this key has attested the same before, and only the index knows if it has said anything else since; --idempotency-key NAME writes it again",
+            ),
+            _ => failure(error),
+        })?;
         Ok(sent_as(&sent, &[("statement", json!(sent.id))]))
     }
 }

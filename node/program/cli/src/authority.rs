@@ -2,8 +2,8 @@
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    AuthorityAct, Condition, FreezeTarget, OnShard, OutputReference, PublicKey, Sent, Subject,
-    TransactionId,
+    AuthorityAct, Condition, Error, FreezeTarget, OnShard, OutputReference, PublicKey, Query, Sent,
+    Subject, TransactionId, Unspent,
 };
 use cairn_ledger::register::REASON;
 use cairn_tables::json::Json;
@@ -107,6 +107,9 @@ struct Decision {
 
 /// A committed transaction, and the name of its shard if there are several.
 type Done = (Option<String>, Sent);
+
+/// The most parts that a freeze names. Each takes a request.
+const PARTS_MAX: usize = 100;
 
 const PRINTING: &str = "a transaction that is printed";
 
@@ -230,7 +233,94 @@ fn set_frozen(
         None => vec![("class", json!(target.class)), ("owner", json!(target.owner))],
     };
     subject.push(("frozen", json!(frozen)));
+    // An error must not hide that the freeze is committed.
+    if frozen && let Err(why) = note_not_stopped(&ledgers, &what, &mut subject) {
+        note!("warning: what this freeze does not stop is not known: {why}");
+    }
     Ok(report(&subject, &done))
+}
+
+/// Names what goes on in spite of a freeze, and adds the parts of an asset to the result.
+fn note_not_stopped(
+    ledgers: &Ledgers,
+    target: &FreezeTarget,
+    subject: &mut Vec<(&str, Value)>,
+) -> Result<(), Failure> {
+    match target {
+        FreezeTarget::Asset(id) => {
+            let parts = parts_of(ledgers, id)?;
+            if !parts.is_empty() {
+                note!(
+                    "warning: the freeze does not stop the assets that were made from it; freeze each that it should:"
+                );
+                parts.iter().for_each(|part| note!("  {part}"));
+                subject.push(("parts", json!(parts)));
+            }
+        }
+        FreezeTarget::Key(class, key) => {
+            let Client(client) = ledgers.first()?;
+            let is_issuer = client.current_class(class).map_err(failure)?.issuers.contains(key);
+            if is_issuer && client.status().map_err(failure)?.protocol < 5 {
+                note!(
+                    "warning: this key is an issuer, and can still issue to other keys: cairn class update {class} --remove-issuer {key} ends that"
+                );
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// The assets that were made from one, and from those, the nearest first.
+fn parts_of(ledgers: &Ledgers, asset: &TransactionId) -> Result<Vec<TransactionId>, Failure> {
+    let mut found = vec![*asset];
+    let mut next = 0;
+    while let Some(parent) = found.get(next).copied() {
+        for Part { client, asset, .. } in ledgers.parts(Some(&by_id(parent)))? {
+            let query = asset.iter().fold(Query::new(), Query::parent);
+            for part in client.library().assets(query).items() {
+                let part = part.map_err(failure)?.id;
+                if found.len() > PARTS_MAX {
+                    note!("there are more parts: cairn query assets --all --parent {parent}");
+                    return Ok(found.split_off(1));
+                }
+                if !found.contains(&part) {
+                    found.push(part);
+                }
+            }
+        }
+        next += 1;
+    }
+    Ok(found.split_off(1))
+}
+
+fn by_id(id: TransactionId) -> AssetName {
+    AssetName(cairn_client::AssetName::Id(id))
+}
+
+/// The escrows and joint outputs of an owner, as `--spend` takes them. Each is also named on stderr.
+fn left_with(
+    ledgers: &Ledgers,
+    asset: TransactionId,
+    owner: PublicKey,
+) -> Result<Vec<String>, Failure> {
+    let mut left = Vec::new();
+    for Part { client, asset: local, .. } in ledgers.parts(Some(&by_id(asset)))? {
+        let act = AuthorityAct::withdraw(local.unwrap_or(asset), owner, "");
+        left.extend(client.library().left_by(&act).map_err(failure)?);
+    }
+    let mut references = Vec::new();
+    let decimals = ledgers.decimals(&asset)?;
+    for Unspent { amount, spend, .. } in left {
+        let reference = format!("{}:{}", spend.output.transaction, spend.output.index);
+        note!(
+            "warning: {} are left in an escrow or a joint output of {}: --spend {reference} takes them",
+            decimals.text(amount),
+            names::all_short(&spend.owners)
+        );
+        references.push(reference);
+    }
+    Ok(references)
 }
 
 /// A reassignment with a new owner, and otherwise a withdrawal.
@@ -259,9 +349,17 @@ fn take(taking: &Taking, to: Option<PublicKey>, context: &Context) -> Result<Pri
     };
     let is_repeatable =
         amount.is_none() || spend.is_some() || idempotency.idempotency_key.is_some();
+    let is_checked = done.as_ref().err().is_none_or(|it| matches!(it, Error::Terms(_)));
+    let left = (is_checked && amount.is_none() && spend.is_none())
+        .then(|| left_with(&ledgers, asset, *from));
     let done = done.map_err(if is_repeatable { repeatable_failure } else { failure })?;
     let mut subject = vec![("asset_id", json!(asset)), ("from", json!(from))];
     subject.extend(to.map(|key| ("to", json!(key))));
+    match left {
+        Some(Ok(left)) if !left.is_empty() => subject.push(("left", json!(left))),
+        Some(Err(why)) => note!("warning: escrows and joint outputs may be left: {why}"),
+        _ => {}
+    }
     Ok(report(&subject, &done))
 }
 

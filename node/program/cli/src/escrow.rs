@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, btree_map::Entry};
 
 use cairn_base::{clock, exit::Failure, text::bare};
 use cairn_client::{
-    ErrorCode, EscrowEnd, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
+    ErrorCode, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
     api::accounts::OpenEscrow,
 };
 use clap::{Args, Subcommand};
@@ -20,7 +20,8 @@ use crate::{
     console::print::{Printed, Row, Rows, harmless},
     context::{
         Context,
-        client::{failure, text},
+        amounts::{self, Amount},
+        client::{Client, failure, text},
         dates::utc,
         deadline,
         ledgers::{Ledgers, Part},
@@ -35,8 +36,16 @@ use crate::{
 pub(super) enum Command {
     /// Put an amount in escrow for a receiver
     Create(Create),
-    /// Claim an escrow as its receiver, before the deadline
-    Claim(Take),
+    /// Claim an escrow, or a part of it, as its receiver, before the deadline
+    Claim {
+        /// The amount to take; the rest returns to the sender at once [default: all]
+        #[arg(long, value_parser = amounts::amount)]
+        amount: Option<Amount>,
+        #[command(flatten)]
+        take: Take,
+    },
+    /// Return an escrow to its sender: as its receiver before the deadline, or as its sender from then on
+    Cancel(Take),
     /// Take an escrow back as its sender, from the deadline on
     Refund(Take),
     /// List the open escrows from and for a key
@@ -99,11 +108,22 @@ pub(super) struct List {
     source: ReadSource,
 }
 
+/// How an escrow ends.
+#[derive(Clone, Copy)]
+enum Ending<'a> {
+    Claim(Option<&'a Amount>),
+    Cancel,
+    Refund,
+}
+
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Create(arguments) => create(arguments, context),
-        Command::Claim(arguments) => take(arguments, Escrowed::claim_draft, context),
-        Command::Refund(arguments) => take(arguments, Escrowed::refund_draft, context),
+        Command::Claim { amount, take: arguments } => {
+            take(arguments, Ending::Claim(amount.as_ref()), context)
+        }
+        Command::Cancel(arguments) => take(arguments, Ending::Cancel, context),
+        Command::Refund(arguments) => take(arguments, Ending::Refund, context),
         Command::List(arguments) => list(arguments, context),
     }
 }
@@ -143,38 +163,58 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
     Ok(printed)
 }
 
-fn take(
-    arguments: &Take,
-    draft: fn(&Escrowed, &str) -> EscrowEnd,
-    context: &Context,
-) -> Result<Printed, Failure> {
+fn take(arguments: &Take, ending: Ending<'_>, context: &Context) -> Result<Printed, Failure> {
     let Take { escrow: (id, index), metadata, sealed, signer, sending, connection } = arguments;
-    let (client, key) =
-        (Ledgers::open(connection, context)?.having(id)?, only_signer(signer, context)?);
+    let client = Ledgers::open(connection, context)?.having(id)?;
+    let key = only_signer(signer, context)?;
     let mut found = client.library().escrowed_for(id, &key.public()).map_err(failure)?;
     found.retain(|escrow| index.is_none_or(|index| index == escrow.output.index));
     let [escrow] = &found[..] else {
-        let has = if found.is_empty() { "no such output" } else { "several outputs" };
+        let (has, other) = match found.is_empty() {
+            true => ("no such output", ", and cairn asset reverse pays back a payment"),
+            false => ("several outputs", ""),
+        };
         return Err(Failure::general(format!(
-            "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX"
+            "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX{other}"
         )));
     };
     if escrow.receiver == key.public() {
         let caveats = Caveats::read(&client, &escrow.asset)?;
         caveats.sentences(&escrow.asset).iter().for_each(|it| note!("{}", harmless(it)));
     }
-    let end = draft(escrow, &json_text("--metadata", metadata)?);
+    let metadata = json_text("--metadata", metadata)?;
+    let end = match ending {
+        Ending::Claim(None) => escrow.claim_draft(&metadata),
+        Ending::Claim(Some(amount)) => {
+            escrow.partial_claim_draft(part_of(escrow, amount, &client)?, &metadata)
+        }
+        Ending::Cancel => escrow.cancel_draft(&key.public(), &metadata),
+        Ending::Refund => escrow.refund_draft(&metadata),
+    };
     let transfer =
         client.library().sign_escrow_end(&end, &sealed.seals()?, &key).map_err(failure)?.bytes;
     let (until, asset) = (utc(escrow.until), escrow.asset);
     send_advising(&client, &transfer, sending, |code| match code {
-        ErrorCode::EscrowLocked => Some(format!("a refund is possible from {until} on")),
+        ErrorCode::EscrowLocked => Some(format!(
+            "a refund is possible from {until} on; before that, the receiver can run cairn escrow cancel"
+        )),
         ErrorCode::EscrowExpired => Some(format!("the deadline was {until}: ask the sender")),
         ErrorCode::DoubleSpend => {
             Some(format!("it was claimed or refunded: see cairn asset history {asset}"))
         }
         _ => None,
     })
+}
+
+/// The shares of an amount that the escrow has.
+fn part_of(escrow: &Escrowed, amount: &Amount, client: &Client) -> Result<u64, Failure> {
+    let decimals = Ledgers::from(client.clone()).decimals(&escrow.asset)?;
+    let shares = amount.shares(decimals)?;
+    if shares > escrow.amount {
+        let held = decimals.text(escrow.amount);
+        return Err(Failure::general(format!("the escrow has only {held}; nothing was sent")));
+    }
+    Ok(shares)
 }
 
 fn list(
@@ -208,25 +248,44 @@ fn list(
                         .iter()
                         .for_each(|it| note!("{}", harmless(it)));
                 }
-                page.push(row(&escrow, &known[&local]));
+                let caveats = &known[&local];
+                let parties = [escrow.sender, escrow.receiver].into();
+                let frozen = caveats.frozen_owners(client, &parties)?;
+                let is_frozen =
+                    caveats.standing.frozen_by.is_some() || frozen.is_some_and(|it| it.has_any());
+                page.push(row(&escrow, caveats, is_frozen));
             }
             rows.print(page).map(drop)
         },
     )
 }
 
-fn row(escrow: &OpenEscrow, caveats: &Caveats) -> Row {
+/// `is_frozen` says whether the asset or a party is. That stops a claim, and no refund.
+fn row(escrow: &OpenEscrow, caveats: &Caveats, is_frozen: bool) -> Row {
+    let now = clock::unix_ms();
+    let open_to = if now >= escrow.until_ms {
+        "refund"
+    } else if is_frozen {
+        "nothing: frozen"
+    } else if caveats.standing.is_expired(now) {
+        "nothing: expired"
+    } else {
+        "claim"
+    };
     let cells = vec![
         format!("{}:{}", escrow.output.transaction_id, escrow.output.output_index),
         caveats.decimals().text(escrow.amount),
         utc(escrow.until_ms),
-        if clock::unix_ms() < escrow.until_ms { "claim" } else { "refund" }.to_owned(),
+        open_to.to_owned(),
         names::short(&escrow.sender),
         names::short(&escrow.receiver),
         escrow.asset_id.to_string(),
     ];
     let mut json = marked(json!(escrow), caveats.decimals());
     caveats.json().into_iter().for_each(|it| json["standing"] = it);
+    if is_frozen {
+        json["frozen"] = true.into();
+    }
     Row::line(cells, &json)
 }
 

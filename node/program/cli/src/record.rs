@@ -147,6 +147,9 @@ fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Pri
     let Change { record, revision, metadata, sealed, signing, connection } = change;
     let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
     let ((client, id), is_deletion) = (at_home(&ledgers, record)?, data.is_none());
+    if client.library().resolve_for_change(&record.0).map_err(failure)? != id {
+        return Err(Failure::general(format!("{record} has just got another record: give the id")));
+    }
     let given = data.as_ref().and_then(|it| Json::parse(it.as_bytes()).ok()).unwrap_or_default();
     if given["id"] == id.to_string().as_str() && !given["revision_id"].is_null() {
         return Err(Failure::general(

@@ -17,7 +17,7 @@ use cairn_base::{
     text::without_mark,
 };
 use cairn_tables::json::Json;
-use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError, digest::Digest};
+use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 use clap::Subcommand;
 use serde_json::Value;
 
@@ -51,7 +51,7 @@ pub(super) enum Command {
         genesis: Option<PathBuf>,
         /// A digest that you have kept, or a file with it; the digest must cover the block of the receipt
         #[arg(long, value_parser = digest::parse)]
-        digest: Option<Digest>,
+        digest: Option<digest::Digests>,
         #[command(flatten)]
         source: Box<digest::ProofSource>,
     },
@@ -80,7 +80,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Receipt { files, genesis, digest, source } => {
             match (&files[..], digest, genesis) {
                 ([file], Some(digest), _) => {
-                    digest::receipt((file, digest), genesis.as_deref(), source, context)
+                    digest::receipt((file, digest.newest()), genesis.as_deref(), source, context)
                 }
                 (_, None, Some(genesis)) => receipts(files, genesis, context.output),
                 _ => Err(Failure::new(

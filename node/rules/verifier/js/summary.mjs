@@ -12,6 +12,9 @@ export function summary(receipt) {
   }
   const ofTransfer = terms.authority ? takenRows : terms.revision ? revisedRows : transferredRows
   const rows = { CREATE: createdRows, TRANSFER: ofTransfer }[transaction.operation]?.(transaction, terms) ?? []
+  if (receipt.format > 2 && mayHaveDecimals(transaction.operation, terms)) {
+    rows.push(['unit', "these amounts lack their decimal point: if the asset's class has 2 decimals, divide them by 100"])
+  }
   const { parents = [], group, files = [] } = terms
   for (const parent of parents) rows.push(['made from', `asset ${parent}, of which the group retired shares`])
   if (group) rows.push(['group', `one of ${group.size} transactions that were committed together, as ${group.hash}`])
@@ -35,6 +38,12 @@ export function basis(trust, verdict) {
   const sole = validators.find((it) => isQuorum(it.power, total))?.name ?? (hasSoleSigner && verdict.signers[0])
   if (sole) rows.push(['one key', `the key of ${sole} alone can forge this; only a checkpoint after the federation has grown ends that`])
   return rows
+}
+
+function mayHaveDecimals(operation, terms) {
+  if (operation === 'TRANSFER') return !terms.revision && !terms.accept
+  if (operation !== 'CREATE' || terms.about || terms.register?.records) return false
+  return Boolean(terms.class || terms.arrival || terms.refund)
 }
 
 const REFUSALS = { TX_DUPLICATE: 29, BODY_DUPLICATE: 50, EXPIRED: 52 }

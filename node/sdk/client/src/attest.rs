@@ -1,16 +1,17 @@
 //! Makes and revokes statements about assets and keys.
 
-use cairn_ledger::terms::Subject;
+use cairn_ledger::{idempotency::IdempotencyKey, terms::Subject};
 use cairn_seal::Publication;
 
 use crate::{
-    Client, Create, OutputReference, PaymentError, Result, SealingError, Sent, SigningKey,
-    TermsError, TransactionId, Transfer,
+    Client, Create, OutputReference, PaymentError, Query, Result, SealingError, Sent, SigningKey,
+    TermsError, TransactionId, Transfer, idempotency::Earlier,
 };
 
 impl Client {
-    /// States the data of `content` about a subject. The statement's id is [`Sent::id`]. While an equal
-    /// statement of this key stands or is erased, the call returns that one.
+    /// States the data of `content` about a subject. The statement's id is [`Sent::id`]. If this key's last
+    /// statement about the subject is equal and in force, or an equal one is erased, the call returns that one. After
+    /// another statement it writes again, unless `content` has an idempotency key.
     pub fn attest(&self, about: Subject, content: &Create, issuer: &SigningKey) -> Result<Sent> {
         if let Subject::Asset(asset) = about
             && let Err(error) = self.origin(&asset)
@@ -18,7 +19,31 @@ impl Client {
         {
             return Err(error);
         }
-        let mut statement = content.clone().about(about).deterministic();
+        let statement = content.clone().about(about).deterministic();
+        let sent = self.attest_once(statement.clone(), issuer)?;
+        let is_old = sent.resubmitted && sent.is_committed && !content.has_idempotency_key();
+        if !is_old || self.transaction(&sent.id)?.mark().is_some() {
+            return Ok(sent);
+        }
+        let height = self.current_height()?;
+        let own = Query::new().about(about).issuer(&issuer.public());
+        let listed = self.attestations(own.sort("-height").page_size(2));
+        let newest = listed.items().take(2).collect::<Result<Vec<_>>>()?;
+        let Some(last) = newest.first().filter(|it| it.id != sent.id) else { return Ok(sent) };
+        // The key names the predecessor, so a repetition takes one lookup, however often the event has occurred.
+        let name = |before: TransactionId| format!("the statement {} after {before}", sent.id);
+        if let Some(before) = newest.get(1).filter(|_| last.revoked.is_none()) {
+            let key = IdempotencyKey::of_text(issuer.public(), &name(before.id));
+            let earlier = Earlier::find(self, &key, height)?;
+            if let Some(earlier) = earlier.filter(|it| it.sent.id == last.id) {
+                return Ok(earlier.sent);
+            }
+        }
+        self.create(&statement.idempotency_key(name(last.id)), issuer)
+    }
+
+    /// Writes a statement, unless an equal one is in force or erased.
+    fn attest_once(&self, mut statement: Create, issuer: &SigningKey) -> Result<Sent> {
         loop {
             let sent = self.create(&statement, issuer)?;
             let is_revoked =

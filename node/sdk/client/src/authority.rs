@@ -122,6 +122,9 @@ impl Client {
     }
 
     /// Freezes an asset or a key with the keys of the authority. Returns `None` if it is frozen already.
+    ///
+    /// # Errors
+    /// [`crate::ShardError::OtherShards`] on one of several shards: [`Shards::set_frozen`] reaches all.
     pub fn freeze(
         &self,
         target: &FreezeTarget,
@@ -158,9 +161,15 @@ impl Client {
     fn freeze_subject(&self, target: &FreezeTarget) -> Result<(String, Subject)> {
         self.chain_for_registers()?;
         match target {
-            FreezeTarget::Key(class, key) => Ok((class.to_ascii_lowercase(), Subject::Key(*key))),
+            FreezeTarget::Key(class, key) => {
+                self.check_no_other_shards()?;
+                Ok((class.to_ascii_lowercase(), Subject::Key(*key)))
+            }
             FreezeTarget::Asset(id) => {
                 let standing = self.standing(id)?;
+                if !standing.rules.stays_at_home() {
+                    self.check_no_other_shards()?;
+                }
                 let class = standing.class.filter(|_| standing.rules.grants(Power::Freeze));
                 Ok((
                     class.ok_or(TermsError::NoPower(Power::Freeze, *id))?.name,
@@ -272,6 +281,9 @@ impl Client {
         if standing.authority.is_none_or(|it| !it.may.contains(&power)) {
             return Err(TermsError::NoPower(power, act.asset).into());
         }
+        if act.takes_all() && !standing.rules.has_one_share() {
+            self.check_no_other_shards()?;
+        }
         if act.to == Some(Condition::Ed25519(act.from)) && act.named.is_none() {
             return Err(TermsError::OneParty(act.from).into());
         }
@@ -351,10 +363,22 @@ impl Client {
         }
     }
 
+    /// The escrows and joint outputs that list the owner. An act takes them only by [`AuthorityAct::spend`].
+    pub fn left_by(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
+        let mut outputs = self.listing_owner(act)?;
+        outputs.retain(|it| it.spend.condition != Condition::Ed25519(act.from));
+        Ok(outputs)
+    }
+
     fn owned_alone(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
+        let mut outputs = self.listing_owner(act)?;
+        outputs.retain(|it| it.spend.condition == Condition::Ed25519(act.from));
+        Ok(outputs)
+    }
+
+    fn listing_owner(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
         let pages = self.unspent_pages(&act.from, Some(&act.asset), self.current_height()?);
-        let listed = pages.collect::<Result<Vec<_>>>()?.into_iter().flatten().map(|it| it.output);
-        Ok(listed.filter(|it| it.spend.condition == Condition::Ed25519(act.from)).collect())
+        Ok(pages.collect::<Result<Vec<_>>>()?.into_iter().flatten().map(|it| it.output).collect())
     }
 }
 

@@ -261,6 +261,7 @@ impl Client {
         }
         if class.version > 1 {
             check_administrators(self.current_class(&class.name)?, &signers)?;
+            self.expect_version(&class.name);
         }
         let terms = Terms { declares: Some(Declares::Class), ..Terms::default() };
         let output = [Share { amount: 1, condition: Condition::all_of(&signers) }];

@@ -163,8 +163,7 @@ impl Client {
                 .transaction
                 .register_terms()
                 .is_some_and(|it| it.revision_number().is_some());
-            if is_record && !asset.has_idempotency_key() && self.standing(&earlier.sent.id)?.deleted
-            {
+            if is_record && !asset.has_idempotency_key() && self.may_return(&earlier.sent.id)? {
                 return self.create_again(asset, issuer, earlier.sent.id);
             }
             return Ok(earlier.sent);
@@ -197,11 +196,16 @@ impl Client {
                 &record.clone().idempotency_key(format!("the record after {deleted}")),
                 issuer,
             )?;
-            if !sent.resubmitted || !sent.is_committed || !self.standing(&sent.id)?.deleted {
+            if !sent.resubmitted || !sent.is_committed || !self.may_return(&sent.id)? {
                 return Ok(sent);
             }
             deleted = sent.id;
         }
+    }
+
+    /// Whether a record is deleted, and the ledger still has its first data. Erased data is never written again.
+    fn may_return(&self, record: &TransactionId) -> Result<bool> {
+        Ok(self.standing(record)?.deleted && self.transaction(record)?.mark().is_none())
     }
 
     /// Signs a new asset and does not send it. Terms, seals and an idempotency key need a validator. If none answers,
@@ -330,7 +334,7 @@ impl<'a> Creation<'a> {
             Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
             None => client.protection_of(
                 (Some(&asset.data), &metadata),
-                class.as_ref(),
+                class.as_slice(),
                 &asset.seals,
             )?,
         };

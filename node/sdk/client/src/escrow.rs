@@ -98,6 +98,14 @@ impl Escrowed {
         EscrowEnd { taken: amount, ..self.claim_draft(metadata) }
     }
 
+    /// The return of everything to the sender: by the receiver before the deadline, or by the sender from then on.
+    pub fn cancel_draft(&self, party: &PublicKey, metadata: &str) -> EscrowEnd {
+        match *party == self.sender {
+            true => self.refund_draft(metadata),
+            false => self.partial_claim_draft(0, metadata),
+        }
+    }
+
     /// The transfer to the sender, for [`Client::sign_escrow_end`].
     pub fn refund_draft(&self, metadata: &str) -> EscrowEnd {
         EscrowEnd { party: ("sender", self.sender), ..self.claim_draft(metadata) }

@@ -37,6 +37,7 @@ mod pruned;
 mod reads;
 mod receipts;
 mod records;
+mod reversal;
 mod sealing;
 mod search;
 mod second_opinions;
@@ -88,6 +89,7 @@ pub use self::{
     pages::{Pages, Query},
     receipts::Receipt,
     records::{RecordTransaction, Update},
+    reversal::Reversal,
     sealing::{Protection, PublishedKey, Repeatable, Seals},
     search::{Searched, TextMatch, TextMatches},
     sending::{Sent, Signed, Wait},

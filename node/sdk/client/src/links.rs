@@ -186,6 +186,16 @@ impl Client {
         }
     }
 
+    /// Fails if this ledger is one of several shards, unless the client comes from their list.
+    pub(crate) fn check_no_other_shards(&self) -> Result<()> {
+        if self.shard_name().is_some() {
+            return Ok(());
+        }
+        let shards = self.links_if_served()?.into_iter().filter(|it| it.shard);
+        let names = Vec::from_iter(shards.map(|it| it.name));
+        if names.is_empty() { Ok(()) } else { Err(ShardError::OtherShards(names).into()) }
+    }
+
     /// A validator of an earlier version has no links, and an API key may only write.
     fn links_if_served(&self) -> Result<Vec<Link>> {
         let answer = self.request(self.current(), &Request { path: LINKS, body: None })?;

@@ -2,12 +2,13 @@
 
 use std::{fmt, str::FromStr};
 
-use cairn_api_types::AssetHome;
+use cairn_api_types::{AssetHome, registers::WantedValues};
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     class::{Class, UniqueField, is_name},
     terms::{ClassReference, Terms},
 };
+use serde_json::{Value, json};
 
 use crate::{
     Client, Error, Fault, NotFound, Parsed, PublicKey, Query, Result, Shards, TermsError,
@@ -134,6 +135,39 @@ impl Client {
         }))
     }
 
+    /// The same for an update or a deletion. A revision's number does not say which record was read, so the name
+    /// must never have meant another one.
+    ///
+    /// # Errors
+    /// [`TermsError::ReusedName`].
+    pub fn resolve_for_change(&self, name: &AssetName) -> Result<TransactionId> {
+        let id = self.resolve(name)?;
+        let AssetName::Unique(class, text) = name else { return Ok(id) };
+        let class = self.current_class(class)?;
+        let rules = self.listed_rules(&class)?;
+        if !rules.records {
+            return Ok(id);
+        }
+        let fields =
+            Vec::from_iter(class.unique.iter().map(|it| UniqueField::new(it, rules.compare)));
+        for (at, field) in class.unique.iter().enumerate() {
+            for value in values_for(field, text) {
+                let Some(data) = data_with(&fields, at, value) else { continue };
+                let data = serde_json::value::to_raw_value(&data).expect("all names are texts");
+                let wanted = WantedValues { class: class.name.clone(), record: None, data };
+                let is_only_holder = match self.post_claims(&wanted)?.get(at).copied() {
+                    Some(1) => true,
+                    Some(2) => self.unique_asset(&class.name, field, value)? == Some(id),
+                    _ => false,
+                };
+                if !is_only_holder {
+                    return Err(TermsError::ReusedName(name.to_string(), id).into());
+                }
+            }
+        }
+        Ok(id)
+    }
+
     /// The class, the issuers and the data of an asset.
     ///
     /// # Errors
@@ -218,9 +252,7 @@ impl Client {
     fn with_value(&self, class: &Class, text: &str) -> Result<Vec<TransactionId>> {
         let mut found = Vec::new();
         for field in &class.unique {
-            let named = |name: &str| text.strip_prefix(name)?.strip_prefix('=');
-            let selected = named(field).or_else(|| named(field.strip_suffix('?')?));
-            for value in selected.into_iter().chain([text]) {
+            for value in values_for(field, text) {
                 if let Some(id) = self.unique_asset(&class.name, field, value)? {
                     found.push(self.confirm_name(id, class, Some((field, value)))?);
                 }
@@ -270,9 +302,58 @@ impl Client {
     }
 }
 
+/// The values of a unique field that a name can mean.
+fn values_for<'a>(field: &str, text: &'a str) -> Vec<&'a str> {
+    let named = |name: &str| text.strip_prefix(name)?.strip_prefix('=');
+    let selected = named(field).or_else(|| named(field.strip_suffix('?')?));
+    selected.into_iter().chain([text]).collect()
+}
+
+/// Data with a value in the field with this index, and any in the others. `None` if the field cannot have the value.
+fn data_with(fields: &[UniqueField<'_>], at: usize, value: &str) -> Option<Value> {
+    fields[at].form_of_text(value)?;
+    let parts: Vec<Value> = match fields[at].paths().count() {
+        1 => vec![json!(value)],
+        _ => serde_json::from_str(value)
+            .unwrap_or_else(|_| value.split('+').map(Value::from).collect()),
+    };
+    let others = fields.iter().flat_map(|it| it.paths()).map(|path| (path, json!(0)));
+    let mut data = Value::Null;
+    for (path, part) in others.chain(fields[at].paths().zip(parts)) {
+        let mut field = &mut data;
+        for name in path.split('.') {
+            if !field.is_object() {
+                *field = json!({});
+            }
+            field = &mut field[name];
+        }
+        *field = part;
+    }
+    Some(data)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_value_of_a_name_is_put_into_its_field() {
+        let fields = ["bike.serial", "plant+month", "plate?"]
+            .map(|it| UniqueField::new(it, Some(crate::Comparison::Looks)));
+        let data = |serial: Value, plant: Value, month: Value| {
+            Some(json!({"bike": {"serial": serial}, "plant": plant, "month": month, "plate": 0}))
+        };
+        #[rustfmt::skip]
+        let table = [
+            (0, "A+1",          data(json!("A+1"), json!(0), json!(0))),
+            (1, "A+1",          data(json!(0), json!("A"), json!("1"))),
+            (1, r#"["A+B",1]"#, data(json!(0), json!("A+B"), json!(1))),
+            (1, "A",            None),
+        ];
+        for (at, value, wanted) in table {
+            assert_eq!(data_with(&fields, at, value), wanted, "{value}");
+        }
+    }
 
     #[test]
     fn a_name_is_an_id_a_class_or_a_class_with_a_value() {

@@ -12,7 +12,7 @@ use cairn_base::clock;
 use cairn_ledger::{
     class::{Class, UniqueField},
     json::Value,
-    refusal::RegisterRule,
+    refusal::{RegisterRule, Rule},
     register::{DOCUMENT, RegisterTerms, Revision, Unchanged},
     terms::{ClassReference, Terms, add_salt},
     transaction::build,
@@ -198,9 +198,15 @@ impl Client {
         let Replaced { class, rules, owned, data: earlier } = replaced;
         let chain = Some(self.chain_for_terms()?);
         let given = checked_metadata(&update.metadata)?;
+        let has_content = data.is_some() || given != "null";
+        let later = if has_content { self.later_version(&class)? } else { None };
+        let versions = Vec::from_iter([class].into_iter().chain(later));
+        if let ([own, later], Some(data)) = (&versions[..], data) {
+            check_kept_schema(own, later, data)?;
+        }
         let protection =
-            self.protection_of((data.as_deref(), given), Some(&class), seals)?.of_revision();
-        let class = class.reference();
+            self.protection_of((data.as_deref(), given), &versions, seals)?.of_revision();
+        let class = versions[0].reference();
         let mut own = RegisterTerms::default();
         if let Some(data) = data {
             // A record that was read and edited still has the envelopes of its last revision.
@@ -292,11 +298,30 @@ impl Client {
         fields.iter().try_for_each(|it| it.form(&values).map(drop)).map_err(Error::refused)?;
         keep_only(&mut values, &Vec::from_iter(fields.iter().flat_map(|it| it.paths())));
         let data = RawValue::from_string(text_of(&values)).expect("the text was written as JSON");
-        let body = serde_json::to_vec(&WantedValues { class: class.name.clone(), record, data })
-            .expect("all names are texts");
+        self.post_claims(&WantedValues { class: class.name.clone(), record, data })
+    }
+
+    pub(crate) fn post_claims(&self, wanted: &WantedValues) -> Result<Vec<u32>> {
+        let body = serde_json::to_vec(wanted).expect("all names are texts");
         let path = format!("/api/v2/claims?min_height={}", self.seen_height());
         Ok(self.post(&path, BodyKind::Json, &body)?.success()?.json::<Claims>()?.claims)
     }
+}
+
+/// Names the cause if only the current version of the class takes this data.
+fn check_kept_schema(own: &Class, current: &Class, data: &str) -> Result<()> {
+    let data = value_of("data", data)?;
+    let check = |class: &Class| {
+        class.data_schema.as_ref().map_or(Ok(()), |schema| schema.check(&data, "asset.data"))
+    };
+    let (Err(refusal), Ok(())) = (check(own), check(current)) else { return Ok(()) };
+    let why = format_args!(
+        "fits version {} of the class, but this revision keeps version {}, and taking a later one needs protocol 5: {}",
+        current.version,
+        own.version,
+        refusal.detail()
+    );
+    Err(Error::refused(Rule::ClassSchema.at("asset.data", why)))
 }
 
 /// Fails if a revision has a field in clear that is sealed in `earlier`, the data of the revision with this number.

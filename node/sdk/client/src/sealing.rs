@@ -14,6 +14,7 @@ use cairn_ledger::{
     class::{Class, UniqueField},
     ids::{ChainId, Hash},
     json::Value,
+    refusal::Rule,
     register::DOCUMENT,
     terms::Terms,
 };
@@ -203,19 +204,21 @@ impl Client {
         class: Option<&Class>,
         seals: &Seals,
     ) -> Result<Protection> {
-        self.find_protection(contents, class, seals).inspect(|it| it.warn_if_unknown(self))
+        let found = self.find_protection(contents, class.cloned().as_slice(), seals);
+        found.inspect(|it| it.warn_if_unknown(self))
     }
 
-    /// The same for one write. It checks sealed values by the schemas, which validators cannot do.
+    /// The same for one write. `versions` begins with the one by which the ledger checks it, and a later one adds its
+    /// demands. It checks sealed values by the schemas, which validators cannot do.
     pub(crate) fn protection_of(
         &self,
         (data, metadata): (Option<&str>, &str),
-        class: Option<&Class>,
+        versions: &[Class],
         seals: &Seals,
     ) -> Result<Protection> {
         let content = [free_form(data.unwrap_or("null"), metadata)];
-        let protection = self.find_protection(&content, class, seals)?;
-        if let Some(class) = class.filter(|_| !protection.fields.is_empty()) {
+        let protection = self.find_protection(&content, versions, seals)?;
+        if let Some(class) = versions.first().filter(|_| !protection.fields.is_empty()) {
             let parts = [
                 ("asset.data", &class.data_schema, data),
                 ("metadata", &class.metadata_schema, Some(metadata)),
@@ -225,14 +228,22 @@ impl Client {
                     let mut members =
                         value_of(name, text)?.as_object().unwrap_or_default().to_vec();
                     members.retain(|(name, _)| name != "$cairn");
-                    schema.check(&Value::Object(members), name).map_err(Error::refused)?;
+                    let value = Value::Object(members);
+                    schema.check(&value, name).map_err(Error::refused)?;
+                    for path in protection.fields.keys().filter(|it| !is_demanded(it, class)) {
+                        let sealed = with_envelope(&value, name, path);
+                        if sealed.is_some_and(|it| schema.check(&it, name).is_err()) {
+                            return Err(unsealable(path, versions));
+                        }
+                    }
                 }
             }
         }
         Ok(protection)
     }
 
-    /// The same for the metadata of a transfer or an issue, under the asset's own version of its class.
+    /// The same for the metadata of a transfer or an issue, under the asset's own version of its class and the
+    /// current one.
     pub(crate) fn protection_for(
         &self,
         asset: &TransactionId,
@@ -241,19 +252,24 @@ impl Client {
     ) -> Result<Protection> {
         let asks = has_data(&free_form("null", metadata)) && self.may_have_classes()?;
         let class = if asks { self.confirmed_class_of_asset(asset)? } else { None };
-        self.protection_of((None, metadata), class.as_ref(), seals)
+        let later = class.as_ref().map(|it| self.recent_later_version(it)).transpose()?.flatten();
+        self.protection_of((None, metadata), &Vec::from_iter(class.into_iter().chain(later)), seals)
     }
 
     fn find_protection(
         &self,
         contents: &[Vec<u8>],
-        class: Option<&Class>,
+        versions: &[Class],
         seals: &Seals,
     ) -> Result<Protection> {
         let named = seals.paths_in(contents)?;
         let mut audiences = named.clone();
-        if let Some(class) = class {
+        for class in versions {
             self.add_demands(class, contents, &mut audiences)?;
+        }
+        for demand in versions.iter().flat_map(|it| &it.sealed) {
+            check_way(&demand.field, contents, &audiences)?;
+            check_spelling(&demand.field, contents, &audiences)?;
         }
         seals.check_spelling(contents, &audiences)?;
         if audiences.is_empty() {
@@ -299,10 +315,7 @@ impl Client {
                 self.notify(&Notice::DemandedReaders { field: &demand.field, readers: &added });
             }
         }
-        class.sealed.iter().try_for_each(|demand| {
-            check_way(&demand.field, contents, to)
-                .and_then(|()| check_spelling(&demand.field, contents, to))
-        })
+        Ok(())
     }
 
     /// One validator alone could hide a class by naming an earlier protocol, or by refusing to name any.
@@ -343,6 +356,40 @@ impl Client {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Whether a class seals a field, or one within it. Its schemas then take an envelope there.
+fn is_demanded(path: &str, class: &Class) -> bool {
+    let is_within = |rest: &str| rest.is_empty() || rest.starts_with('.');
+    class.sealed.iter().any(|it| it.field.strip_prefix(path).is_some_and(is_within))
+}
+
+/// The value of `root` with a stand-in for the envelope at a path. `None` if it has no such field.
+fn with_envelope<'a>(value: &Value<'a>, root: &str, path: &str) -> Option<Value<'a>> {
+    let below = path.strip_prefix(root.trim_start_matches("asset."))?.strip_prefix('.')?;
+    let mut whole = value.clone();
+    let mut field = &mut whole;
+    for name in below.split('.') {
+        let Value::Object(members) = field else { return None };
+        field = &mut members.iter_mut().find(|(own, _)| own == name)?.1;
+    }
+    *field = Value::Object(vec![("sealed".into(), Value::String("cairn/1".into()))]);
+    Some(whole)
+}
+
+/// The refusal of an envelope that the schema of the first version does not take.
+fn unsealable(path: &str, versions: &[Class]) -> Error {
+    let own = versions[0].version;
+    let why = match versions.iter().find(|it| is_demanded(path, it)) {
+        Some(Class { version, .. }) => format!(
+            "is sealed by version {version} of the class, but this asset keeps the schema of version {own}, which takes no sealed value there: leave the field out"
+        ),
+        None => format!(
+            "cannot be sealed: the schema of version {own} of the class takes no sealed value there, because the class does not seal this field"
+        ),
+    };
+    let asset = if path.starts_with("data.") { "asset." } else { "" };
+    Error::refused(Rule::ClassSchema.at(format_args!("{asset}{path}"), why))
 }
 
 /// Whether a field is sealed, or lies within one that is.

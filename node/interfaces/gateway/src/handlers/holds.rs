@@ -49,11 +49,7 @@ pub(crate) fn capture(call: &Call<'_>) -> Answer {
 pub(crate) fn cancel(call: &Call<'_>) -> Answer {
     let party = call.signer(&call.body, "by")?;
     let (hold, metadata) = (find(call, &party)?, metadata(&call.body)?);
-    let draft = match party.public() == hold.sender {
-        true => hold.refund_draft(&metadata),
-        false => hold.partial_claim_draft(0, &metadata),
-    };
-    end(call, &draft, &party, Decimals(0))
+    end(call, &hold.cancel_draft(&party.public(), &metadata), &party, Decimals(0))
 }
 
 pub(crate) fn list(call: &Call<'_>) -> Answer {

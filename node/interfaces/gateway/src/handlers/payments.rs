@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use cairn_client::{
-    Decimals, Error, ErrorCode, PaymentError, Sent, SigningKey, TransactionId, Transfer, Write,
-    ledger::limits::GROUP_MEMBERS_MAX,
+    Decimals, Error, ErrorCode, PaymentError, Reversal, Sent, SigningKey, TransactionId, Transfer,
+    Write, ledger::limits::GROUP_MEMBERS_MAX,
 };
 
 use super::{Answer, TO};
@@ -71,6 +71,22 @@ pub(crate) fn transfer(call: &Call<'_>) -> Answer {
     let mut payment = Payment::of(call, &call.body)?;
     payment.add_recipient(call, &call.body)?;
     payment.send(call).map(Reply::written)
+}
+
+/// The payment names its reversal, so `Idempotency-Key` adds nothing.
+pub(crate) fn reverse(call: &Call<'_>) -> Answer {
+    let payment = call.body.id("transaction_id")?;
+    let receiver = call.signer(&call.body, "by")?;
+    let reversal = Reversal::of(payment).receiver(receiver.public());
+    let reversal = reversal.metadata(metadata(&call.body)?);
+    let sent = call.client.reverse(&reversal, &[&receiver]).map_err(|error| {
+        let scale = || call.scale(&call.client.transaction(&payment)?.asset());
+        match error {
+            Error::Payment(_) => Rejection::in_scale(error, scale().unwrap_or_default()),
+            error => Rejection::from(error).blaming("transaction_id"),
+        }
+    })?;
+    Ok(Reply::written(sent))
 }
 
 pub(crate) fn retire(call: &Call<'_>) -> Answer {

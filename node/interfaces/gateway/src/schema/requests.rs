@@ -96,6 +96,13 @@ pub(crate) const TRANSFER_GROUP: Schema = Schema { name: "TransferGroupRequest",
     required("transfers", List(&Object(&TRANSFER)), "Those with the same `from` and `asset` become one transaction, of at most 16"),
 ]};
 
+#[rustfmt::skip]
+pub(crate) const REVERSAL: Schema = Schema { name: "ReversalRequest", fields: &[
+    required("transaction_id", Id,           "The transfer, or the capture of a hold"),
+    required("by",             Name(Signer), "Its receiver, which pays all of it back"),
+    METADATA,
+]};
+
 pub(crate) const RETIRE: Schema =
     Schema { name: "RetireRequest", fields: &[ASSET, PAYER, AMOUNT, METADATA, SEAL_FIELDS] };
 

@@ -20,6 +20,7 @@ use crate::{
     context::{
         Context,
         client::{Client, failure},
+        scales,
     },
 };
 
@@ -110,6 +111,9 @@ impl<'a> Sheet<'a> {
             return Ok(name.clone());
         }
         let (home, at_home) = self.client.find_home(*id)?;
+        if voucher.is_some() && at_home == *id && !self.client.has_class(id) {
+            note!("asset {id} is from another ledger, and {}", scales::UNIT_OF_VOUCHER);
+        }
         // The home of a voucher can be down.
         let name = match voucher.is_none() && self.drops_blocks() {
             true => self.name_from_state(&home, &at_home),

@@ -96,7 +96,30 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         (None, false) => client.move_asset(&wanted, &keys).map(|it| vec![it]),
         (None, true) => client.lock(&wanted, &keys).map(|it| vec![it]),
     };
-    Ok(printed(&hops.map_err(|error| failed(error, &name))?, *no_wait, decimals))
+    let hops = hops.map_err(|error| failed(error, &name))?;
+    let last = hops.last().expect("a move has a hop");
+    Ok(printed(&hops, *no_wait, (decimals, unit(client, last, decimals))))
+}
+
+/// A move to another federation carries whole shares, and only their home knows the decimals.
+fn unit(client: &cairn_client::Client, moved: &Moved, decimals: Decimals) -> Option<String> {
+    let (record, there, shares) = (&moved.record, &moved.to_ledger, moved.amount);
+    if decimals.is_zero() && record.home == record.from {
+        return None;
+    }
+    let is_shard = |chain| client.shards().is_some_and(|all| all.of_chain(chain).is_ok());
+    if decimals.is_zero() {
+        return (!is_shard(record.home)).then(|| {
+            let example = Decimals(2).text(shares);
+            format!(
+                "{shares} of the asset's smallest units: if it has 2 decimals at its home, that is {example}"
+            )
+        });
+    }
+    let keeps_decimals =
+        is_shard(record.to) || client.link(there, None).is_ok_and(|it| it.link.shard);
+    (!keeps_decimals)
+        .then(|| format!("{there} knows no decimals of this asset, and shows this as {shares}"))
 }
 
 fn failed(error: Error, name: &str) -> Failure {
@@ -110,7 +133,11 @@ fn failed(error: Error, name: &str) -> Failure {
     }
 }
 
-fn printed(hops: &[Moved], is_only_locked: bool, decimals: Decimals) -> Printed {
+fn printed(
+    hops: &[Moved],
+    is_only_locked: bool,
+    (decimals, unit): (Decimals, Option<String>),
+) -> Printed {
     let (last, before) = hops.split_last().expect("a move has a hop");
     let outcome = if is_only_locked { "locked" } else { "arrived" };
     let mut fields = vec![
@@ -127,6 +154,9 @@ fn printed(hops: &[Moved], is_only_locked: bool, decimals: Decimals) -> Printed 
         ("move", last.id.to_string()),
         ("lock", last.lock.id.to_string()),
     ];
+    if let Some(unit) = unit {
+        fields.insert(1, ("unit", unit));
+    }
     fields.extend(hops[0].from.clone().map(|shard| ("from", shard)));
     fields.extend(
         before

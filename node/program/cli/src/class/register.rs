@@ -165,7 +165,7 @@ pub(super) fn note_changes(current: &RegisterRules, next: &RegisterRules) {
 pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
     let compare = rules.compare.map(|how| match how {
         Comparison::Exact => "character by character",
-        _ => "by their looks, without regard to case, spaces and invisible characters",
+        _ => "by their looks, without regard to case, invisible characters and the kind or number of spaces (`A B` and `AB` differ)",
     });
     let (decimals, text) = (rules.decimals, str::to_owned);
     let single = [

@@ -30,18 +30,20 @@ pub(crate) fn amount(text: &str) -> Result<Amount, String> {
     };
     let is_digits = |it: &str| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_digit());
     match text.split_once('.').filter(|(_, fraction)| is_digits(fraction)) {
-        Some((whole, fraction)) => match number::before_point(whole) {
-            Some(0) if fraction.bytes().all(|it| it == b'0') => {
-                Err("must be more than 0".to_owned())
+        Some((whole, fraction)) => {
+            match number::before_point(whole).or(whole.is_empty().then_some(0)) {
+                Some(0) if fraction.bytes().all(|it| it == b'0') => {
+                    Err("must be more than 0".to_owned())
+                }
+                Some(whole) => {
+                    Ok(Amount { text: text.to_owned(), whole, fraction: fraction.to_owned() })
+                }
+                None => Err(in_any_asset(why)),
             }
-            Some(whole) => {
-                Ok(Amount { text: text.to_owned(), whole, fraction: fraction.to_owned() })
-            }
-            None => Err(why),
-        },
-        None if text
-            .split_once(',')
-            .is_some_and(|(whole, rest)| is_digits(whole) && is_digits(rest)) =>
+        }
+        None if text.split_once(',').is_some_and(|(whole, rest)| {
+            (whole.is_empty() || is_digits(whole)) && is_digits(rest)
+        }) =>
         {
             let remedy = format!("if the asset has decimals, write {}", text.replace(',', "."));
             // A comma before three digits may also separate thousands, which `why` says.
@@ -51,8 +53,13 @@ pub(crate) fn amount(text: &str) -> Result<Amount, String> {
                 if is_ambiguous { &why } else { "the decimal mark is a point" }
             ))
         }
-        None => Err(why),
+        None => Err(in_any_asset(why)),
     }
+}
+
+/// The asset is not known yet, and may take a point.
+fn in_any_asset(why: String) -> String {
+    why.replace(" without a decimal point", ", or with decimals have the form 1234.5")
 }
 
 impl Amount {
@@ -117,7 +124,10 @@ mod tests {
             ("1.000.5",   3,  Err("must be a whole number")),
             ("0.000",     3,  Err("must be more than 0")),
             ("-1.5",      3,  Err("must be a whole number")),
-            (".5",        3,  Err("must be a whole number")),
+            (".5",        3,  Ok(500)),
+            (".5",        0,  Err("must be a whole number without a decimal point")),
+            (",5",        3,  Err("write .5")),
+            ("5.",        3,  Err("the form 1234.5")),
         ];
         for (text, decimals, expected) in table {
             let found =

@@ -152,6 +152,11 @@ impl Client {
         Ok(reports.iter().map(|report| json_of(report)).collect())
     }
 
+    /// Whether this ledger is known to have the class of an asset. A voucher from another federation has none.
+    pub(crate) fn has_class(&self, id: &TransactionId) -> bool {
+        self.find(&format!("/api/v2/classes/{id}")).is_ok_and(|it| it.is_some())
+    }
+
     /// Checks that there is an asset with this id.
     pub(crate) fn check_asset(&self, id: &TransactionId) -> Result<(), Failure> {
         self.0.check_asset(id).map_err(failure)

@@ -16,6 +16,15 @@ use super::{
 /// The member of a JSON result that says how to read its amounts, which are whole shares.
 const MEMBER: &str = "decimals";
 
+/// The row of a command that shows amounts offline, where it cannot know their decimals.
+pub(crate) const UNIT_UNKNOWN: (&str, &str) = (
+    "unit",
+    "these amounts lack their decimal point: if the asset's class has 2 decimals, divide them by 100",
+);
+
+/// What a ledger knows about the amounts of an asset from another federation.
+pub(crate) const UNIT_OF_VOUCHER: &str = "its amounts here lack their decimal point: if it has 2 decimals at its home, divide them by 100";
+
 impl Ledgers {
     /// The decimals in which a person types amounts of an asset. Later messages have them too.
     pub(crate) fn decimals(&self, asset: &TransactionId) -> Result<Decimals, Failure> {
@@ -88,6 +97,18 @@ impl Ledgers {
             }
             answer => answer.map_err(failure),
         }
+    }
+}
+
+/// Whether a transaction leaves open that its amounts have decimals. `summary.mjs` of the verifier has the same rule.
+pub(crate) fn may_have_decimals(transaction: &Json) -> bool {
+    let terms = &transaction["metadata"]["$cairn"];
+    let has = |name: &str| !terms[name].is_null();
+    match transaction["operation"].as_str() {
+        Some("TRANSFER") => !has("revision") && !has("accept"),
+        Some("CREATE") if has("about") || terms["register"]["records"] == true => false,
+        Some("CREATE") => has("class") || has("arrival") || has("refund"),
+        _ => false,
     }
 }
 

@@ -83,6 +83,11 @@ impl Difference<'_> {
     /// The move, in a sentence.
     pub(super) fn name(&self) -> String {
         let Move { amount, asset, .. } = &self.record;
+        let decimals = self.source.client.decimals(&self.record.asset_on(self.record.from));
+        let amount = match decimals {
+            Ok(decimals) => decimals.text(amount),
+            Err(_) => format!("{amount} smallest units"),
+        };
         format!(
             "move {} of {amount} of asset {asset} to {}",
             self.record.id(),

@@ -14,6 +14,7 @@ use crate::{
         ledgers::Ledgers,
         names::AssetName,
         profile::Connection,
+        scales::{Scales, marked},
     },
 };
 
@@ -50,12 +51,14 @@ pub(crate) fn show(
     let mut fields = described(&found.link);
     fields.push(("open moves", found.status.open_moves.to_string()));
     fields.extend(found.status.problem.clone().map(|why| ("problem", why)));
+    let decimals = asset.map(|id| Scales::on(&client)?.of_asset(&id)).transpose()?;
+    let decimals = decimals.unwrap_or_default();
     for (name, direction) in
         [("went out", Direction::Out), ("came in, or was refunded", Direction::In)]
     {
-        fields.extend(found.tallies.map(|it| (name, it.total(direction).to_string())));
+        fields.extend(found.tallies.map(|it| (name, decimals.text(it.total(direction)))));
     }
-    Ok(Printed::fields(&fields, json!(found)))
+    Ok(Printed::fields(&fields, marked(json!(found), decimals)))
 }
 
 pub(crate) fn described(link: &Link) -> Vec<(&'static str, String)> {
@@ -86,5 +89,5 @@ fn row(found @ LedgerLink { link, status, .. }: &LedgerLink) -> Row {
 }
 
 fn cap(link: &Link) -> String {
-    link.cap.map_or_else(|| "none".to_owned(), |cap| cap.to_string())
+    link.cap.map_or_else(|| "none".to_owned(), |cap| format!("{cap} smallest units"))
 }

@@ -23,6 +23,7 @@ use crate::{
         ledgers::Ledgers,
         names,
         profile::{Connection, Signer},
+        scales,
     },
 };
 
@@ -66,8 +67,11 @@ pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failu
             file.display()
         )));
     }
+    let (name, text) = scales::UNIT_UNKNOWN;
+    let unit = scales::may_have_decimals(&transaction).then(|| (name, text.to_owned()));
     let rows = content(&transaction, Decimals(0))
         .into_iter()
+        .chain(unit)
         .map(|(name, value)| vec![name.to_owned(), value]);
     eprint!("{}", table(&rows.collect::<Vec<_>>()));
     if prepared.try_sign(&keys.iter().collect::<Vec<_>>()).map_err(Failure::general)? == 0 {

@@ -52,9 +52,9 @@ pub(crate) struct ProofSource {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExtensionArguments {
-    /// The earlier digest, or a file with it
+    /// The earlier digest, or a file with one or more
     #[arg(value_name = "OLD", value_parser = parse)]
-    digest: Digest,
+    digest: Digests,
     /// Your trust file, or the genesis [default: the genesis that the node serves]
     #[arg(long, visible_alias = "genesis", value_name = "FILE")]
     trust: Option<PathBuf>,
@@ -62,8 +62,22 @@ pub(crate) struct ExtensionArguments {
     source: ProofSource,
 }
 
-/// Reads the text of a digest, or a file with it.
-pub(super) fn parse(argument: &str) -> Result<Digest, String> {
+/// One or more digests, the shortest first.
+#[derive(Clone, Debug)]
+pub(crate) struct Digests(Vec<Digest>);
+
+impl Digests {
+    pub(super) fn newest(&self) -> &Digest {
+        self.0.last().expect("the parser takes no empty list")
+    }
+
+    fn earlier(&self) -> &[Digest] {
+        &self.0[..self.0.len() - 1]
+    }
+}
+
+/// Reads the text of a digest, or a file to which digests were appended.
+pub(super) fn parse(argument: &str) -> Result<Digests, String> {
     let text = match argument.trim_start().starts_with("cairn-digest:") {
         true => argument.as_bytes().to_vec(),
         false => read(Path::new(argument)).map_err(|why| {
@@ -71,9 +85,24 @@ pub(super) fn parse(argument: &str) -> Result<Digest, String> {
         })?,
     };
     // The files of --save-proof and --output json have it as a member.
-    let file = serde_json::from_slice::<serde_json::Value>(&text).unwrap_or_default();
-    let text = file["digest"].as_str().map_or_else(|| String::from_utf8_lossy(&text), Into::into);
-    text.parse().map_err(|error: VerifyError| error.to_string())
+    let objects = serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>();
+    let members: Option<Vec<String>> =
+        objects.map(|it| Some(it.ok()?["digest"].as_str()?.to_owned())).collect();
+    let text = members.map_or_else(|| String::from_utf8_lossy(&text), |all| all.join("\n").into());
+    let lines = Vec::from_iter((1..).zip(text.lines()).filter(|(_, it)| !it.trim().is_empty()));
+    let mut digests = match text.parse::<Digest>() {
+        Ok(only) => vec![only],
+        Err(error) if lines.len() < 2 => return Err(error.to_string()),
+        Err(_) => {
+            let parse = |(number, line): (u32, &str)| {
+                line.trim().parse::<Digest>().map_err(|error| format!("line {number}: {error}"))
+            };
+            lines.into_iter().map(parse).collect::<Result<_, _>>()?
+        }
+    };
+    digests.sort_by_key(|it| it.size);
+    digests.dedup();
+    Ok(Digests(digests))
 }
 
 pub(crate) fn print(arguments: &DigestArguments, context: &Context) -> Result<Printed, Failure> {
@@ -84,10 +113,15 @@ pub(crate) fn print(arguments: &DigestArguments, context: &Context) -> Result<Pr
 }
 
 pub(super) fn extension(
-    ExtensionArguments { digest: old, trust, source }: &ExtensionArguments,
+    ExtensionArguments { digest: all, trust, source }: &ExtensionArguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
+    let (old, earlier) = (all.newest(), all.earlier());
     let proven = match (&source.proof, trust) {
+        (Some(_), _) if !earlier.is_empty() => {
+            let why = "--proof is for one digest, and the file has several: give that one";
+            return Err(Failure::new(ExitCode::Usage, why));
+        }
         (Some(proof), Some(trust)) => {
             let trust = Basis::read(trust)?.0;
             trust.verify_extension(old, &read_file(proof)?).map_err(|it| unproven(proof, &it))?
@@ -100,9 +134,8 @@ pub(super) fn extension(
         }
         (None, trust) => {
             let client = Client::reading(&source.connection, context)?;
-            let proof =
-                client.library().verify_extension(old, &trust_of(trust.as_deref(), &client)?);
-            save(proof.map_err(failure)?, source.save_proof.as_deref())?
+            let proof = extension_of_all(all, &trust_of(trust.as_deref(), &client)?, &client)?;
+            save(proof, source.save_proof.as_deref())?
         }
     };
     let CertifiedDigest { digest, chain, signers, signed_power, total_power, .. } = &proven;
@@ -121,12 +154,32 @@ pub(super) fn extension(
         ),
     ];
     let mut json = proven.to_json();
+    if !earlier.is_empty() {
+        fields.insert(1, ("also proven", format!("your {} earlier digests", earlier.len())));
+        json["digests"] = all.0.len().into();
+    }
     if let Some(trust) = trust {
         let basis = Basis::read(trust)?.1;
         fields.extend(basis.rows(signers, *signed_power, *total_power));
         json["rests_on"] = basis.json(signers, *signed_power, *total_power);
     }
     Ok(Printed::fields(&fields, json))
+}
+
+/// The proof for the newest digest, after those for the others.
+fn extension_of_all(
+    all: &Digests,
+    trust: &Trust,
+    client: &Client,
+) -> Result<DigestProof<CertifiedDigest>, Failure> {
+    let verify = |digest: &Digest| {
+        client.library().verify_extension(digest, trust).map_err(|error| match all.earlier() {
+            [] => failure(error),
+            _ => failure(error).advise(&format!("this concerns {digest}")),
+        })
+    };
+    all.earlier().iter().try_for_each(|it| verify(it).map(drop))?;
+    verify(all.newest())
 }
 
 /// With a trust file, the receipt must be valid by that too.

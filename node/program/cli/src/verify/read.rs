@@ -72,6 +72,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let results = pages.iter().map(|page| page.claim.result.as_deref());
     fields
         .extend(results.clone().map(|it| ("result", it.unwrap_or("it does not exist").to_owned())));
+    if results.clone().flatten().any(|it| it.contains(r#""amount":"#) || it.contains(r#""own":"#)) {
+        let (name, text) = crate::context::scales::UNIT_UNKNOWN;
+        fields.push((name, text.to_owned()));
+    }
     let results = results.map(|it| Json::parse(it.unwrap_or("null").as_bytes()));
     let results = results.collect::<Result<Vec<_>, _>>();
     let mut results =

@@ -15,7 +15,10 @@ use cairn_ledger::{
 };
 use cairn_tables::json::Json;
 
-use crate::{asset::required_signers, context::dates::utc};
+use crate::{
+    asset::required_signers,
+    context::{dates::utc, scales},
+};
 
 type Row = (&'static str, String);
 
@@ -25,6 +28,8 @@ pub(super) struct Content {
     refusal: Option<ErrorCode>,
     /// Whether the metadata is left out, on a chain where it can have terms.
     pub(super) hides_terms: bool,
+    /// Whether the chain can have classes, and so decimals.
+    has_terms: bool,
     pub(super) terms: Terms,
     register: RegisterTerms,
 }
@@ -41,8 +46,16 @@ impl Content {
             let number = number.try_into().unwrap_or(u16::MAX);
             ErrorCode::named(RecordedRefusal { number, text: String::new() }.code())
         });
-        let hides_terms = !receipt["data_hash"].is_null() && receipt["format"].as_u64() > Some(2);
-        Self { transaction, refusal, hides_terms, terms: terms.unwrap_or_default(), register }
+        let has_terms = receipt["format"].as_u64() > Some(2);
+        let hides_terms = !receipt["data_hash"].is_null() && has_terms;
+        Self {
+            transaction,
+            refusal,
+            hides_terms,
+            has_terms,
+            terms: terms.unwrap_or_default(),
+            register,
+        }
     }
 
     /// The id of the asset.
@@ -70,6 +83,10 @@ impl Content {
             },
             _ => Vec::new(),
         };
+        if self.has_terms && scales::may_have_decimals(&self.transaction) {
+            let (name, text) = scales::UNIT_UNKNOWN;
+            rows.push((name, text.to_owned()));
+        }
         rows.extend(self.terms.parents.iter().map(|parent| {
             ("made from", format!("asset {parent}, of which the group retired shares"))
         }));

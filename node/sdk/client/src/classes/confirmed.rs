@@ -17,6 +17,9 @@ use crate::{Client, Error, Fault, Origin, Result, TermsError, TransactionId};
 /// How long a confirmed version counts as the current one, unless a validator names a later one.
 const CURRENT_FOR: Duration = Duration::from_secs(60);
 
+/// How long payments go by the version that a validator has listed, so that a busy payer does not ask for each.
+const LISTED_FOR: Duration = Duration::from_secs(2);
+
 /// The greatest number of versions that a client keeps.
 const REMEMBERED_MAX: usize = 10_000;
 
@@ -29,6 +32,8 @@ pub(crate) struct ConfirmedClasses {
     of_assets: BTreeMap<TransactionId, Option<(String, u32)>>,
     /// By name: the current version, and the time since its confirmation.
     current: BTreeMap<String, (u32, Stopwatch)>,
+    /// By name: the same for payments, and the time since a validator has listed it.
+    listed: BTreeMap<String, (u32, Stopwatch)>,
     /// By name: the version that a validator has listed last, with its rules. Nothing has confirmed them.
     rules: BTreeMap<String, (u32, RegisterRules)>,
 }
@@ -55,6 +60,37 @@ impl Client {
         let current = (class.version, Stopwatch::start());
         self.confirmed_classes().current.insert(name.to_owned(), current);
         Ok(class)
+    }
+
+    /// The current version of a class, if that is later than this one.
+    pub(crate) fn later_version(&self, own: &Class) -> Result<Option<Class>> {
+        if own.administrators.is_empty() {
+            return Ok(None);
+        }
+        let name = &own.name;
+        let found = self.listed_class(name, None)?;
+        let listed = self.parsed_class(Some(found))?.expect("the class was found");
+        let current = self.confirmed_current_class(name, listed)?;
+        self.remember_class(&current);
+        self.confirmed_classes().listed.insert(name.clone(), (current.version, Stopwatch::start()));
+        Ok(Some(current).filter(|it| it.version > own.version))
+    }
+
+    /// The same as it was at most [`LISTED_FOR`] ago.
+    pub(crate) fn recent_later_version(&self, own: &Class) -> Result<Option<Class>> {
+        let known = self.confirmed_classes();
+        let recent = known.listed.get(&own.name).filter(|it| it.1.elapsed() < LISTED_FOR);
+        let recent = recent.map(|(version, _)| *version);
+        drop(known);
+        match recent.and_then(|version| self.remembered_class(&own.name, version)) {
+            Some(current) => Ok(Some(current).filter(|it| it.version > own.version)),
+            None => self.later_version(own),
+        }
+    }
+
+    /// Makes the next payment ask for the current version.
+    pub(super) fn expect_version(&self, name: &str) {
+        self.confirmed_classes().listed.remove(name);
     }
 
     /// The version of its class that an asset has, for a write with data.

@@ -84,6 +84,12 @@ pub enum ShardError {
         "shard {0} has not got the current version of the class `{1}` yet: check its link to the first shard, and that it has the protocol of that shard"
     )]
     ClassBehind(String, String),
+    /// A client without the list of shards would miss these.
+    #[error(
+        "this ledger has other shards, which this would miss: {}. Use the list of shards; nothing was sent",
+        joined(.0, ", ")
+    )]
+    OtherShards(Vec<String>),
     /// The destination of a move has another transaction with its idempotency key.
     #[error("another transaction has used this idempotency key, on {0}; nothing was moved")]
     KeyUsed(String),

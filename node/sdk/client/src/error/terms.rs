@@ -43,6 +43,14 @@ pub enum TermsError {
     /// The authority cannot take shares as it was asked to, for this reason.
     #[error("{0}; nothing was sent")]
     NotTakeable(String),
+    /// This transaction cannot be paid back, for this reason.
+    #[error("{0} cannot be reversed: {1}; nothing was sent")]
+    NotReversible(TransactionId, String),
+    /// The name means this record now, and has meant another one before.
+    #[error(
+        "another record has had the name {0}, and may be the one that you read: give the id. The name now means {1}; nothing was sent"
+    )]
+    ReusedName(String, TransactionId),
     /// The chain has no class of this name, or not that version of it.
     #[error("there is no class `{0}`")]
     UnknownClass(String),
@@ -105,7 +113,9 @@ pub enum TermsError {
     #[error("{0} is a statement or a declaration, which has no shares")]
     NoShares(TransactionId),
     /// A further issue names an asset without a class.
-    #[error("asset {0} has no class, so its supply is fixed")]
+    #[error(
+        "asset {0} has no class, so its supply is fixed: only an asset of a reissuable class can get more shares"
+    )]
     NoClass(TransactionId),
     /// A further issue names the voucher for this asset of this chain.
     #[error(

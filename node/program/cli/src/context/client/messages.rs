@@ -132,6 +132,10 @@ fn moving(error: &MoveError) -> String {
 fn sharding(error: &ShardError) -> String {
     match error {
         ShardError::Scattered(_) => format!("{error}, with --shard NAME or cairn asset move"),
+        ShardError::OtherShards(names) => format!(
+            "this ledger has other shards, which this would miss: {}. Give --shards FILE in place of --url; nothing was sent",
+            names.join(", ")
+        ),
         ShardError::Ambiguous(..) => format!("{error}; --shard NAME selects a shard"),
         _ => error.to_string(),
     }
@@ -190,6 +194,9 @@ fn terms(error: &TermsError) -> String {
         }
         TermsError::NotOwner(id) => format!("{error}: cairn asset show {id} lists its owners"),
         TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
+        TermsError::NoClass(_) => format!(
+            "{error}. cairn class create NAME --reissuable declares one, for cairn asset create --class NAME"
+        ),
         TermsError::NoMember(_) => format!("{error}: `cairn federation members` lists them"),
         TermsError::EmptyClass(name) => {
             format!(
