@@ -200,7 +200,9 @@ fn finds(shell: &Shell, id: &str, given: &str, bob: &str) {
     let said = shell.run(&[&unspent[..], &["--limit", "1", "--explain"]].concat());
     let said = String::from_utf8(said.stderr).unwrap();
     assert!(said.contains("explain: index") && said.contains("--cursor"), "{said}");
-    let none = shell.run(&["query", "assets", "--filter", r#"asset.data.token = "T""#]);
+    let misspelled = shell.fails(1, &["query", "assets", "--filter", r#"asset.data.token = "T""#]);
+    assert!(misspelled.contains("write asset.token"), "{misspelled}");
+    let none = shell.run(&["query", "assets", "--filter", r#"asset.data.other = "T""#]);
     assert!(
         none.status.success() && String::from_utf8_lossy(&none.stderr).contains("without `data`")
     );

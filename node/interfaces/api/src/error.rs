@@ -10,7 +10,9 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use cairn_api_types::{ErrorCode, Problem, Reason, SearchOff, TransactionStatus, codes::Code};
+use cairn_api_types::{
+    ErrorCode, Problem, Reason, SearchOff, TransactionStatus, codes::Code, time::with_dates,
+};
 use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
     refusal::{RecordedRefusal, Refusal},
@@ -184,6 +186,9 @@ pub enum ApiError {
     UnknownArguments(String),
     #[error("Not found")]
     NotFound,
+    /// Like [`ApiError::NotFound`], with the kind and the name of what was asked for.
+    #[error("this ledger has no {kind} {name:.100} at height {as_of}")]
+    Missing { kind: &'static str, name: String, as_of: Height },
     #[error("{id} is a transfer of asset {asset}: use the id of the asset")]
     NotAnAsset { id: TransactionId, asset: TransactionId },
     #[error("Method not allowed")]
@@ -227,6 +232,11 @@ fn log_new(error: &str) {
 }
 
 impl ApiError {
+    /// The failure for a thing that did not exist at a height.
+    pub fn missing(kind: &'static str, name: impl std::fmt::Display, as_of: Height) -> Self {
+        Self::Missing { kind, name: name.to_string(), as_of }
+    }
+
     /// The failure for a transaction whose input is unknown here while this validator may be
     /// behind.
     pub(super) fn behind(why: Behind) -> Self {
@@ -308,7 +318,7 @@ impl ApiError {
             Self::NoUpgrade => ErrorCode::UpgradeRequired,
             Self::TooManyStreams(_) => ErrorCode::StreamsFull,
             Self::UnknownArguments(_) | Self::UnknownParameter { .. } => ErrorCode::ParamUnknown,
-            Self::NotFound | Self::NotAnAsset { .. } => ErrorCode::NotFound,
+            Self::NotFound | Self::Missing { .. } | Self::NotAnAsset { .. } => ErrorCode::NotFound,
             Self::MethodNotAllowed | Self::NotWritable => ErrorCode::Method,
         }
     }
@@ -430,7 +440,8 @@ impl ApiError {
                 format!("{} {HOW_TO_SIGN}", refusal.detail())
             }
             Self::Refused(refusal @ Refusal::Fulfillment) => format!("{refusal}. {HOW_TO_SIGN}"),
-            Self::Refused(refusal) => refusal.detail(),
+            Self::Refused(refusal) => with_dates(&refusal.detail()),
+            Self::Decided(..) => with_dates(&self.to_string()),
             other => other.to_string(),
         }
     }

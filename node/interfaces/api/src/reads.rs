@@ -7,7 +7,9 @@ pub mod entries;
 pub mod owners;
 pub mod prominent;
 pub mod records;
+pub mod state;
 pub mod stored;
+pub(crate) mod units;
 pub mod unspent;
 
 /// Approximate number of bytes that are read for a page. A page with large rows has fewer rows.

@@ -69,7 +69,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
 pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
     let needs_key = matches!(failure, ApiError::Unauthorized(_) | ApiError::BadToken(_));
     let title = match failure {
-        ApiError::NotFound | ApiError::NotAnAsset { .. } => "Not found",
+        ApiError::NotFound | ApiError::Missing { .. } | ApiError::NotAnAsset { .. } => "Not found",
         ApiError::Pruned(_) => "Pruned history",
         _ if needs_key => "Sign in",
         _ => "That did not work",
@@ -78,7 +78,7 @@ pub(super) fn failure(api: &Api, failure: &ApiError) -> Markup {
         h1 { (title) }
         @if needs_key {
             (super::session::form(matches!(failure, ApiError::BadToken(_))))
-        } @else if matches!(failure, ApiError::NotFound) {
+        } @else if matches!(failure, ApiError::NotFound | ApiError::Missing { .. }) {
             p { "This ledger has nothing at this address. If it was made a moment ago, try again." }
         } @else if let ApiError::NotAnAsset { id, asset } = failure {
             p { (transaction(id)) " is a transaction, not an asset. " a href={ "/explorer/assets/" (asset) } { "Show its asset" } }

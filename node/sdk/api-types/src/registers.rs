@@ -1,7 +1,7 @@
 //! Records, freezes, and what the rules of a register say about an asset.
 
 use cairn_ledger::{
-    class::{Authority, RegisterRules},
+    class::{Authority, Decimals, RegisterRules},
     ids::{Height, PublicKey, TransactionId},
     terms::ClassReference,
 };
@@ -53,6 +53,68 @@ impl Standing {
     }
 }
 
+/// What a reader must know before relying on an asset. A member that does not apply is left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AssetState {
+    /// The decimal places of its amounts. Answers count whole shares: with 2, `1250` means 12.50.
+    #[serde(default, skip_serializing_if = "Decimals::is_zero")]
+    #[schema(value_type = Option<u8>, nullable = false)]
+    pub decimals: Decimals,
+    /// Its freeze that is in force: a statement whose data has the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub frozen_by: Option<TransactionId>,
+    /// The frozen assets from which it was made, also through other parts. Their freezes do not stop it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub frozen_parents: Vec<FrozenParent>,
+    /// `true` if `frozen_parents` may lack some, because it has more than 256 ancestors, or one is pruned.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub parents_unchecked: bool,
+    /// The authority's withdrawal that took its last shares on this ledger. Its metadata has the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub withdrawn_by: Option<TransactionId>,
+    /// The first moment at which it is expired, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub expires_ms: Option<u64>,
+    /// `true` if it is a deleted record.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
+    /// The number of a record's last revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub revision: Option<u32>,
+    /// The transaction of that revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub revision_id: Option<TransactionId>,
+    /// The keys that have signed that revision. They vouch for its data, and the `issuers` only for the first one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<schema::PublicKey>)]
+    pub written_by: Vec<String>,
+}
+
+/// A frozen asset from which another was made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FrozenParent {
+    /// Its id.
+    #[schema(value_type = schema::Id)]
+    pub asset_id: TransactionId,
+    /// Its freeze: a statement whose data has the reason.
+    #[schema(value_type = schema::Id)]
+    pub frozen_by: TransactionId,
+}
+
+impl FrozenParent {
+    /// An asset with its freeze.
+    pub fn new(asset_id: TransactionId, frozen_by: TransactionId) -> Self {
+        Self { asset_id, frozen_by }
+    }
+}
+
 /// Whether the authority of a class has frozen an asset or a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
@@ -78,6 +140,9 @@ pub struct Record {
     pub id: TransactionId,
     /// The version of the class with which the record was created.
     pub class: Option<AssetClass>,
+    /// The version of the class whose schemas and seals the revision names. 0 from a validator that predates the field.
+    #[serde(default)]
+    pub class_version: u32,
     /// The number of the revision, from 1.
     pub revision: u32,
     /// The transaction of the revision, which has a receipt and can be erased.
@@ -88,6 +153,13 @@ pub struct Record {
     pub data: Raw,
     /// Whether the revision deletes the record.
     pub deleted: bool,
+    /// `true` if the authority of its class has deleted it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub withdrawn: bool,
+    /// In a read of the last revision: the freeze of the record that is in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub frozen_by: Option<TransactionId>,
     /// The keys that have signed the revision.
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub signers: Vec<String>,
@@ -105,8 +177,20 @@ impl Record {
         (revision, revision_id): (u32, TransactionId),
         decided: DecisionTime,
     ) -> Self {
-        let (class, data, signers, erased) = (None, None, Vec::new(), None);
-        Self { id, class, revision, revision_id, data, deleted: false, signers, decided, erased }
+        Self {
+            id,
+            class: None,
+            class_version: 0,
+            revision,
+            revision_id,
+            data: None,
+            deleted: false,
+            withdrawn: false,
+            frozen_by: None,
+            signers: Vec::new(),
+            decided,
+            erased: None,
+        }
     }
 }
 

@@ -19,6 +19,17 @@ const DAY_MS: u64 = 86_400_000;
 const CYCLE_YEARS: i16 = 400;
 const CYCLE_MS: u64 = 146_097 * DAY_MS;
 
+/// The reason of a refusal with its deadline as a time of RFC 3339. Blocks record it in milliseconds, and that text is
+/// part of the protocol.
+pub fn with_dates(reason: &str) -> String {
+    let dated = || {
+        let (head, rest) = reason.split_once(" ms since 1970)")?;
+        let (start, digits) = head.rsplit_once('(')?;
+        Some(format!("{start}({}){rest}", Zone::UTC.at(digits.parse().ok()?)))
+    };
+    dated().unwrap_or_else(|| reason.to_owned())
+}
+
 /// Why a text is no time, zone or period.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

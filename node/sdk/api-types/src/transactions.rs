@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::{ErrorCode, schema};
+use crate::{ErrorCode, schema, time::with_dates};
 
 /// What became of a transaction. Blocks, events and receipts have only committed and refused ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl Reason {
         // Blocks record a broken rule as "Class: `field` why", which is part of the protocol.
         let quoted = || Some(why.text.split_once(": `")?.1.split_once("` ")?.0.to_owned());
         let field = (why.number >= Rule::Chain as u16).then(quoted).flatten();
-        Self { code: ErrorCode::named(why.code()), message: why.text.clone(), field }
+        Self { code: ErrorCode::named(why.code()), message: with_dates(&why.text), field }
     }
 }
 

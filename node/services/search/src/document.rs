@@ -135,11 +135,13 @@ impl<'a> Transaction<'a> {
 
     /// The score for a text search in a collection; `None` if it does not match.
     pub(super) fn score(&self, collection: Collection, wanted: &Wanted) -> Option<f64> {
-        let value = self.text(collection)?;
-        wanted.score(value, self.0.get("id")?.as_str()?)
+        if collection == Collection::Assets && !self.makes() {
+            return wanted.score(self.own_data()?, &self.asset()?.to_string());
+        }
+        wanted.score(self.text(collection)?, self.0.get("id")?.as_str()?)
     }
 
-    /// The document that a text search reads. `null` has no words, and is found by its id.
+    /// The words that the index has. Those of a later revision are in its metadata. `null` has none, and is found by its id.
     pub(super) fn text(&self, collection: Collection) -> Option<&Value<'a>> {
         match collection {
             Collection::Assets => self.data(),

@@ -174,6 +174,13 @@ impl Path {
         Self { root: Root::Asset, keys: Vec::new(), is_decimal: false }
     }
 
+    /// `asset.a` for `asset.data.a`, and `None` for other paths.
+    pub(super) fn without_data(&self) -> Option<Self> {
+        let (first, rest) = self.keys.split_first()?;
+        let applies = self.root == Root::Asset && first == "data" && !rest.is_empty();
+        applies.then(|| Self { keys: rest.to_vec(), ..Self::asset() })
+    }
+
     pub(super) fn mark_if_decimal(&mut self, class: &Class) {
         let schema =
             if self.root == Root::Asset { &class.data_schema } else { &class.metadata_schema };
@@ -220,6 +227,14 @@ impl Filter {
 }
 
 impl Condition {
+    pub(super) fn add_paths<'c>(&'c self, paths: &mut Vec<&'c Path>) {
+        match self {
+            Self::Any(inner) | Self::All(inner) => inner.iter().for_each(|it| it.add_paths(paths)),
+            Self::Not(inner) => inner.add_paths(paths),
+            Self::Exists(path) | Self::Compare(path, _) => paths.push(path),
+        }
+    }
+
     pub(super) fn compare_decimals(&mut self, class: &Class) {
         match self {
             Self::Any(inner) | Self::All(inner) => {

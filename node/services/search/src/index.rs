@@ -49,7 +49,7 @@ use tantivy::{
     DocAddress, Searcher, Term,
     collector::TopDocs,
     query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query, TermQuery},
-    schema::IndexRecordOption,
+    schema::{Field, IndexRecordOption},
 };
 use tokio::sync::watch;
 
@@ -68,6 +68,7 @@ use super::{
     Collection, IndexProblem, Label, Matches, Rows, Selection, SortBy,
     document::Transaction,
     order::{Order, Position},
+    records,
     text::Wanted,
 };
 use cairn_query::At;
@@ -326,6 +327,7 @@ impl Index {
                 && place.height <= height
             {
                 places.push(place);
+                places.extend(records::last_place(&*self.store, id, height)?);
             }
         }
         places.sort_unstable_by_key(|place| pack(*place));
@@ -333,8 +335,10 @@ impl Index {
         let mut found = Vec::new();
         for place in places {
             let Some(bytes) = self.store.transaction(place)? else { continue };
-            let transaction = Transaction::read(&bytes);
-            if let Some(score) = transaction.and_then(|read| read.score(collection, &wanted)) {
+            let Some(transaction) = Transaction::read(&bytes) else { continue };
+            if let Some(score) = transaction.score(collection, &wanted)
+                && !records::is_outdated(&*self.store, &transaction, collection, height)?
+            {
                 found.push((score, place));
             }
         }
@@ -353,25 +357,25 @@ impl Index {
         most: usize,
     ) -> tantivy::Result<(Vec<Place>, bool)> {
         let field = self.state.fields.words(collection);
-        let has = |word: &String, option| -> Box<dyn Query> {
-            let term = |term: String| -> Box<dyn Query> {
-                Box::new(TermQuery::new(Term::from_field_text(field, &term), option))
-            };
-            let terms: Vec<_> = search_terms(word).into_iter().map(term).collect();
-            match <[_; 1]>::try_from(terms) {
-                Ok([only]) => only,
-                Err(terms) => Box::new(BooleanQuery::intersection(terms)),
-            }
-        };
-        let one = wanted.words.iter().map(|word| has(word, IndexRecordOption::WithFreqs));
-        let mut query: Box<dyn Query> = Box::new(BooleanQuery::union(one.collect()));
+        let mut query = with_any_word(field, wanted);
         // Terms of longer words are ambiguous, so they cannot exclude documents here, and neither can several
         // terms. Reading the transactions excludes them.
         let is_exact =
             |word: &&String| word.len() <= WORD_BYTES_HASHED && search_terms(word).len() == 1;
         let none = wanted.not_words.iter().filter(is_exact);
-        let none = none.map(|word| (Occur::MustNot, has(word, IndexRecordOption::Basic)));
+        let none =
+            none.map(|word| (Occur::MustNot, with_word(field, word, IndexRecordOption::Basic)));
         let mut clauses: Clauses = none.collect();
+        let lookup = self.lookup(snapshot);
+        if collection == Collection::Assets && lookup.count(schema::REPLACES)? > 0 {
+            // The data of a later revision is in its metadata.
+            let in_metadata = with_any_word(self.state.fields.metadata_words, wanted);
+            let revised =
+                BooleanQuery::intersection(vec![in_metadata, lookup.term(schema::REPLACES)]);
+            query = Box::new(BooleanQuery::union(vec![query, Box::new(revised)]));
+            let last = pack(Place { height: snapshot.height, index: u32::MAX });
+            clauses.push((Occur::MustNot, Box::new(self.revisions.replaced(&lookup, last)?)));
+        }
         // tantivy skips blocks of documents with lower scores only in a union that is not nested.
         if !clauses.is_empty() {
             clauses.push((Occur::Must, query));
@@ -562,6 +566,22 @@ impl Index {
         found.sort_by(|a, b| order.compare(a, b));
         found.truncate(first.most);
         Ok(Found { documents: found, matched })
+    }
+}
+
+fn with_any_word(field: Field, wanted: &Wanted) -> Box<dyn Query> {
+    let each = wanted.words.iter().map(|word| with_word(field, word, IndexRecordOption::WithFreqs));
+    Box::new(BooleanQuery::union(each.collect()))
+}
+
+fn with_word(field: Field, word: &str, option: IndexRecordOption) -> Box<dyn Query> {
+    let term = |term: String| -> Box<dyn Query> {
+        Box::new(TermQuery::new(Term::from_field_text(field, &term), option))
+    };
+    let terms: Vec<_> = search_terms(word).into_iter().map(term).collect();
+    match <[_; 1]>::try_from(terms) {
+        Ok([only]) => only,
+        Err(terms) => Box::new(BooleanQuery::intersection(terms)),
     }
 }
 

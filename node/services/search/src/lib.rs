@@ -42,7 +42,7 @@ pub use label::{IdPrefix, Label};
 /// What a text search covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Collection {
-    /// `asset.data` of the transactions that create assets.
+    /// The data of assets. A record is found by its last revision, unless that deletes it.
     Assets,
     /// `metadata` of all transactions.
     Metadata,
@@ -410,6 +410,37 @@ impl Search {
         let height = self.store.tip().0.height;
         let found = naive::select(&*self.store, height, selection)?;
         Ok(At { height, found })
+    }
+
+    /// Advice for a selection with a path such as `asset.data.colour`, as refusals name a field, if only
+    /// `asset.colour` exists. Data may have a member `data`, so the text alone does not tell. Blocks the thread.
+    pub fn misspelled_path(&self, selection: &Selection) -> Result<Option<String>, SearchError> {
+        let mut paths = Vec::new();
+        selection.filter.iter().for_each(|it| it.0.add_paths(&mut paths));
+        if let SortBy::Field(path) = &selection.sort {
+            paths.push(path);
+        }
+        let first_with = |path: &Path| {
+            let filter = Some(Filter(filter::Condition::Exists(path.clone())));
+            let first = Selection {
+                filter,
+                sort: SortBy::Chain,
+                after: None,
+                most: 1,
+                ..selection.clone()
+            };
+            self.select(&first).map(|it| it.found)
+        };
+        let Some((path, meant)) = paths.into_iter().find_map(|it| Some((it, it.without_data()?)))
+        else {
+            return Ok(None);
+        };
+        let found = first_with(path)?;
+        let is_absent = found.rows.is_empty() && found.next.is_none();
+        let is_misspelled = is_absent && !first_with(&meant)?.rows.is_empty();
+        Ok(is_misspelled.then(|| {
+            format!("nothing has {path}: a path names a field without `data`, so write {meant}")
+        }))
     }
 
     /// The exact number of assets or transactions in all pages of a selection. Blocks the thread.

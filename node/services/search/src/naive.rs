@@ -18,6 +18,7 @@ use super::{
     Collection, Explained, Page, Row, Rows, SearchError, Selection,
     document::{Document, Transaction},
     order::{Order, Position},
+    records,
     text::Wanted,
 };
 use cairn_store::{StoreError, StoreReader};
@@ -52,9 +53,12 @@ pub(super) fn text(
     each(store, to, |place, bytes| {
         let Some(transaction) = Transaction::read(bytes) else { return };
         if let Some(score) = transaction.score(collection, &wanted) {
-            found.push((score, place));
+            let is_outdated = records::is_outdated(store, &transaction, collection, to);
+            found.push(is_outdated.map(|it| (!it).then_some((score, place))));
         }
     })?;
+    let mut found: Vec<_> =
+        found.into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
     // The sort is stable: transactions with the same score stay in the order of the chain.
     found.sort_by(|(a, _), (b, _)| b.total_cmp(a));
     Ok(found.into_iter().take(most).map(|(_, place)| place).collect())

@@ -308,9 +308,7 @@ impl<'s> Reading<'s> {
         let (id, Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };
         let selection = self.selection;
         let outputs: Vec<Option<u32>> = match (selection.rows, only) {
-            (Rows::Assets | Rows::Records | Rows::Revisions, _)
-                if !self.is_listed(&read, asset)? =>
-            {
+            (Rows::Assets | Rows::Records | Rows::Revisions, _) if !self.is_listed(&read)? => {
                 return Ok(Vec::new());
             }
             (Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions, _) => vec![None],
@@ -357,15 +355,10 @@ impl<'s> Reading<'s> {
     }
 
     /// Whether a transaction has a row in a selection of assets, records or revisions.
-    fn is_listed(
-        &self,
-        transaction: &Transaction<'_>,
-        asset: TransactionId,
-    ) -> Result<bool, StoreError> {
+    fn is_listed(&self, transaction: &Transaction<'_>) -> Result<bool, StoreError> {
         Ok(match transaction.revision() {
-            Some(number) if self.selection.follows_records() => {
-                let next = records::place_of(self.store, asset, number + 1)?;
-                transaction.terms().retire.is_none() && next.is_none_or(|it| it.height > self.as_of)
+            Some(_) if self.selection.follows_records() => {
+                records::is_present(self.store, transaction, self.as_of)?
             }
             Some(_) if self.selection.rows == Rows::Revisions => true,
             Some(_) | None => self.selection.rows == Rows::Assets && transaction.makes(),

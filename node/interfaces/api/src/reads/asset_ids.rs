@@ -10,7 +10,7 @@ use crate::{Api, error::ApiError};
 
 /// The failure for an id of no asset. It names the right id, if this one is of a later transaction.
 pub fn missing(query: &Query, id: TransactionId, as_of: Height) -> ApiError {
-    mistake(query, id, as_of).unwrap_or(ApiError::NotFound)
+    mistake(query, id, as_of).unwrap_or_else(|| ApiError::missing("asset", id, as_of))
 }
 
 /// Refuses the id of a later transaction in a filter, where it would match nothing. An unknown id passes,

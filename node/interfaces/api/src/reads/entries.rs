@@ -6,15 +6,16 @@ use std::collections::{BTreeMap, btree_map::Entry};
 
 use cairn_api_types::{
     Raw,
-    accounts::{Balance, BalanceEntry, MoveReference, Movement, StatementEntry},
+    accounts::{Balance, BalanceEntry, MoveReference, Movement, OpenEscrow, StatementEntry},
 };
 use cairn_ledger::{
     block::Place,
-    class::{Power, RegisterRules},
+    class::{Decimals, Power, RegisterRules},
     ids::{Height, PublicKey, TransactionId},
     terms::Subject,
 };
 use cairn_query::{Query, StoreError};
+use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::{catalog::parsed_at, stored::StoredTransaction};
@@ -81,8 +82,36 @@ pub fn of_balance(
     Ok(entry)
 }
 
+/// An open escrow, with what stops its claim.
+#[derive(Serialize)]
+pub(crate) struct EscrowEntry {
+    #[serde(flatten)]
+    escrow: OpenEscrow,
+    #[serde(skip_serializing_if = "Decimals::is_zero")]
+    decimals: Decimals,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    frozen_by: Option<TransactionId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_ms: Option<u64>,
+}
+
+/// The output of an escrow lists both parties, so the freeze of either stops it.
+pub(crate) fn of_escrow(
+    query: &Query,
+    escrow: OpenEscrow,
+    as_of: Height,
+) -> Result<EscrowEntry, StoreError> {
+    let balance = Balance { asset_id: escrow.asset_id, home: escrow.home, amounts: [0; 4].into() };
+    let BalanceEntry { decimals, mut frozen_by, expires_ms, .. } =
+        of_balance(query, escrow.sender, balance, as_of)?;
+    if frozen_by.is_none() {
+        frozen_by = of_balance(query, escrow.receiver, balance, as_of)?.frozen_by;
+    }
+    Ok(EscrowEntry { escrow, decimals, frozen_by, expires_ms })
+}
+
 /// The rules of an asset. Before protocol 4 there are none, and nothing is read.
-fn rules_of(query: &Query, asset: TransactionId) -> Result<RegisterRules, StoreError> {
+pub(crate) fn rules_of(query: &Query, asset: TransactionId) -> Result<RegisterRules, StoreError> {
     match query.history().rules().has_registers() {
         true => query.rules_of_asset(asset),
         false => Ok(RegisterRules::default()),

@@ -14,6 +14,7 @@ use super::{
     raw_json::field,
     respond,
 };
+use cairn_ledger::register::DOCUMENT;
 use cairn_query::{At, ROWS_BYTES_MAX, ROWS_MAX};
 use cairn_search::Collection;
 
@@ -82,11 +83,17 @@ async fn with_words(
 
 /// The document in BigchainDB's collection for a transaction; `None` if it cannot be parsed.
 fn row(collection: Collection, transaction: &[u8]) -> Option<Vec<u8>> {
-    let (name, value) = match collection {
-        Collection::Assets => ("data", field(field(transaction, "asset")?, "data")?),
-        Collection::Metadata => ("metadata", field(transaction, "metadata")?),
+    let asset = field(transaction, "asset")?;
+    let own_id = field(transaction, "id")?;
+    let (name, value, id) = match (collection, field(asset, "id")) {
+        (Collection::Assets, None) => ("data", field(asset, "data")?, own_id),
+        // It is the last revision of a record, which has no document once it is erased.
+        (Collection::Assets, Some(record)) => {
+            let document = field(transaction, "metadata").and_then(|it| field(it, DOCUMENT));
+            ("data", document.unwrap_or(b"null"), record)
+        }
+        (Collection::Metadata, _) => ("metadata", field(transaction, "metadata")?, own_id),
     };
-    let id = field(transaction, "id")?;
     let name = format!("{{\"{name}\":");
     Some([name.as_bytes(), value, b",\"id\":", id, b"}"].concat())
 }

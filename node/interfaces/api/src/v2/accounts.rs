@@ -13,7 +13,10 @@ use cairn_api_types::{
     schema,
 };
 use cairn_base::text::bare;
-use cairn_ledger::ids::{Height, PublicKey, TransactionId};
+use cairn_ledger::{
+    class::Decimals,
+    ids::{Height, PublicKey, TransactionId},
+};
 use cairn_query::{At, Query, StoreError, UnspentList};
 use serde::Serialize;
 use utoipa::IntoParams;
@@ -34,6 +37,7 @@ use crate::{
         asset_ids::missing,
         assets::{as_of, made},
         entries,
+        units::InUnit,
     },
 };
 
@@ -240,7 +244,13 @@ pub(super) async fn escrows(
             (public_key("key", &key)?, request.from.unwrap_or(0), request.most);
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.escrows(&party, from, most));
-        Ok(request.page(listed.await?))
+        let Listed { items, next } = listed.await?;
+        let height = request.cutoff.as_of;
+        let entries = api.read(move |query| {
+            let found = items.into_iter().map(|it| entries::of_escrow(query, it, height));
+            Ok(At { height, found: found.collect::<Result<Vec<_>, _>>()? })
+        });
+        Ok(request.page(Listed { items: entries.await?.found, next }))
     };
     respond(answer.await)
 }
@@ -268,7 +278,10 @@ pub(super) async fn holders(
         let (from, most) = (request.from.unwrap_or(0), request.most);
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.holders(&asset, from, most));
-        Ok(request.page(listed.await?))
+        let Listed { items, next } = listed.await?;
+        let decimals = decimals_of(&api, asset).await?;
+        let items = Vec::from_iter(items.into_iter().map(|item| InUnit { item, decimals }));
+        Ok(request.page(Listed { items, next }))
     };
     respond(answer.await)
 }
@@ -295,7 +308,9 @@ pub(super) async fn supply(
         let asset_id = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
         let supply = api.read_accounts(cutoff.as_of, move |it| it.supply(&asset_id)).await?;
         let none = Supply { asset_id, ..Supply::default() };
-        Ok(at(cutoff.as_of, axum::Json(SupplyAt { cutoff, supply: supply.unwrap_or(none) })))
+        let item = SupplyAt { cutoff, supply: supply.unwrap_or(none) };
+        let decimals = decimals_of(&api, asset_id).await?;
+        Ok(at(cutoff.as_of, axum::Json(InUnit { item, decimals })))
     };
     respond(answer.await)
 }
@@ -382,7 +397,11 @@ impl AccountRequest {
 }
 
 /// The last block up to `height` whose time is at most `until_ms`.
-async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Height, ApiError> {
+pub(super) async fn last_block(
+    api: &Arc<Api>,
+    until_ms: u64,
+    height: Height,
+) -> Result<Height, ApiError> {
     let heights = api.read(move |query| {
         Ok(At { height, found: query.heights_between(None, Some(until_ms), height)? })
     });
@@ -397,6 +416,12 @@ async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, Ap
         Ok(At { height, found })
     });
     checked.await?.found
+}
+
+async fn decimals_of(api: &Arc<Api>, asset: TransactionId) -> Result<Decimals, ApiError> {
+    let height = api.latest();
+    let rules = api.read(move |query| Ok(At { height, found: entries::rules_of(query, asset)? }));
+    Ok(rules.await?.found.decimals)
 }
 
 fn invalid(name: &'static str, text: &'static str) -> ApiError {

@@ -7,13 +7,16 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
-use cairn_api_types::{AssetNow, Holder, LastTransaction, Page, Reference, Step, schema};
+use cairn_api_types::{
+    AssetNow, Holder, LastTransaction, Page, Reference, Step, registers::AssetState, schema,
+};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
 };
 use cairn_query::{At, Query, StoreError, Stretch};
+use serde::Serialize;
 
 use super::{
     cursor::{Cursor, CursorScope},
@@ -31,10 +34,21 @@ use crate::{
         asset_ids::missing,
         assets::{as_of, made, transactions_along},
         records::present_asset,
+        state::StateReader,
         stored::{StoredTransaction, decision_time},
+        units::in_units,
         unspent::{self, Unspent},
     },
 };
+
+/// The answer for one asset.
+#[derive(Serialize)]
+struct AssetAnswer {
+    #[serde(flatten)]
+    now: AssetNow,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<AssetState>,
+}
 
 /// An asset
 ///
@@ -77,7 +91,7 @@ fn now(
     id: &TransactionId,
     as_of: Height,
     holders: usize,
-) -> Result<Option<AssetNow>, StoreError> {
+) -> Result<Option<AssetAnswer>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
     let (asset, _) = present_asset(query, create, None, as_of)?;
     let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
@@ -98,7 +112,9 @@ fn now(
         escrow,
     };
     let holders = outputs.into_iter().map(holder).collect();
-    Ok(Some(AssetNow { asset, last_transaction, holders, holders_complete, as_of }))
+    let state = StateReader::default().state(query, &asset, as_of)?;
+    let now = AssetNow { asset, last_transaction, holders, holders_complete, as_of };
+    Ok(Some(AssetAnswer { now, state }))
 }
 
 /// An asset's provenance
@@ -159,7 +175,8 @@ fn page_of_steps(
     let as_of = stretch.to;
     let Some((items, next)) = transactions_along(query, id, stretch)? else { return Ok(None) };
     let next_cursor = next.map(|last| Cursor { as_of, mark: mark_of(last) }.text(scope));
-    let items = items.into_iter().map(Step::from).collect();
+    let items =
+        in_units(query, items.into_iter().map(Step::from).collect(), |it: &Step| it.asset_id)?;
     Ok(Some(json(&Page { as_of, items, next_cursor, explain: None })))
 }
 

@@ -182,7 +182,7 @@ async fn block(
         Ok(At { height: query.height(), found: block.map(|block| show(&block, query)) })
     });
     let answer = answer.await?;
-    let text = answer.found.ok_or(ApiError::NotFound)?;
+    let text = answer.found.ok_or_else(|| ApiError::missing("block", height, answer.height))?;
     Ok(at(answer.height, json_text(StatusCode::OK, text)))
 }
 

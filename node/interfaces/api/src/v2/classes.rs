@@ -25,7 +25,7 @@ use crate::{
     Api, ApiState, PathSegment, at,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::missing, assets::as_of, catalog::class_at},
+    reads::{asset_ids::mistake, assets::as_of, catalog::class_at},
 };
 
 /// Maximum size of a body with unique values.
@@ -86,8 +86,11 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     // A name is shorter than an id.
     let class = if let (Ok(asset), None) = (name.parse(), version) {
         let read = move |query: &Query| {
-            let found =
-                query.class_of_asset(asset, height)?.ok_or_else(|| missing(query, asset, height));
+            let absent = || {
+                mistake(query, asset, height)
+                    .unwrap_or_else(|| ApiError::missing("class of the asset", asset, height))
+            };
+            let found = query.class_of_asset(asset, height)?.ok_or_else(absent);
             Ok(At { height, found })
         };
         Some(api.read(read).await?.found?)
@@ -95,7 +98,8 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
         class_name(name).ok_or_else(malformed_path)?;
         read_class(api, name, version, height).await?
     };
-    Ok(at(height, Json(class.ok_or(ApiError::NotFound)?)))
+    let name = version.map_or_else(|| name.to_owned(), |it| format!("{name} in version {it}"));
+    Ok(at(height, Json(class.ok_or_else(|| ApiError::missing("class", name, height))?)))
 }
 
 pub(super) async fn read_class(

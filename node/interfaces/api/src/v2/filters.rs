@@ -69,7 +69,7 @@ pub(super) struct ByPeriod {
     /// Only rows of blocks from this time on: a day in UTC, a day such as `2026-12-31[Asia/Tokyo]`, a time of
     /// RFC 3339, or Unix milliseconds
     since: Option<String>,
-    /// Only rows of blocks up to this time, or to the end of this day
+    /// Only rows of blocks up to this time, or to the end of this day. Without `as_of`, they have their state of that time
     until: Option<String>,
 }
 
@@ -96,7 +96,7 @@ pub(super) struct ByOutput {
     asset_id: Option<schema::Id>,
     /// Only spent outputs, or only unspent ones. A retired or locked output is spent
     spent: Option<bool>,
-    /// `asset` adds the kind, class and issuers of its asset to each output
+    /// `asset` adds the kind, class and issuers of its asset to each output, and its `decimals`
     #[param(pattern = "^asset$")]
     include: Option<String>,
     /// `state` lists the unspent shares of `public_key` without their transactions. Validators that prune can certify that
@@ -129,7 +129,7 @@ pub(super) const CLASS_NAME: &str = "the name of a class: letters, digits, `-` a
 pub(super) struct Criteria {
     pub(super) selection: Selection,
     since_ms: Option<u64>,
-    until_ms: Option<u64>,
+    pub(super) until_ms: Option<u64>,
 }
 
 impl Criteria {

@@ -14,6 +14,7 @@ use cairn_search::{Explained, PageToken, Row, SearchError, Selection};
 use serde::Serialize;
 
 use super::{
+    accounts::last_block,
     cursor::{Cursor, CursorScope},
     filters::{Criteria, PAGING},
     json,
@@ -57,6 +58,17 @@ impl List {
         uri: &Uri,
         show: impl FnMut(&Query, &Row, Height) -> Shown<T> + Send + 'static,
     ) -> Result<Response, ApiError> {
+        self.finished_page(api, uri, show, |_: &Query, items: Vec<T>| Ok(items)).await
+    }
+
+    /// The same, and `finish` adds what is cheaper to read for all items together.
+    pub(super) async fn finished_page<T: 'static, U: Serialize + 'static>(
+        self,
+        api: &Arc<Api>,
+        uri: &Uri,
+        show: impl FnMut(&Query, &Row, Height) -> Shown<T> + Send + 'static,
+        finish: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError> + Send + 'static,
+    ) -> Result<Response, ApiError> {
         let parameters = self.parameters(uri, PAGING)?;
         let wanted = parameters.height("as_of")?;
         let path = uri.path().trim_end_matches('/');
@@ -65,7 +77,7 @@ impl List {
         let explain = parameters.boolean("explain")?.unwrap_or(false);
         let (as_of, after) = cursor.map(|it| (it.as_of, PageToken(it.mark))).unzip();
         let read = move |api: &Api, selection: Selection| {
-            PageReader { api, scope, explain }.page(Selection { after, ..selection }, show)
+            PageReader { api, scope, explain }.page(Selection { after, ..selection }, show, finish)
         };
         let (as_of, text) =
             self.search(api, &parameters, as_of.or(wanted), Reach::NewestBlocks, read).await?;
@@ -100,6 +112,8 @@ impl List {
     ) -> Result<(Height, T), ApiError> {
         let criteria = Criteria::of(parameters, self.all)?;
         let needs_index = criteria.selection.needs_index();
+        // Without a height, the end of the period is also the time of the state.
+        let state_ms = criteria.until_ms.filter(|_| as_of.is_none());
         let as_of = as_of.or_else(certified::pinned);
         as_of.map_or(Ok(()), certified::select)?;
         let least = as_of.max(parameters.min_height()?);
@@ -118,11 +132,18 @@ impl List {
                 height = newest(api).await?;
             }
         }
+        if let Some(until_ms) = state_ms {
+            height = last_block(api, until_ms, height).await?;
+            certified::select(height)?;
+        }
         let as_of = height;
         let (api, narrow) = (Arc::clone(api), self.narrow);
         let found = tokio::task::spawn_blocking(move || {
             let mut selection = criteria.at(&api.query, as_of)?;
             narrow(&api.query, &mut selection)?;
+            if let Some(advice) = api.search.misspelled_path(&selection)? {
+                return Err(ApiError::Value { name: "query", wanted: advice });
+            }
             read(&api, selection)
         });
         Ok((
@@ -184,10 +205,11 @@ struct PageReader<'a> {
 }
 
 impl PageReader<'_> {
-    fn page<T: Serialize>(
+    fn page<T, U: Serialize>(
         &self,
         mut selection: Selection,
         mut show: impl FnMut(&Query, &Row, Height) -> Shown<T>,
+        finish: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError>,
     ) -> Result<String, ApiError> {
         let mut page = self.api.search.select(&selection)?.found;
         let (mut items, mut bytes) = (Vec::with_capacity(page.rows.len()), 0);
@@ -212,6 +234,7 @@ impl PageReader<'_> {
         let next = page.next.map(|PageToken(mark)| Cursor { as_of, mark }.text(&self.scope));
         let Explained { index, steps, examined } = page.explained;
         let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
+        let items = finish(&self.api.query, items)?;
         Ok(json(&Page { as_of, items, next_cursor: next, explain }))
     }
 }

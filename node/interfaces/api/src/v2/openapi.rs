@@ -10,7 +10,10 @@ use axum::{
     http::{HeaderName, StatusCode, Uri, header},
     response::{IntoResponse, Response},
 };
-use cairn_api_types::{Problem, codes};
+use cairn_api_types::{
+    Problem, codes,
+    registers::{AssetState, FrozenParent},
+};
 use serde_json::{Value, json};
 use utoipa::{IntoResponses, OpenApi};
 
@@ -153,6 +156,7 @@ const SEARCHES: [&str; 11] = [
         stream::get,
         openapi,
     ),
+    components(schemas(AssetState, FrozenParent)),
 )]
 struct Document;
 
@@ -222,8 +226,50 @@ pub(crate) fn document() -> Value {
     });
     document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"] =
         codes::all().iter().map(|code| code.name).collect();
+    describe_additions(&mut document["components"]["schemas"]);
     adapt_to_generators(&mut document);
     document
+}
+
+/// Adds the members that answers have beside the fields of released types.
+fn describe_additions(schemas: &mut Value) {
+    let state = schemas["AssetState"]["properties"].clone();
+    let mut frozen_by = state["frozen_by"].clone();
+    frozen_by["description"] = "The freeze of the asset or of a party that stops the claim".into();
+    let additions = [
+        ("Asset", "state", json!({"$ref": "#/components/schemas/AssetState"})),
+        ("Holding", "decimals", state["decimals"].clone()),
+        ("OpenEscrow", "decimals", state["decimals"].clone()),
+        ("OpenEscrow", "expires_ms", state["expires_ms"].clone()),
+        ("OpenEscrow", "frozen_by", frozen_by),
+        ("Output", "decimals", state["decimals"].clone()),
+        ("Step", "decimals", state["decimals"].clone()),
+        ("Supply", "decimals", state["decimals"].clone()),
+    ];
+    for (name, member, description) in additions {
+        let schema = &mut schemas[name];
+        // A page has its own copy of the schema of its items.
+        let original = schema.clone();
+        let last = schema["allOf"].as_array().map(|it| it.len() - 1);
+        let object = match last {
+            Some(last) => &mut schema["allOf"][last],
+            None => schema,
+        };
+        object["properties"][member] = description;
+        let extended = schemas[name].clone();
+        for page in schemas.as_object_mut().into_iter().flat_map(|it| it.values_mut()) {
+            replace(page, &original, &extended);
+        }
+    }
+}
+
+fn replace(value: &mut Value, former: &Value, new: &Value) {
+    match value {
+        _ if *value == *former => value.clone_from(new),
+        Value::Array(items) => items.iter_mut().for_each(|it| replace(it, former, new)),
+        Value::Object(members) => members.values_mut().for_each(|it| replace(it, former, new)),
+        _ => {}
+    }
 }
 
 /// Says the same in forms from which openapi-generator makes clients that work.

@@ -36,13 +36,15 @@ use crate::{
     Api, ApiState, PathSegment, at,
     certified::malformed_path,
     error::ApiError,
-    reads::{PAGE_BYTES_MAX, asset_ids::missing, assets::as_of, records::revision_at},
+    reads::{
+        PAGE_BYTES_MAX, asset_ids::mistake, assets::as_of, records::revision_at, state::freeze_of,
+    },
 };
 
 /// Find records
 ///
 /// The last revision of each record that is not deleted. In `filter` and `sort`, `asset.…` is the data of that
-/// revision, and `since` and `until` apply to its time.
+/// revision. `until` gives the records as they were at that time, and `since` those that changed from then on.
 #[utoipa::path(
     get,
     path = "/api/v2/records",
@@ -52,7 +54,7 @@ use crate::{
     responses((status = 200, description = "A page", body = Page<Record>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Records).page(&api, &uri, item).await)
+    respond(list_of(Rows::Records).page(&api, &uri, present_item).await)
 }
 
 /// Count records
@@ -94,6 +96,12 @@ fn item(query: &Query, row: &Row, _: Height) -> Shown<Record> {
     Ok(whole(record, bytes))
 }
 
+fn present_item(query: &Query, row: &Row, as_of: Height) -> Shown<Record> {
+    let (mut record, bytes) = revision_at(query, row.place, row.body.as_ref())?;
+    record.frozen_by = freeze_of(query, record.id, record.class.as_ref(), as_of)?;
+    Ok(whole(record, bytes))
+}
+
 /// A record
 ///
 /// Its last revision, or the one that `revision` names. That of a deleted record has `deleted` and no data.
@@ -125,10 +133,21 @@ async fn record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
             || query.last_numbered(series, height),
             |it| query.numbered(series, it, height),
         )?;
-        let found = entry.map(|it| revision_at(query, it.place, None)).transpose()?;
-        Ok(At { height, found: found.map(|(it, _)| it).ok_or_else(|| missing(query, id, height)) })
+        let Some(entry) = entry else {
+            return Ok(At { height, found: Err(no_record(query, id, wanted, height)) });
+        };
+        let (mut record, _) = revision_at(query, entry.place, None)?;
+        if wanted.is_none() {
+            record.frozen_by = freeze_of(query, id, record.class.as_ref(), height)?;
+        }
+        Ok(At { height, found: Ok(record) })
     });
     Ok(at(height, Json(read.await?.found?)))
+}
+
+fn no_record(query: &Query, id: TransactionId, revision: Option<u32>, as_of: Height) -> ApiError {
+    let name = revision.map_or_else(|| id.to_string(), |it| format!("{id} in revision {it}"));
+    mistake(query, id, as_of).unwrap_or_else(|| ApiError::missing("record", name, as_of))
 }
 
 /// The revisions of a record
@@ -184,7 +203,7 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
         };
         let count = count_at(height)?;
         if count == 0 {
-            return Ok(At { height, found: Err(missing(query, id, height)) });
+            return Ok(At { height, found: Err(no_record(query, id, None, height)) });
         }
         let heights = query.heights_between(since_ms, until_ms, height)?;
         let first = match heights.start().0 - 1 {

@@ -18,7 +18,7 @@ use crate::{
     Api, ApiState, PathSegment, at,
     certified::malformed_path,
     error::ApiError,
-    reads::{assets::transaction_at, catalog::group_of},
+    reads::{assets::transaction_at, catalog::group_of, units::in_units},
 };
 
 /// The transaction of a body
@@ -86,8 +86,9 @@ async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
         };
         let step = |place| transaction_at(query, place, height).map(Step::from);
         let steps: Result<Vec<_>, _> = group_of(query, place)?.into_iter().map(step).collect();
-        Ok(At { height, found: Some(steps?) })
+        Ok(At { height, found: Some(in_units(query, steps?, |it: &Step| it.asset_id)?) })
     });
-    let items = read.await?.found.ok_or(ApiError::NotFound)?;
+    let items =
+        read.await?.found.ok_or_else(|| ApiError::missing("committed transaction", id, height))?;
     Ok(at(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
 }

@@ -1,7 +1,7 @@
 //! Routes that find and count assets, outputs, transactions and statements.
 
 use axum::{extract::State, http::Uri, response::Response};
-use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step};
+use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step, registers::AssetState};
 use cairn_ledger::ids::Height;
 use cairn_query::Query;
 use cairn_search::{Row, Rows, Selection};
@@ -23,6 +23,8 @@ use crate::{
         assets::{is_circulating, measured_at},
         catalog,
         records::present_asset,
+        state::StateReader,
+        units::in_units,
     },
 };
 
@@ -51,10 +53,10 @@ pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     };
     let answer = async {
         let included = list.parameters(&uri, PAGING)?.word("include", &[("circulation", ())])?;
-        match included {
-            Some(()) => list.page(&api, &uri, asset_with_circulation).await,
-            None => list.page(&api, &uri, asset_at).await,
-        }
+        let mut reader =
+            AssetReader { with_circulation: included.is_some(), states: StateReader::default() };
+        list.page(&api, &uri, move |query: &Query, row: &Row, as_of| reader.show(query, row, as_of))
+            .await
     };
     respond(answer.await)
 }
@@ -87,7 +89,8 @@ pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "A page", body = Page<Step>), CommonFailures),
 )]
 pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Transactions).page(&api, &uri, step_at).await)
+    let finish = |query: &Query, steps: Vec<Step>| in_units(query, steps, |it| it.asset_id);
+    respond(list_of(Rows::Transactions).finished_page(&api, &uri, step_at, finish).await)
 }
 
 /// Count transactions
@@ -146,7 +149,12 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
             return Ok(page);
         }
         let mut reader = OutputReader::new(with_asset);
-        list.page(&api, &uri, move |query: &Query, row: &Row, _| reader.show(query, row)).await
+        let show = move |query: &Query, row: &Row, _| reader.show(query, row);
+        // Each payment lists outputs, and knows its class already.
+        let finish = move |query: &Query, outputs: Vec<Output>| {
+            in_units(query, outputs, |it| with_asset.then_some(it.asset_id))
+        };
+        list.finished_page(&api, &uri, show, finish).await
     };
     respond(answer.await)
 }
@@ -155,22 +163,31 @@ fn list_of(rows: Rows) -> List {
     List::new(Selection::all(rows, Height(0)), &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION])
 }
 
-fn asset_at(query: &Query, row: &Row, as_of: Height) -> Shown<Asset> {
-    let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
-    Ok(whole(asset, bytes))
-}
-
 #[derive(Serialize)]
-struct AssetWithCirculation {
+struct ListedAsset {
     #[serde(flatten)]
     asset: Asset,
-    in_circulation: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<AssetState>,
+    /// Left out unless it is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    in_circulation: Option<Option<bool>>,
 }
 
-fn asset_with_circulation(query: &Query, row: &Row, as_of: Height) -> Shown<AssetWithCirculation> {
-    let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
-    let in_circulation = is_circulating(query, &asset.id, as_of)?;
-    Ok(whole(AssetWithCirculation { asset, in_circulation }, bytes))
+/// Reads the assets of a page.
+struct AssetReader {
+    with_circulation: bool,
+    states: StateReader,
+}
+
+impl AssetReader {
+    fn show(&mut self, query: &Query, row: &Row, as_of: Height) -> Shown<ListedAsset> {
+        let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
+        let state = self.states.state(query, &asset, as_of)?;
+        let in_circulation =
+            self.with_circulation.then(|| is_circulating(query, &asset.id, as_of)).transpose()?;
+        Ok(whole(ListedAsset { asset, state, in_circulation }, bytes + self.states.take_bytes()))
+    }
 }
 
 fn step_at(query: &Query, row: &Row, as_of: Height) -> Shown<Step> {

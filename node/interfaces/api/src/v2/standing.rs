@@ -51,7 +51,7 @@ async fn standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiEr
     let read = api.read(move |query| {
         let found = match query.is_known(id, height)? {
             true => Ok(query.standing(id, height)?),
-            false => Err(ApiError::NotFound),
+            false => Err(ApiError::missing("asset", id, height)),
         };
         // The id of a transfer would look like an asset that nothing stops.
         let checked = |it: Standing| {
@@ -103,7 +103,10 @@ async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
     let read = api.read(move |query| {
         let found =
             query.class(&name, None, height)?.map(|_| query.freezes(&name, subject, height));
-        Ok(At { height, found: found.transpose()? })
+        Ok(At {
+            height,
+            found: found.transpose()?.ok_or_else(|| ApiError::missing("class", name, height)),
+        })
     });
-    Ok(at(height, Json(read.await?.found.ok_or(ApiError::NotFound)?)))
+    Ok(at(height, Json(read.await?.found?)))
 }

@@ -81,7 +81,7 @@ pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Respo
             });
             Report { erased: erased.await?.found, ..report }
         }
-        None => return Err(ApiError::NotFound),
+        None => return Err(ApiError::missing("transaction", id, as_of)),
     };
     Ok(at(report.as_of, Json(report)))
 }
@@ -150,6 +150,6 @@ async fn receipt_for(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Ap
     match answer.found {
         Some(text) => Ok(at(answer.height, json_text(StatusCode::OK, text))),
         None if pending => Err(ApiError::StillPending(id)),
-        None => Err(ApiError::NotFound),
+        None => Err(ApiError::missing("transaction", id, answer.height)),
     }
 }

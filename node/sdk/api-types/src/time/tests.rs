@@ -49,3 +49,10 @@ fn every_zone_reads_and_shows_the_last_day() {
     }
     assert_eq!(format!("{:.0}", Zone::UTC.at(u64::MAX)), "+584556019-04-03T14:25:51Z");
 }
+
+#[test]
+fn a_reason_has_its_deadline_as_a_date() {
+    let dated = super::with_dates("`a` has a deadline (1799398496709 ms since 1970), so wait");
+    assert_eq!(dated, "`a` has a deadline (2027-01-08T08:54:56.709Z), so wait");
+    assert_eq!(super::with_dates("(some ms since 1970)"), "(some ms since 1970)");
+}

@@ -204,3 +204,72 @@ async fn a_revision_can_follow_one_that_is_pending() {
     let answer = register.world.post(path, format!("[{list}]")).await.json().to_string();
     assert_eq!(answer.matches(r#""pending""#).count(), 2, "{answer}");
 }
+
+#[tokio::test]
+async fn words_and_dates_find_a_record_by_the_data_that_it_has_then() {
+    let register = Register::new();
+    let one = register.create(json!({"city": "Bonn", "plate": "P1"}));
+    let two = register.create(json!({"city": "Bonn"}));
+    register.revise((&one, &one), (2, 1), Some(json!({"city": "Ulm", "plate": "P2"})));
+    let taken = register.revise((&two, &two), (2, 2), Some(json!({"city": "Jena", "plate": "P1"})));
+    let gone = register.create(json!({"city": "Kiel"}));
+    register.revise((&gone, &gone), (2, 0), None);
+    let [one, two] = [one.id, two.id];
+    let misspelled = "query: nothing has asset.data.city: a path names a field without `data`, so write asset.city";
+    #[rustfmt::skip]
+    let table = [
+        ("/v1/assets?search=P1",                      "", json!([{"data": {"city": "Jena", "plate": "P1"}, "id": two}])),
+        ("/v1/assets?search=Ulm",                     "/*/id", json!([one])),
+        ("/v1/assets?search=Bonn+Kiel+car",           "", json!([])),
+        ("/v1/assets?search=Ulm+Jena+-P2",            "/*/id", json!([two])),
+        (&format!("/v1/assets?search={one}"),         "/*/data/city", json!(["Ulm"])),
+        ("/v2/records?until=0000000003500",           "/items/*/data/city", json!(["Bonn", "Bonn"])),
+        ("/v2/assets?until=0000000004000",            "/items/*/data/city", json!(["Bonn", "Ulm"])),
+        ("/v2/records/count?until=0000000003500",     "", json!({"count": 2, "as_of": 3})),
+        ("/v2/records?until=0000000003500&as_of=4",   "/items/*/id", json!([two])),
+        (&format!("/v2/assets/{two}"),                "/state", json!({"revision": 2, "revision_id": taken.id, "written_by": [public(1)]})),
+        (&format!("/v2/assets/{}", gone.id),          "/state/deleted", json!(true)),
+        ("/v2/assets?filter=asset.data.city=%22Ulm%22", "/detail", json!(misspelled)),
+        ("/v2/assets?filter=exists%20asset.data.town", "/items", json!([])),
+        ("/v2/classes/truck",                         "/detail", json!("this ledger has no class truck at height 7")),
+    ];
+    expect(&register.world, &table).await;
+}
+
+#[tokio::test]
+async fn answers_have_the_state_and_the_unit_of_an_asset() {
+    let mut register = Register::new();
+    register.world.set_timeout(Duration::from_secs(60));
+    let class = json!({
+        "name": "ore", "version": 1, "administrators": [], "issuers": [public(1)], "decimals": 2,
+        "authority": {"keys": [public(1)], "may": ["freeze", "withdraw"]},
+    });
+    let office = &register.office;
+    register.commit(Draft::create(office, class).with(|it| it.declares = Some(Declares::Class)));
+    let ore = ClassReference { name: "ore".to_owned(), version: 1, unique: Vec::new() };
+    let create = |name: &str| {
+        let draft = Draft::create(office, json!({"name": name})).to(office, 1250);
+        register.commit(draft.with(|it| it.class = Some(ore.clone())))
+    };
+    let [stolen, forged] = ["stolen", "forged"].map(create);
+    let metadata = json!({"$cairn": {"freeze": {"class": "ore", "number": 1, "frozen": true}}});
+    let freeze = Draft { metadata, ..Draft::create(office, json!({"reason": "stolen"})) };
+    let freeze = register.commit(freeze.with(|it| it.about = Some(Subject::Asset(stolen.id))));
+    let act = json!({"authority": {"act": "withdraw", "from": [public(1)]}, "retire": 0});
+    let metadata = json!({"reason": "forged", "$cairn": act});
+    let taken = Draft::transfer(office, forged.id, forged.output(0)).to(office, 1250);
+    let withdrawal = register.commit(Draft { metadata, ..taken });
+    let states = json!([{"decimals": 2, "frozen_by": freeze.id}, {"decimals": 2, "withdrawn_by": withdrawal.id}]);
+    let asset = format!("/v2/assets/{}", stolen.id);
+    #[rustfmt::skip]
+    let table = [
+        ("/v2/assets?class=ore",                 "/items/*/state", states),
+        (&format!("{asset}?as_of=4"),            "/state", json!({"decimals": 2})),
+        (&format!("{asset}/supply"),             "/decimals", json!(2)),
+        (&format!("{asset}/holders"),            "/items/*/decimals", json!([2])),
+        (&format!("{asset}/history"),            "/items/*/decimals", json!([2])),
+        ("/v2/transactions?class=ore",           "/items/*/decimals", json!([2, 2, 2])),
+        ("/v2/outputs?class=ore&include=asset&spent=false", "/items/*/decimals", json!([2])),
+    ];
+    expect(&register.world, &table).await;
+}
