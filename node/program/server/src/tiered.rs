@@ -45,24 +45,26 @@ impl Readers {
         genesis: &Arc<Genesis>,
         own: &Arc<dyn Store>,
         metrics: &Arc<Metrics>,
-    ) -> Self {
-        let (mut store, mut tiered) = (Arc::clone(own), None);
+    ) -> Result<Self, StoreError> {
+        let mut store = Arc::clone(own);
+        let mut tiered = None;
         let query = Arc::<Query>::new_cyclic(|query| {
             if let Some(place) = config.history_backup() {
                 let query = query.clone();
-                let opened = Arc::new(TieredStore::new(TieredParts {
+                let opened = TieredStore::new(TieredParts {
                     store: Arc::clone(own),
                     genesis: Arc::clone(genesis),
                     data: config.data.clone(),
                     history: Box::new(move || query.upgrade().map(|it| it.history())),
                     backup: access(place, REQUEST_TIMEOUT, Arc::clone(metrics)),
-                }));
-                store = Arc::<TieredStore>::clone(&opened);
-                tiered = Some(opened);
+                });
+                if let Ok(opened) = tiered.insert(opened.map(Arc::new)) {
+                    store = Arc::<TieredStore>::clone(opened);
+                }
             }
             Query::new(Arc::clone(&store) as _, Arc::clone(genesis))
         });
-        Self { store, query, tiered }
+        Ok(Self { store, query, tiered: tiered.transpose()? })
     }
 }
 
@@ -92,7 +94,8 @@ pub(crate) fn open_for_command(
         data: config.data.clone(),
         history: Box::new(move || Some(Arc::clone(&history))),
         backup: backup(),
-    });
+    })
+    .map_err(store_failure)?;
     // A command has no log, so it reports the cause itself.
     let fail = |error: StoreError| {
         last_failure.lock().take().map_or_else(|| store_failure(error), Failure::general)

@@ -99,12 +99,12 @@ impl Table {
     pub(crate) fn open(directory: Option<&Path>) -> Result<Self> {
         let table = Self { directory: directory.map(Path::to_owned), ..Self::default() };
         if let Some(directory) = directory.filter(|it| it.exists()) {
-            // Damaged files make the tree fail with errors of many kinds.
-            let (rows, _) = table.open_tree(directory).map_err(|error| match error {
-                IndexError::Transient(StoreError::Full { .. }) => error,
-                _ => table.unusable(error),
-            })?;
-            sorted::check(rows, &Pace::at_once()).map_err(|error| table.unusable(error))?;
+            let failed = |error: fjall::Error| match sorted::is_transient(&error) {
+                true => IndexError::Transient(sorted::failed("opening", directory, error)),
+                false => table.unusable(error),
+            };
+            let (rows, _) = table.open_tree(directory).map_err(failed)?;
+            sorted::check(rows, &Pace::at_once()).map_err(|error| failed(error.into()))?;
         }
         Ok(table)
     }
@@ -178,7 +178,8 @@ impl Table {
         let Some(directory) = self.directory.as_deref().filter(|_| has_rows) else { return Ok(()) };
         let volume = directory.ancestors().find(|it| it.exists()).unwrap_or(directory);
         check_room(volume, FREE_BYTES_MIN).map_err(|it| self.failed("writing", it.into()))?;
-        let (rows, database) = self.open_tree(directory)?;
+        let (rows, database) =
+            self.open_tree(directory).map_err(|it| self.failed("opening", it))?;
         // After a failed compaction the tree compacts nothing until it is opened again.
         database
             .persist(PersistMode::Buffer)
@@ -243,13 +244,12 @@ impl Table {
         }
     }
 
-    fn open_tree(&self, directory: &Path) -> Result<&(Keyspace, Database)> {
+    fn open_tree(&self, directory: &Path) -> fjall::Result<&(Keyspace, Database)> {
         if let Some(tree) = self.tree.get() {
             return Ok(tree);
         }
-        let failed = |error| self.failed("opening", error);
-        let database = sorted::open(directory, CACHE_BYTES).map_err(failed)?;
-        let rows = database.keyspace("rows", sorted::partitioned).map_err(failed)?;
+        let database = sorted::open(directory, CACHE_BYTES)?;
+        let rows = database.keyspace("rows", sorted::partitioned)?;
         Ok(self.tree.get_or_init(|| (rows, database)))
     }
 

@@ -330,6 +330,16 @@ async fn an_index_of_another_branch_or_format_is_rebuilt() {
 }
 
 #[tokio::test]
+async fn an_index_that_cannot_be_opened_now_is_kept() {
+    let chain = Chain::new();
+    chain.give(7);
+    chain.amounts().await;
+    let _holder = Table::open(Some(&chain.directory)).unwrap();
+    assert_eq!(remove_if_unusable(&chain.directory, &*chain.store).unwrap(), None);
+    assert!(chain.directory.exists());
+}
+
+#[tokio::test]
 async fn no_changed_cut_or_missing_file_changes_an_answer() {
     let harms: [fn(&Path); 3] = [
         |file| fs::remove_file(file).unwrap(),

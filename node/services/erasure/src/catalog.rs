@@ -40,8 +40,8 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    pub(crate) fn open(path: PathBuf) -> Self {
-        Self { erasures: ErasureTable::open(path) }
+    pub(crate) fn open(path: PathBuf) -> Result<Self, StoreError> {
+        Ok(Self { erasures: ErasureTable::open(path)? })
     }
 
     /// Whether it has an erasure, or cannot be read.

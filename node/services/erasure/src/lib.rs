@@ -43,7 +43,7 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
 };
 use cairn_query::Query;
-use cairn_store::Store;
+use cairn_store::{Store, StoreError};
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -139,7 +139,10 @@ pub struct Eraser {
 
 impl Eraser {
     /// Reads the notes. No block may be stored between the opening of the store and this call.
-    pub fn open(parts: EraserParts) -> Arc<Self> {
+    ///
+    /// # Errors
+    /// When the notes may be intact, and cannot be opened now.
+    pub fn open(parts: EraserParts) -> Result<Arc<Self>, StoreError> {
         let EraserParts { store, query, metrics, data, prunes, scrub_every } = parts;
         let files = Files::new(data.join("erasure"), prunes);
         let restored = std::fs::read_to_string(data.join("later-erasures")).unwrap_or_default();
@@ -147,7 +150,7 @@ impl Eraser {
             let (erasure, last) = line.split_once(' ')?;
             Some((erasure.parse().ok()?, Height(last.parse().ok()?)))
         });
-        let catalog = files.catalog();
+        let catalog = files.catalog()?;
         let mut notes = files.notes(&*store, &catalog);
         let unfinished = std::mem::take(&mut notes.unfinished);
         let scan = Scan::new(notes, &unfinished);
@@ -179,7 +182,7 @@ impl Eraser {
         }
         let eraser = Arc::new(eraser);
         eraser.query.apply_erasures(Arc::downgrade(&eraser) as _);
-        eraser
+        Ok(eraser)
     }
 }
 

@@ -197,7 +197,7 @@ impl Files {
         Self { directory, keeps_erasures }
     }
 
-    pub(crate) fn catalog(&self) -> Catalog {
+    pub(crate) fn catalog(&self) -> Result<Catalog, StoreError> {
         Catalog::open(self.directory.join(NOTES))
     }
 

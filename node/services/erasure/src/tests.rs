@@ -94,6 +94,7 @@ fn eraser_on(store: Arc<dyn Store>, federation: &Federation, data: PathBuf) -> A
         prunes: true,
         scrub_every: DAY,
     })
+    .unwrap()
 }
 
 fn directory(name: &str) -> PathBuf {

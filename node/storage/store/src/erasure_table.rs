@@ -73,8 +73,8 @@ struct Cache {
 
 impl ErasureTable {
     /// See [`Table::open`].
-    pub fn open(path: PathBuf) -> Self {
-        Self { rows: Table::open(path), cache: Mutex::default() }
+    pub fn open(path: PathBuf) -> Result<Self, StoreError> {
+        Ok(Self { rows: Table::open(path)?, cache: Mutex::default() })
     }
 
     /// The table, for saving and for the owner's rows.

@@ -16,6 +16,7 @@ use fjall::{
     AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, UserKey, UserValue,
     config::{PartitioningPolicy, PinningPolicy},
 };
+use rustix::io::Errno;
 use xxhash_rust::xxh3::Xxh3;
 
 pub use self::table::{Row, Table};
@@ -73,6 +74,21 @@ pub fn check(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
 /// Whether an error of the tree means that its files are damaged.
 pub fn is_damaged(error: &fjall::Error) -> bool {
     io_cause(error).is_none_or(crate::files::is_damage)
+}
+
+/// Whether a tree that has failed to open may be intact, and open later. Damaged files cause errors of many kinds, so
+/// only a lock and a lack of resources count.
+pub fn is_transient(error: &fjall::Error) -> bool {
+    matches!(error, fjall::Error::Locked) || io_cause(error).is_some_and(lacks_resources)
+}
+
+/// Whether the process or its volume lacks something now, whatever the file holds.
+pub fn lacks_resources(error: &io::Error) -> bool {
+    use io::ErrorKind::{Interrupted, OutOfMemory, ReadOnlyFilesystem, TimedOut, WouldBlock};
+    let kinds = [Interrupted, OutOfMemory, ReadOnlyFilesystem, TimedOut, WouldBlock];
+    let lacks_descriptors =
+        matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE));
+    lacks_descriptors || kinds.contains(&error.kind()) || is_full(error)
 }
 
 /// The size of a read.

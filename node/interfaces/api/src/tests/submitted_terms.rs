@@ -366,7 +366,8 @@ async fn erased_data_is_not_put_into_a_block_to_be_certified() {
         data: std::env::temp_dir().join(format!("cairn-api-erased-{}", std::process::id())),
         prunes: false,
         scrub_every: std::time::Duration::from_secs(86_400),
-    });
+    })
+    .unwrap();
     world.api.erase_with(Arc::clone(&eraser), Arc::new(OnlyStore));
     let (_running, stop) = tokio::sync::watch::channel(false);
     tokio::spawn(eraser.run(Arc::new(OnlyStore), stop));

@@ -77,7 +77,8 @@ impl Running {
         let (status_sender, status) = watch::channel(NodeStatus::default());
         let sinks_status = status_sender.clone();
         let Readers { store: readable, query, tiered } =
-            tokio::task::block_in_place(|| Readers::open(&config, &genesis, &store, &metrics));
+            tokio::task::block_in_place(|| Readers::open(&config, &genesis, &store, &metrics))
+                .map_err(store_failure)?;
         let eraser = tokio::task::block_in_place(|| {
             Eraser::open(EraserParts {
                 store: Arc::clone(&readable),
@@ -87,7 +88,8 @@ impl Running {
                 prunes: config.retention.is_some(),
                 scrub_every: config.scrub_every,
             })
-        });
+        })
+        .map_err(store_failure)?;
         let certifier =
             Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
         let pruner = Arc::new(crate::pruning::open(&config, &genesis, &store, &metrics)?);

@@ -112,13 +112,17 @@ pub struct TieredStore {
 
 impl TieredStore {
     /// Reads the list of erasures, and nothing of the backup.
-    pub fn new(TieredParts { store, genesis, data, history, backup }: TieredParts) -> Self {
-        let erasures = KnownErasures::read(&data, &*store);
+    ///
+    /// # Errors
+    /// When the list may be intact, and cannot be opened now.
+    pub fn new(parts: TieredParts) -> Result<Self, StoreError> {
+        let TieredParts { store, genesis, data, history, backup } = parts;
+        let erasures = KnownErasures::read(&data, &*store)?;
         let times = BlockTimes::in_directory(&data);
         let recent = Mutex::new(RecentTransactions::new(backup.cache_bytes / 4));
         let files = Arc::new(Files::new(backup, genesis.chain()));
         let failures = Failures::default();
-        Self {
+        Ok(Self {
             store,
             genesis,
             history,
@@ -128,7 +132,7 @@ impl TieredStore {
             recent,
             failures,
             gap: Mutex::default(),
-        }
+        })
     }
 
     /// Searches the next blocks for erasures, and adds the dropped ones to the store's index if it lacks them.

@@ -100,16 +100,19 @@ struct Tree {
 
 impl Table {
     /// Opens a table. It is empty, and has no state, if its files are missing, damaged or of another format.
-    pub fn open(path: PathBuf) -> Self {
+    ///
+    /// # Errors
+    /// After a [transient](super::is_transient) error. The files stay as they are.
+    pub fn open(path: PathBuf) -> Result<Self, StoreError> {
         let (progress, content) =
-            load(&path).unwrap_or_else(|| (Progress::new(), Content::default()));
-        Self {
+            load(&path)?.unwrap_or_else(|| (Progress::new(), Content::default()));
+        Ok(Self {
             path,
             writing: Mutex::new(progress),
             content: RwLock::new(content),
             added_bytes: AtomicUsize::new(0),
             is_damaged: AtomicBool::new(false),
-        }
+        })
     }
 
     /// The state that was saved with the rows; empty for a new table.
@@ -316,20 +319,46 @@ fn tree_path(path: &Path) -> PathBuf {
     path.with_extension("tree")
 }
 
-fn load(path: &Path) -> Option<(Progress, Content)> {
-    let bytes = fs::read(path).ok()?;
-    let (hash, rest) = bytes.split_first_chunk::<32>()?;
-    let fields = rest.strip_prefix(TAG).filter(|_| blake3::hash(rest) == *hash)?;
-    let (mut progress, mut content) = decode(fields).ok()?;
-    if progress.in_tree == 0 {
-        return Some((progress, content));
-    }
-    let report = |error: &fjall::Error| {
-        tracing::warn!(target: LOG_TARGET, path = %path.display(), %error, "a table cannot be opened: it is made again");
+/// `None` if the table must be made again.
+fn load(path: &Path) -> Result<Option<(Progress, Content)>, StoreError> {
+    let bytes = match fs::read(path) {
+        Err(error) if super::lacks_resources(&error) => {
+            return Err(io_error("reading", path)(error));
+        }
+        read => read.unwrap_or_default(),
     };
-    let tree = Tree::open(&tree_path(path)).inspect_err(report).ok()?;
-    let in_tree = tree.rows.get(SAVE_KEY).inspect_err(report).ok()??;
-    let in_tree = Save::read(&mut Reader::new("save of a table", &in_tree)).ok()?;
+    let Some((progress, content)) = checked_fields(&bytes).and_then(|it| decode(it).ok()) else {
+        return Ok(None);
+    };
+    if progress.in_tree == 0 {
+        return Ok(Some((progress, content)));
+    }
+    let directory = tree_path(path);
+    match Tree::open(&directory).and_then(|tree| Ok((tree.rows.get(SAVE_KEY)?, tree))) {
+        Ok((save, tree)) => Ok(save.and_then(|save| with_tree(progress, content, tree, &save))),
+        Err(error) if super::is_transient(&error) => {
+            Err(super::failed("opening", &directory, error))
+        }
+        Err(error) => {
+            tracing::warn!(target: LOG_TARGET, path = %path.display(), %error, "a table cannot be opened: it is made again");
+            Ok(None)
+        }
+    }
+}
+
+fn checked_fields(file: &[u8]) -> Option<&[u8]> {
+    let (hash, rest) = file.split_first_chunk::<32>()?;
+    rest.strip_prefix(TAG).filter(|_| blake3::hash(rest) == *hash)
+}
+
+/// Adds a tree, whose last save is `in_tree`, to the content of a file. `None` if the file needs another tree.
+fn with_tree(
+    mut progress: Progress,
+    mut content: Content,
+    tree: Tree,
+    in_tree: &[u8],
+) -> Option<(Progress, Content)> {
+    let in_tree = Save::read(&mut Reader::new("save of a table", in_tree)).ok()?;
     if in_tree.table != progress.save.table || in_tree.number < progress.in_tree {
         return None;
     }
@@ -369,6 +398,7 @@ mod tests {
 
     use cairn_testing::Scratch;
     use fjall::AbstractTree as _;
+    use rustix::io::Errno;
 
     use super::*;
 
@@ -383,7 +413,7 @@ mod tests {
 
     /// The state, and the number of rows.
     fn found(path: &Path) -> (String, usize) {
-        let table = Table::open(path.to_owned());
+        let table = Table::open(path.to_owned()).unwrap();
         let rows = table.range(key(0)..=key(u32::MAX), false, usize::MAX).unwrap();
         (String::from_utf8(table.state()).unwrap(), rows.len())
     }
@@ -398,7 +428,7 @@ mod tests {
     #[test]
     fn memory_and_writes_follow_the_new_rows() {
         let (_scratch, path) = scratch();
-        let table = Table::open(path.clone());
+        let table = Table::open(path.clone()).unwrap();
         (0..4000).for_each(|it| table.put(key(it), vec![7; 100]));
         table.spill().unwrap();
         add(&table, 4000..5000);
@@ -412,7 +442,7 @@ mod tests {
         drop(table);
 
         let written = fs::metadata(&path).unwrap().ino();
-        let table = Table::open(path.clone());
+        let table = Table::open(path.clone()).unwrap();
         add(&table, 5000..5001);
         assert_eq!(fs::metadata(&path).unwrap().ino(), written);
         let content = table.content.read();
@@ -423,7 +453,7 @@ mod tests {
     #[test]
     fn damage_to_any_file_loses_no_row_silently() {
         let (scratch, path) = scratch();
-        let table = Table::open(path.clone());
+        let table = Table::open(path.clone()).unwrap();
         (0..2).for_each(|it| add(&table, it * 400..it * 400 + 400));
         drop(table);
         let mut files = vec![scratch.0.clone()];
@@ -446,7 +476,7 @@ mod tests {
             if damage == 5 {
                 fs::remove_file(&file).unwrap();
             }
-            let table = Table::open(copy.0.join("table"));
+            let table = Table::open(copy.0.join("table")).unwrap();
             let expected = if table.state().is_empty() { 0 } else { 800 };
             let found = (0..800).filter(|it| table.get(&key(*it)).is_ok_and(|it| it.is_some()));
             assert!(found.count() == expected || table.is_damaged(), "{file:?} {damage}");
@@ -457,9 +487,26 @@ mod tests {
     }
 
     #[test]
+    fn a_transient_error_at_the_opening_loses_no_row() {
+        let (_scratch, path) = scratch();
+        let holder = Table::open(path.clone()).unwrap();
+        add(&holder, 0..400);
+        assert!(matches!(Table::open(path.clone()), Err(StoreError::Io { .. })));
+        drop(holder);
+        assert_eq!(found(&path), ("400".to_owned(), 400));
+
+        for (errno, is_transient) in
+            [(Errno::MFILE, true), (Errno::NOMEM, true), (Errno::IO, false)]
+        {
+            let error = fjall::Error::Io(errno.into());
+            assert_eq!(crate::sorted::is_transient(&error), is_transient, "{error}");
+        }
+    }
+
+    #[test]
     fn the_state_always_describes_the_rows() {
         let (_scratch, path) = scratch();
-        let table = Table::open(path.clone());
+        let table = Table::open(path.clone()).unwrap();
         let files = [0..10, 10..1000, 1000..1010, 1010..2000].map(|numbers| {
             add(&table, numbers);
             fs::read(&path).unwrap()
@@ -473,7 +520,7 @@ mod tests {
 
         fs::remove_dir_all(tree_path(&path)).unwrap();
         assert_eq!(found(&path), (String::new(), 0));
-        let table = Table::open(path.clone());
+        let table = Table::open(path.clone()).unwrap();
         (0..5).for_each(|it| add(&table, it * 400..it * 400 + 400));
         drop(table);
         fs::write(&path, &files[3]).unwrap();

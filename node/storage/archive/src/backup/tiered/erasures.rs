@@ -87,9 +87,9 @@ struct List {
 
 impl KnownErasures {
     /// The saved list if it is intact and of the store's branch, and otherwise an empty one.
-    pub(super) fn read(data: &Path, store: &dyn Store) -> Self {
+    pub(super) fn read(data: &Path, store: &dyn Store) -> Result<Self, StoreError> {
         let path = data.join(FILE);
-        let table = ErasureTable::open(path.clone());
+        let table = ErasureTable::open(path.clone())?;
         let list = serde_json::from_slice(&table.rows().state()).ok();
         let list = list.or_else(|| List::convert(&path, &table)).filter(|it| it.is_of(store));
         let list = list.unwrap_or_else(|| {
@@ -97,7 +97,7 @@ impl KnownErasures {
             List::default()
         });
         let saved = Saved { height: list.height, due_at: store.pruned_to(), ..Saved::default() };
-        Self { saved: Mutex::new(saved), list: RwLock::new(list), table }
+        Ok(Self { saved: Mutex::new(saved), list: RwLock::new(list), table })
     }
 
     /// The last block whose erasures are known.

@@ -133,6 +133,7 @@ impl World {
             history: Box::new(move || Some(Arc::clone(&history))),
             backup: self.access(cache_bytes),
         })
+        .unwrap()
     }
 
     fn access(&self, cache_bytes: usize) -> BackupAccess {
