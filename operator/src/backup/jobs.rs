@@ -20,7 +20,7 @@ use crate::{
     objects::{
         add_common_metadata, backup_container,
         parts::{
-            StringMap, config_map_volume, default, read_only_mount, to_json, with_labels,
+            StringMap, config_map_volume, default, read_only_mount, to_json, variable, with_labels,
             without_kind,
         },
     },
@@ -36,7 +36,7 @@ pub(super) fn job(
     backup: &LedgerBackup,
     cluster: &BlockchainCluster,
 ) -> Value {
-    let mut job = creation(state, &backup.spec, cluster);
+    let mut job = creation(state, &backup.spec, cluster, None);
     job["metadata"]["name"] = backup.name_any().into();
     job["metadata"]["ownerReferences"] = to_json(owners(backup));
     job
@@ -49,7 +49,7 @@ pub(super) fn cron_job(
     cluster: &BlockchainCluster,
 ) -> Value {
     let (name, spec) = (schedule.name_any(), &schedule.spec);
-    let mut template = creation(state, &spec.backup, cluster);
+    let mut template = creation(state, &spec.backup, cluster, Some(&spec.full_verification_every));
     template["metadata"]["labels"][LABEL_SCHEDULE] = name.as_str().into();
     let suspend = spec.suspend || cluster.spec.suspend;
     let timetable = Timetable { schedule: &spec.schedule, time_zone: &spec.time_zone, suspend };
@@ -141,11 +141,13 @@ pub(super) fn owned_by(cluster: &BlockchainCluster, name: String, labels: String
     ObjectMeta { name: Some(name), owner_references: Some(owners), ..with_labels(labels) }
 }
 
-/// A Job, without a name, that adds the new blocks and then verifies the backup.
+/// A Job, without a name, that adds the new blocks and then verifies the backup: in full, or with `full_every`
+/// only so often.
 fn creation(
     state: &NamespaceBackups,
     spec: &LedgerBackupSpec,
     cluster: &BlockchainCluster,
+    full_every: Option<&str>,
 ) -> Value {
     let namespace = cluster.namespace().unwrap_or_default();
     let name = ClusterName { namespace, name: cluster.name_any() };
@@ -160,7 +162,10 @@ fn creation(
         let genesis = format!("--genesis={GENESIS_MOUNT}/{GENESIS_KEY}");
         let verify = ["verify", place, &genesis, RESULT].map(str::to_owned);
         let mount = read_only_mount("genesis", GENESIS_MOUNT);
-        containers.push(backup_container::container(&spec.to, &verify, &[mount]));
+        let mut verify = backup_container::container(&spec.to, &verify, &[mount]);
+        // An earlier image would refuse the flag. It ignores the variable, and verifies everything.
+        verify.env = full_every.map(|period| vec![variable("CAIRN_VERIFY_FULL_EVERY", period)]);
+        containers.push(verify);
     }
     let image = cluster.status.as_ref().and_then(|status| status.image.as_deref());
     let genesis = config_map_volume("genesis", &name.genesis(), None);

@@ -68,7 +68,10 @@ impl JobPod<'_> {
             container.image = self.image.map(str::to_owned);
             container.image_pull_policy =
                 Some(variant_name(pull.and_then(|it| it.pull_policy).unwrap_or_default()));
-            container.env = ledger.and_then(|it| it.proxy.clone()).map(proxy_for_buckets);
+            let proxy = ledger.and_then(|it| it.proxy.clone());
+            for variable in proxy.into_iter().flat_map(proxy_for_buckets) {
+                push(&mut container.env, variable);
+            }
             container.resources = self.resources.cloned();
             backup_container::trust_ca(self.place, container);
         }

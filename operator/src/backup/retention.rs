@@ -9,7 +9,7 @@ use super::{
     BackupKind, BackupWrite, NamespaceBackups, finished, jobs, named, plan::create_or_patch,
 };
 use crate::{
-    crd::{BlockchainCluster, LedgerBackup},
+    crd::{BlockchainCluster, LedgerBackup, LedgerBackupStatus},
     names::BACKUP_RESULT_KEY,
     objects::parts::{config_map, to_json},
     observe::cache::cluster_name,
@@ -35,9 +35,11 @@ pub(super) fn write(state: &NamespaceBackups, cluster: &BlockchainCluster) -> Op
         .filter(is_newest)
         .filter_map(finished)
         .filter(|it| it.phase == crate::crd::BackupPhase::Completed);
+    // Earlier images report no checked height.
+    let checked = |it: &LedgerBackupStatus| it.checked_height.max(it.verified_height).unwrap_or(0);
     // This `json!` is the content of a file, not a Kubernetes object.
-    let result = completed.max_by_key(|it| it.verified_height).map(|it| {
-        json!({ "chain_id": it.chain_id, "verified": it.verified_height, "certified": it.height, "block": it.block_id })
+    let result = completed.max_by_key(|it| checked(it)).map(|it| {
+        json!({ "chain_id": it.chain_id, "verified": it.verified_height, "checked": checked(it), "certified": it.height, "block": it.block_id })
     });
     let wanted = ConfigMap {
         metadata: jobs::owned_by(cluster, name.backup_result(), name.backup_selector()),

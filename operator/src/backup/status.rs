@@ -77,6 +77,7 @@ fn of_job(
         height: result["height"].as_u64(),
         block_id: result["block"].as_str().map(str::to_owned),
         verified_height: result["verified"].as_u64(),
+        checked_height: result["checked"].as_u64(),
         size: result["bytes"].as_u64().map(size),
         image: image.as_str().map(str::to_owned),
         ..LedgerBackupStatus::default()

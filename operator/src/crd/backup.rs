@@ -38,8 +38,8 @@ pub struct LedgerBackupSpec {
     pub cluster: String,
     /// Where the backup is. All backups at one place share their files.
     pub to: BackupPlace,
-    /// True reads the whole backup afterwards, and executes every transaction again. False checks only
-    /// hashes and certificates of the new blocks. True by default.
+    /// True reads the whole backup afterwards, and executes every transaction again; in a schedule, as often as
+    /// fullVerificationEvery says. False checks only hashes and certificates of the new blocks. True by default.
     #[serde(default = "yes")]
     pub verify: bool,
     /// What happens when this object is deleted. Delete removes the blocks that no other LedgerBackup or
@@ -162,6 +162,10 @@ pub struct LedgerBackupStatus {
     /// The last block up to which every transaction was executed again: a restore is proven up to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified_height: Option<u64>,
+    /// The last block up to which a verification, full or incremental, has read the files. Validators may prune
+    /// up to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked_height: Option<u64>,
     /// Size of the compressed blocks up to height, such as 12Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
@@ -225,6 +229,12 @@ pub struct LedgerBackupScheduleSpec {
     pub suspend: bool,
     /// The spec of each LedgerBackup.
     pub backup: LedgerBackupSpec,
+    /// How often a backup with verify executes every transaction again, in m, h or d. The others read the new
+    /// files and a share of the old ones. 7d by default.
+    #[serde(default = "a_week")]
+    #[schemars(length(max = 8))]
+    #[x_kube(validation = period())]
+    pub full_verification_every: String,
     /// Which LedgerBackups are kept. The newest completed one always is.
     #[serde(default)]
     pub keep: KeepSpec,
@@ -318,6 +328,10 @@ fn kept() -> u32 {
 
 fn a_day_and_more() -> String {
     "26h".into()
+}
+
+fn a_week() -> String {
+    "7d".into()
 }
 
 /// Names of Jobs begin with the name, and have at most 63 characters.

@@ -84,6 +84,36 @@ fn the_pod_of_a_backup_fits_its_platform() {
 }
 
 #[test]
+fn a_schedule_verifies_what_is_new_with_arguments_that_every_image_takes() {
+    let backup = json!({ "cluster": "demo", "to": { "url": "s3://a/b" } });
+    let schedule = json!({ "schedule": "@hourly", "backup": backup });
+    let backups = vec![object("LedgerBackup", backup)];
+    let state = state(backups, vec![object("LedgerBackupSchedule", schedule)]);
+    let verify = |job: &Value| job["spec"]["template"]["spec"]["containers"][0].clone();
+    let single = verify(&created(&state, BackupKind::Job));
+    let scheduled = verify(&created(&state, BackupKind::CronJob)["spec"]["jobTemplate"]);
+    assert_eq!(variable(&scheduled, "CAIRN_VERIFY_FULL_EVERY"), "7d");
+    assert_eq!(scheduled["args"], single["args"]);
+    assert!(!single.to_string().contains("CAIRN_VERIFY_FULL_EVERY"), "{single}");
+}
+
+#[test]
+fn validators_prune_up_to_an_incremental_verification() {
+    for (result, checked) in [(r#"{"verified":5,"checked":9}"#, 9), (r#"{"verified":5}"#, 5)] {
+        let backup: LedgerBackup = object("LedgerBackup", json!({ "to": { "url": "s3://a/b" } }));
+        let mut state = state(vec![backup.clone()], vec![]);
+        Arc::make_mut(&mut state.clusters[0]).spec.retention = parsed(json!({ "age": "1d" }));
+        let job = created(&state, BackupKind::Job);
+        add_job(&mut state, job, 1, (0, result));
+        state.backups[0].status = Some(backup_status(&state, &backup, None));
+        let map = created(&state, BackupKind::ConfigMap);
+        let text = map["data"]["result.json"].as_str().expect("it has the file");
+        let passed: Value = serde_json::from_str(text).expect("it is JSON");
+        assert_eq!([&passed["verified"], &passed["checked"]], [&json!(5), &json!(checked)]);
+    }
+}
+
+#[test]
 fn a_job_with_a_claim_reaches_the_control_plane_of_a_mesh() {
     let backup = object("LedgerBackup", json!({ "to": { "claimName": "backups" } }));
     let state =
