@@ -1,5 +1,6 @@
 //! `cairn backup verify`: verifies a whole backup, or its new files and a share of the old ones.
 
+use cairn_api_types::time::period_ms;
 use cairn_archive::backup::{self, Backup, Checked, Manifest};
 use cairn_base::{
     clock::{Stopwatch, unix_ms},
@@ -21,6 +22,9 @@ pub(crate) struct Arguments {
     /// Read only the new files and a share of the old ones, and execute no block
     #[arg(long, conflicts_with_all = ["to_height", "to_time"])]
     incremental: bool,
+    /// Like --incremental, but verify everything at least this often, such as 7d
+    #[arg(long, env = "CAIRN_VERIFY_FULL_EVERY", value_name = "DURATION", value_parser = period_ms, conflicts_with_all = ["to_height", "to_time"])]
+    full_every: Option<u64>,
     #[command(flatten)]
     scratch: Scratch,
     #[command(flatten)]
@@ -28,12 +32,14 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
-    let Arguments { source, incremental, scratch, report } = arguments;
+    let Arguments { source, incremental, full_every, scratch, report } = arguments;
+    let is_incremental = *incremental || full_every.is_some();
     let backup = source.open()?;
     let (watch, began_ms) = (Stopwatch::start(), unix_ms());
     let trusted = source.trusted(&backup)?;
-    if *incremental {
-        let checked = backup.verify_incrementally(&trusted, began_ms, &Terminal::checking());
+    if is_incremental {
+        let checked =
+            backup.verify_incrementally(&trusted, began_ms, *full_every, &Terminal::checking());
         if let Some(checked) = checked.map_err(failure)? {
             record(&backup, report, || checked.record())?;
             return Ok(summary(&backup, &checked));
@@ -43,7 +49,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     blocks.scratch.clone_from(&scratch.parent);
     let verified = blocks.verify(&Terminal::verifying()).map_err(failure)?;
     let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
-    record(&backup, report, || match incremental {
+    record(&backup, report, || match is_incremental {
         true => verified.record_as_base(began_ms),
         false => verified.record(),
     })?;

@@ -19,8 +19,12 @@ use super::{
 };
 use crate::{Error, Monitor, Trusted, error::Defect, monitor::check_interrupt};
 
-/// Each old file is read again within this time, however often verifications run.
+/// Each old file is read again after about this time, however often verifications run.
 const ROTATION_MS: u64 = 30 * 86_400_000;
+
+/// A full verification is due this share of its period early. Otherwise a schedule with the same period would miss
+/// every second one by seconds.
+const EARLY_SHARE: u64 = 20;
 
 /// Marks are compared with their erasures when there are so many. Each takes some hundred bytes.
 const OPEN_MARKS_MAX: usize = 100_000;
@@ -52,15 +56,16 @@ impl Checked<'_> {
 
 impl Backup {
     /// Checks the blocks after the last verification, and the old files that are due at `now_ms`. `None` if only a full
-    /// verification will do; a notice has the reason then.
+    /// verification will do, or one is due by `full_every_ms`; a notice has the reason then.
     pub fn verify_incrementally(
         &self,
         trusted: &Trusted,
         now_ms: u64,
+        full_every_ms: Option<u64>,
         monitor: &dyn Monitor,
     ) -> Result<Option<Checked<'_>>, Error> {
         let reader = Reader { backup: self, trusted, monitor };
-        match reader.verify(now_ms) {
+        match reader.verify(now_ms, full_every_ms) {
             Ok(checked) => Ok(Some(checked)),
             Err(Stop::Failed(error)) => Err(self.diagnose(error, Some(trusted.genesis()))),
             Err(Stop::Doubt(why)) => {
@@ -92,10 +97,14 @@ struct Reader<'a, 'r> {
 }
 
 impl<'a> Reader<'a, '_> {
-    fn verify(&self, now_ms: u64) -> Result<Checked<'a>, Stop> {
+    fn verify(&self, now_ms: u64, full_every_ms: Option<u64>) -> Result<Checked<'a>, Stop> {
         let manifest = self.backup.manifest();
         let last = manifest.incremental.filter(|_| manifest.verified > 0);
-        let last = last.ok_or(Stop::Doubt("no earlier run is recorded"))?;
+        let last = last.ok_or(Stop::Doubt("no earlier run has passed"))?;
+        let since_full_ms = now_ms.abs_diff(last.full_time_ms);
+        if full_every_ms.is_some_and(|it| since_full_ms >= it - it / EARLY_SHARE) {
+            return Err(Stop::Doubt("a full verification is due"));
+        }
         if manifest.certified != manifest.height || !manifest.damaged.is_empty() {
             return Err(Stop::Doubt("the manifest names damage"));
         }
@@ -119,8 +128,12 @@ impl<'a> Reader<'a, '_> {
         }
         self.monitor.finish();
         let new_blocks = manifest.height - checked;
-        let result =
-            Incremental { checked: manifest.height, next_old: share.next_old, time_ms: now_ms };
+        let result = Incremental {
+            checked: manifest.height,
+            next_old: share.next_old,
+            time_ms: now_ms,
+            ..last
+        };
         Ok(Checked { backup: self.backup, result, new_blocks, old_blocks: blocks - new_blocks })
     }
 

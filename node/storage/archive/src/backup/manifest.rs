@@ -100,6 +100,9 @@ pub(super) struct Incremental {
     pub(super) next_old: u64,
     /// When it began, in milliseconds since 1970.
     pub(super) time_ms: u64,
+    /// When the full verification began that it continues.
+    #[serde(default)]
+    pub(super) full_time_ms: u64,
 }
 
 /// A file with consecutive blocks.
@@ -360,15 +363,22 @@ impl Manifest {
 
     /// Lowers the claims for a damaged file, so that the next backup checks all files again.
     pub(super) fn mark_damaged(&mut self, name: &str) {
-        self.mark_unverified(name);
+        self.lower_claims(name);
         if self.damaged.insert(name.to_owned()) {
             self.forget_certificates();
             self.begin_lineage();
         }
     }
 
-    /// Lowers `verified` and `erased_to` to the block before a file.
+    /// Lowers the claims for a file that has failed a check, although its blocks are certified. An incremental
+    /// verification would pass it, so the next one must be full.
     pub(super) fn mark_unverified(&mut self, name: &str) {
+        self.lower_claims(name);
+        self.incremental = None;
+    }
+
+    /// Lowers `verified` and `erased_to` to the block before a file.
+    fn lower_claims(&mut self, name: &str) {
         let file = self.files.iter().find(|file| file.name == name);
         let before = file.map_or(0, |file| file.first - 1);
         self.lower_verified(before);

@@ -434,7 +434,8 @@ impl World {
     /// Verifies backup `a` incrementally. Returns the numbers of new and of old blocks.
     fn check_on(&self, day: u64) -> Result<Option<[u64; 2]>, Error> {
         let backup = Backup::open(self.place("a"))?;
-        let checked = backup.verify_incrementally(&self.trusted(), day * DAY_MS, &Unattended)?;
+        let checked =
+            backup.verify_incrementally(&self.trusted(), day * DAY_MS, None, &Unattended)?;
         Ok(checked.inspect(|it| drop(it.record())).map(|it| [it.new_blocks, it.old_blocks]))
     }
 
@@ -474,6 +475,37 @@ fn incremental_verifications_find_a_flipped_bit_in_any_file_within_thirty_days()
         let manifest = world.manifest("a");
         assert!(manifest.damaged.contains(&file.name) && manifest.checked() == file.first - 1);
     }
+}
+
+#[test]
+fn incremental_verifications_do_not_postpone_a_full_one() {
+    let (world, _) = World::with_verified_files(3);
+    let is_full_at = |now_ms| {
+        let backup = Backup::open(world.place("a")).unwrap();
+        let checked =
+            backup.verify_incrementally(&world.trusted(), now_ms, Some(7 * DAY_MS), &Unattended);
+        checked.unwrap().inspect(|it| drop(it.record())).is_none()
+    };
+    // A weekly run may begin a little earlier than the last one.
+    let times = [DAY_MS, 6 * DAY_MS, 7 * DAY_MS - 60_000, 8 * DAY_MS];
+    assert_eq!(times.map(is_full_at), [false, false, true, true]);
+}
+
+#[test]
+fn an_incremental_verification_does_not_clear_a_block_that_a_full_one_has_refused() {
+    let (world, _) = World::with_verified_files(3);
+    world.write();
+    {
+        let mut blocks = world.blocks.borrow_mut();
+        let last = blocks.last_mut().unwrap();
+        last.header.state_root.0[0] ^= 1;
+        last.certificate = world.federation.certify(&last.header);
+    }
+    world.append();
+    assert_eq!(world.check_on(0).unwrap(), Some([1, 2]));
+    assert!(world.verify("a", Until::End, &Unattended).is_err());
+    assert_eq!(world.check_on(0).unwrap(), None);
+    assert_eq!(world.manifest("a").checked(), 3);
 }
 
 #[test]

@@ -58,7 +58,12 @@ impl Verified<'_> {
         let checked = self.audit.tip().height.0;
         self.backup.record_verification(|manifest| {
             manifest.mark_verified(checked);
-            manifest.incremental = Some(Incremental { checked, next_old: 1, time_ms: began_ms });
+            manifest.incremental = Some(Incremental {
+                checked,
+                next_old: 1,
+                time_ms: began_ms,
+                full_time_ms: began_ms,
+            });
         })
     }
 }
