@@ -7,6 +7,7 @@
 mod abandoned;
 mod certified;
 mod check;
+mod convert;
 mod copy;
 mod create;
 mod credentials;

@@ -34,8 +34,8 @@ pub(super) struct Sizes {
 
 const SIZES: Sizes = Sizes { full_bytes: 4 << 20, index_entries: 8192 };
 
-/// Adds the blocks that the validator had when it was chosen. Writes files again that are damaged, have erased data or
-/// are small. Each file is read back and checked. After a stop the same call continues.
+/// Adds the blocks that the validator had when it was chosen. Writes files again that are damaged, have erased data, are
+/// small or have no parts. Each file is read back and checked. After a stop the same call continues.
 ///
 /// With a file that cannot be repaired, it adds the new blocks and then fails with [`Error::Gaps`].
 pub fn create(
@@ -171,7 +171,7 @@ impl Writer<'_, '_> {
         self.erase()?;
         self.give_up_leftovers()?;
         // These steps only save later work, and a full disk gets room once the merged files are removed.
-        match self.merge().and_then(|()| self.index_merged()) {
+        match self.merge().and_then(|()| self.index_merged()).and_then(|()| self.convert()) {
             Err(error) if error.is_unwritable() => self.place.notify(Notice::NotMerged(&error)),
             done => done?,
         }
@@ -265,6 +265,9 @@ impl Writer<'_, '_> {
         if !after.is_certified() {
             self.manifest.unchecked_from.get_or_insert(file.first);
             self.manifest.has_erasures_past_gap |= after.last_erasure() >= file.first;
+        }
+        if self.manifest.converted_to == self.manifest.height {
+            self.manifest.converted_to = file.last;
         }
         self.manifest.height = file.last;
         self.manifest.files.push(file.clone());

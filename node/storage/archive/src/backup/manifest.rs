@@ -84,6 +84,9 @@ pub struct Manifest {
     /// The files up to this block are not merged any more.
     #[serde(default)]
     pub(super) merged_to: u64,
+    /// The large files up to this block list their parts.
+    #[serde(default)]
+    pub(super) converted_to: u64,
     /// The files of blocks, in height order and without gaps.
     pub files: Vec<BlocksFile>,
     /// Whether the file has a checksum. Earlier versions write none.
@@ -172,6 +175,7 @@ impl Manifest {
             unchecked_from: None,
             has_erasures_past_gap: false,
             merged_to: 0,
+            converted_to: 0,
             files: Vec::new(),
             has_checksum: true,
         }
@@ -355,6 +359,7 @@ impl Manifest {
         self.index.take_if(|it| it.height > self.height);
         self.unchecked_from.take_if(|it| *it > self.height);
         self.merged_to = self.merged_to.min(self.height);
+        self.converted_to = self.converted_to.min(self.height);
         if self.certified > self.height {
             self.forget_certificates();
         }

@@ -9,7 +9,11 @@
 use std::ops::Range;
 
 use super::{
-    Notice, create::Writer, manifest::BlocksFile, reader::content, replace::write_file,
+    Notice,
+    create::Writer,
+    manifest::{BlocksFile, Manifest},
+    reader::content,
+    replace::write_file,
     upstream::FILE_BYTES,
 };
 use crate::Error;
@@ -78,13 +82,26 @@ impl Writer<'_, '_> {
             manifest.merged_to = files[count - 1].last;
         }
         if count > 1 {
-            for file in &files[..count] {
-                manifest.retire(&file.name, self.place.version(&file.name)?);
-            }
-            let merged = write_file(self.place, &manifest, files[0].first, &records)?;
-            let at = manifest.files.partition_point(|it| it.first < merged.first);
-            manifest.files.splice(at..at + count, [merged]);
+            return self.replace_files(manifest, &files[..count], &records);
         }
+        self.file.replace(&manifest)?;
+        self.manifest = manifest;
+        Ok(())
+    }
+
+    /// Puts one file with their records in the place of consecutive files, and then writes `manifest`.
+    pub(super) fn replace_files(
+        &mut self,
+        mut manifest: Manifest,
+        files: &[BlocksFile],
+        records: &[u8],
+    ) -> Result<(), Error> {
+        for file in files {
+            manifest.retire(&file.name, self.place.version(&file.name)?);
+        }
+        let written = write_file(self.place, &manifest, files[0].first, records)?;
+        let at = manifest.files.partition_point(|it| it.first < written.first);
+        manifest.files.splice(at..at + files.len(), [written]);
         self.file.replace(&manifest)?;
         self.manifest = manifest;
         Ok(())

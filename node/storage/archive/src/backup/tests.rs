@@ -606,6 +606,36 @@ fn the_many_files_of_an_earlier_version_are_merged_in_bounded_runs() {
 }
 
 #[test]
+fn a_large_file_of_an_earlier_version_is_written_again_in_parts_once() {
+    let world = World::new();
+    for _ in 0..6 {
+        let note = hex::encode(cairn_base::clock::random::<30_000>());
+        world.commit(&testing::create(&key(1), &note, &[(&[key(1).public()], 1)]).bytes);
+    }
+    let place = world.place("a");
+    let mut packed = Vec::new();
+    let records = world.records(1, 6);
+    let mut stream = flate2::read::GzEncoder::new(&*records, flate2::Compression::fast());
+    stream.read_to_end(&mut packed).unwrap();
+    let earlier = Manifest::new(&world.federation.genesis).new_file(1, &records, 0);
+    place.put(&earlier.name, &packed).unwrap();
+    Rebuild::open(&place).unwrap().run(Some(&world.federation.genesis), None).unwrap();
+    let reader = Backup::open(world.place("a")).unwrap();
+
+    let file = world.back_up("a").files.remove(0);
+    let written = fs::read(world.path("a").join(&file.name)).unwrap();
+    let layout = layout::Layout::read(&written, &file).unwrap();
+    let part = &layout.parts_from(4, 0)[0].bytes;
+    assert!((part.end - part.start) * 5 < packed.len() as u64, "{part:?} of {}", packed.len());
+    reader.blocks(world.trusted(), Until::End).unwrap().verify(&Unattended).unwrap();
+    world.assert_whole("a");
+
+    // A new manifest has forgotten the conversion.
+    Rebuild::open(&place).unwrap().run(None, None).unwrap();
+    assert_eq!(world.back_up("a").files, [file]);
+}
+
+#[test]
 fn a_run_that_stops_or_loses_in_a_merge_leaves_no_copy_of_erased_data() {
     let world = World::new();
     let assets = world.write_many(40);
