@@ -2,12 +2,13 @@
 //! history from the backup.
 //!
 //! `CAIRN_AGED_BLOCKS=2000000` sets the size of the larger ledger. The test prints all figures, and asserts only
-//! counters.
+//! counters. `CAIRN_PROGRAM=FILE` names another program to measure. `TMPDIR=/dev/shm` spares a sync for each block.
 
+mod admin_port;
 mod generator;
 mod usage;
 
-use std::{env, fs, sync::Arc, thread, time::Duration};
+use std::{env, fs, path::Path, sync::Arc, thread, time::Duration};
 
 use cairn_archive::{
     Unattended,
@@ -17,6 +18,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::TransactionId;
 use cairn_node::keys;
 use cairn_store::testing;
+use cairn_testing::files_below;
 use serde_json::Value;
 
 use self::{
@@ -25,16 +27,15 @@ use self::{
 };
 use super::{
     commands::Shell,
-    federation::{Backend, Federation, Node},
-    pruning::run,
-    secrets::files_with_any,
+    federation::{Backend, Federation, Node, program},
+    secrets::has_any,
 };
 
 const BLOCKS: u64 = 10_000;
 const GROWTH_MAX: f64 = 1.5;
 
 /// A page has at most 100 rows. In the smaller ledger they are so far apart that no read of the backup serves two.
-const BLOCKS_PER_BICYCLE: u64 = 500;
+const BLOCKS_PER_BICYCLE: u64 = 200;
 const PAGE: &str =
     "/api/v2/assets?filter=asset.kind%20=%20%22bicycle%22&sort=asset.price&limit=100";
 
@@ -84,6 +85,19 @@ fn measure(age: Age) -> Vec<Figure> {
     figures
 }
 
+/// Runs a command of the measured program.
+fn run(shell: &Shell, line: &str) {
+    let done = shell.command_of(&program(), &Vec::from_iter(line.split(' '))).output().unwrap();
+    assert!(done.status.success(), "cairn {line}: {}", String::from_utf8_lossy(&done.stderr));
+}
+
+/// Whether any file with the first blocks has the data of the order, which is among them.
+fn has_order(backup: &Path) -> bool {
+    let mut files = files_below(&backup.join("blocks"));
+    files.retain(|it| it.file_name().unwrap().to_string_lossy().starts_with("000000000001-"));
+    files.iter().any(|it| has_any(&fs::read(it).unwrap(), &[CUSTOMER]))
+}
+
 struct AgedLedger {
     age: Age,
     federation: Federation,
@@ -105,10 +119,10 @@ impl AgedLedger {
             genesis: Arc::new(federation.genesis.clone()),
             keys: vec![keys::read(&node.data().join("consensus.key")).unwrap()],
         };
-        let watch = Stopwatch::start();
-        let order = generate(age, &signers, &node.data(), &home.join("backup"));
-        println!("{} blocks are generated in {:.0} s", age.blocks, watch.seconds());
         let shell = Shell::at(&home, node.api);
+        let watch = Stopwatch::start();
+        let order = generate(age, &signers, &node.data(), &shell);
+        println!("{} blocks are generated in {:.0} s", age.blocks, watch.seconds());
         keys::write_new(&home.join("issuer.key"), &issuer()).unwrap();
         fs::copy(home.join("genesis.json"), home.join("trusted.json")).unwrap();
         run(&shell, "backup verify backup --genesis trusted.json");
@@ -189,9 +203,9 @@ impl AgedLedger {
         let upstream = Upstream::choose(vec![port], None).unwrap();
         let backup = self.shell.home.join("backup");
         let place = Place::open(&backup, |_, _| {}).unwrap();
-        assert!(!files_with_any(&backup, &[CUSTOMER]).is_empty());
+        assert!(has_order(&backup));
         backup::create(&place, &upstream, &Unattended).unwrap();
-        assert!(files_with_any(&backup, &[CUSTOMER]).is_empty());
+        assert!(!has_order(&backup));
         let traffic = place.traffic();
         vec![
             Figure::counted("backup: requests", traffic.requests),

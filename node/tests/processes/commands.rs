@@ -33,7 +33,11 @@ impl Shell {
     }
 
     pub(crate) fn command(&self, line: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
+        self.command_of(Path::new(env!("CARGO_BIN_EXE_cairn")), line)
+    }
+
+    pub(crate) fn command_of(&self, program: &Path, line: &[&str]) -> Command {
+        let mut command = Command::new(program);
         command.args(line).current_dir(&self.home).env("HOME", &self.home);
         for name in ["XDG_CONFIG_HOME", "CAIRN_KEY", "CAIRN_CA", "CAIRN_API_KEY"] {
             command.env_remove(name);

@@ -92,6 +92,11 @@ fn range_of_ports() -> (u16, Option<File>) {
     free.next().expect("at most five test programs run")
 }
 
+/// The program of the validators.
+pub(crate) fn program() -> PathBuf {
+    std::env::var_os("CAIRN_PROGRAM").unwrap_or(env!("CARGO_BIN_EXE_cairn").into()).into()
+}
+
 /// One validator, running or not.
 pub(crate) struct Node {
     pub(crate) name: String,
@@ -143,8 +148,7 @@ impl Node {
     pub(crate) fn command(&self) -> Command {
         let is_second = self.name.ends_with(['1', '3', '5', '7', '9']);
         let other = std::env::var_os("CAIRN_OTHER_PROGRAM").filter(|_| is_second);
-        let program = other.or_else(|| std::env::var_os("CAIRN_PROGRAM"));
-        let mut command = Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_cairn").into()));
+        let mut command = Command::new(other.map_or_else(program, PathBuf::from));
         command.args(["node", "--config"]).arg(self.config());
         // The validators exit if the test is killed.
         command.args(["--end-with-parent", &std::process::id().to_string()]);

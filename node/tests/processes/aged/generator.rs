@@ -1,18 +1,14 @@
 //! Writes years of a ledger into a data directory and a backup, without a running validator.
 //!
-//! Every block has one transaction, is executed by the ledger's rules, and has a valid certificate.
+//! Every block has one transaction, is executed by the ledger's rules, and has a valid certificate. The runs of
+//! the backup take most of the time, so the measured program makes them, which may be optimised.
 
 use std::{path::Path, sync::Arc};
 
-use cairn_archive::{
-    Unattended,
-    backup::{self, AdminPort, Place, Upstream},
-};
 use cairn_ledger::{
-    encoding::Writer,
     erasure::{Erasure, Ground, Target},
     execution::Outcome,
-    ids::{Height, OutputReference, TransactionId},
+    ids::{OutputReference, TransactionId},
     signature::SigningKey,
     terms::{ClassReference, Declares},
     transaction::{
@@ -26,6 +22,9 @@ use cairn_store::{
     testing::{Draft, Federation, key},
 };
 use serde_json::{Value, json};
+
+use super::{admin_port::AdminStandIn, run};
+use crate::commands::Shell;
 
 /// Of so many blocks, the first creates a note and the last erases it. The others have payments and bicycles.
 const BLOCKS_PER_ERASURE: u64 = 10;
@@ -49,17 +48,18 @@ pub(super) fn issuer() -> SigningKey {
     key(PAYERS)
 }
 
-/// Adds the blocks to the empty store of a stopped validator, and backs them up. Returns an order that is not erased.
+/// Adds the blocks to the empty store of a stopped validator, and to `backup` in the shell's home.
+/// Returns an order that is not erased.
 pub(super) fn generate(
     age: Age,
     signers: &Federation,
     data: &Path,
-    backup: &Path,
+    shell: &Shell,
 ) -> TransactionId {
     let genesis = Arc::clone(&signers.genesis);
+    let admin = AdminStandIn::start(Arc::clone(&genesis));
     let store = Embedded::open(data, genesis, DamagedBlocks::Refuse).unwrap();
-    let chain = Chain { signers, store, issuer: Arc::new(issuer()) };
-    let place = Place::open(backup, |_, _| {}).unwrap();
+    let chain = Chain { signers, store, admin, issuer: Arc::new(issuer()) };
     chain.declare_class("note", &json!({"retention_seconds": 1}));
     chain.declare_class("order", &json!({"by": ["issuer"]}));
     let order = chain.create_in_class("order", json!({"customer": CUSTOMER}));
@@ -81,10 +81,10 @@ pub(super) fn generate(
             coin.pass_on(&chain);
         }
         if (number + 1) % BLOCKS_PER_BACKUP == 0 {
-            chain.back_up(&place);
+            chain.back_up(shell);
         }
     }
-    chain.back_up(&place);
+    chain.back_up(shell);
     chain.store.stop();
     order
 }
@@ -92,6 +92,7 @@ pub(super) fn generate(
 struct Chain<'a> {
     signers: &'a Federation,
     store: Embedded,
+    admin: AdminStandIn,
     issuer: Arc<SigningKey>,
 }
 
@@ -104,6 +105,7 @@ impl Chain<'_> {
     fn commit(&self, transaction: &[u8]) -> TransactionId {
         let block = self.signers.commit(&self.store, &[transaction.into()]);
         assert_eq!(block.outcomes, [Outcome::Committed]);
+        self.admin.add(Arc::unwrap_or_clone(block), BLOCKS_PER_ERASURE as usize);
         claimed_id(transaction).unwrap()
     }
 
@@ -130,29 +132,9 @@ impl Chain<'_> {
         self.commit(&erasure.declaration(self.signers.genesis.chain(), &[&self.issuer]).unwrap());
     }
 
-    /// One run of the backup, with the store in place of a validator's admin port.
-    fn back_up(&self, place: &Place) {
-        let height = self.store.tip().0.height.0;
-        let get = |path: &str| {
-            let body = match path.strip_prefix("/blocks?from=") {
-                Some(first) => self.records(first.parse().unwrap(), height),
-                None => self.signers.genesis.to_json().into_bytes(),
-            };
-            Ok((body, height))
-        };
-        let port = AdminPort { url: "generator".to_owned(), get: Box::new(get) };
-        let upstream = Upstream::choose(vec![port], None).unwrap();
-        backup::create(place, &upstream, &Unattended).unwrap();
-    }
-
-    fn records(&self, first: u64, last: u64) -> Vec<u8> {
-        let mut records = Writer::default();
-        for height in first..=last {
-            let block = self.store.block_to_follow(Height(height)).unwrap();
-            let (chain, certificate) = block.encode_apart(self.signers.keys.len());
-            records.bytes(&chain).bytes(&certificate);
-        }
-        records.finish()
+    fn back_up(&self, shell: &Shell) {
+        run(shell, &format!("backup create --to backup --admin {}", self.admin.url()));
+        self.admin.drop_backed_up();
     }
 }
 
