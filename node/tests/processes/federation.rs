@@ -381,9 +381,7 @@ impl Federation {
     /// A federation as a released program left it, in an archive, with ports of its own.
     pub(crate) fn stored(test: &str, archive: &Path) -> Self {
         let scratch = Scratch::new(test);
-        let unpacked =
-            Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(&scratch.0).status();
-        assert!(unpacked.unwrap().success(), "{}", archive.display());
+        unpack(archive, &scratch.0);
         let text = fs::read_to_string(scratch.0.join("genesis.json")).unwrap();
         let genesis = Genesis::from_json(&text).unwrap();
         let count = genesis.validators().len();
@@ -518,6 +516,11 @@ impl Federation {
             assert!(bad.is_empty(), "{} said: {bad:?}", node.name);
         }
     }
+}
+
+pub(crate) fn unpack(archive: &Path, into: &Path) {
+    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(into).status();
+    assert!(unpacked.unwrap().success(), "{}", archive.display());
 }
 
 /// A directory with everything in it, in place of what was there.

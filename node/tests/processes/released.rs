@@ -4,20 +4,38 @@
 
 use std::{
     fs,
+    io::{BufRead, BufReader},
     path::{Path, PathBuf},
+    process::{Child, Stdio},
 };
 
 use cairn_ledger::ids::TransactionId;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
-    commands::Shell,
-    federation::{Federation, Node, until},
+    client::Client,
+    commands::{Shell, text},
+    federation::{Federation, Node, Scratch, free_ports, unpack, until},
     terms,
 };
 
 fn archive(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{commit}.tar.gz"))
+}
+
+/// What the archive in a directory says about its ledger.
+fn expected_in(directory: &Path) -> Value {
+    serde_json::from_slice(&fs::read(directory.join("expected.json")).unwrap()).unwrap()
+}
+
+fn ids(list: &Value) -> Vec<TransactionId> {
+    let ids: Vec<TransactionId> = serde_json::from_value(list.clone()).unwrap();
+    assert!(!ids.is_empty());
+    ids
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
 }
 
 /// Released programs open data directories up to format 3, and end with exit code 16 for later ones.
@@ -83,12 +101,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         eprintln!("{commit}");
         let mut federation = Federation::stored("released", &archive(commit));
         let at = &federation.scratch.0;
-        let expected: Value =
-            serde_json::from_slice(&fs::read(at.join("expected.json")).unwrap()).unwrap();
-        let committed = expected["committed"].as_array().unwrap();
-        let mut committed: Vec<TransactionId> =
-            committed.iter().map(|id| id.as_str().unwrap().parse().unwrap()).collect();
-        assert!(!committed.is_empty());
+        let mut committed = ids(&expected_in(at)["committed"]);
 
         // What it proved then is still proven.
         let trusted = fs::read(at.join("genesis.json")).unwrap();
@@ -108,7 +121,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         backup_continues(&shell, federation.nodes[0].admin);
         committed.extend(upgrade(&federation, &shell, 3));
         let scenario = terms::set_up(&federation, "d/members/{}.key");
-        committed.extend(upgrade(&federation, &shell, 4));
+        committed.extend(upgrade(&federation, &shell, 5));
         fs::write(shell.home.join("digest"), shell.says(&["digest"])).unwrap();
         shell.says(&["verify", "receipt", "receipt-0.json", "--digest", "digest"]);
         federation.nodes[3].kill();
@@ -163,19 +176,17 @@ fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then
     federation.nodes.iter().for_each(|node| votes_in(3, node));
     let [whole, pruned] =
         [0, 3].map(|at| Shell::at(&federation.scratch.0, federation.nodes[at].api));
-    let expected = fs::read(whole.home.join("expected.json")).unwrap();
-    let expected: Value = serde_json::from_slice(&expected).unwrap();
+    let expected = expected_in(&whole.home);
     let odd = expected["kept_although_odd"].as_object().unwrap().values();
     let odd: Vec<_> = odd.map(|id| id.as_str().unwrap()).collect();
     let erase = |member| {
         format!("erase {} --vote --yes --key d/members/validator-{member}.key", odd.join(" "))
     };
-    let words = |line: String| Vec::from_iter(line.split(' ').map(str::to_owned));
-    let run = |member| whole.run(&Vec::from_iter(words(erase(member)).iter().map(String::as_str)));
+    let run = |member| whole.run(&words(&erase(member)));
     assert!(!run(0).status.success(), "released programs could not read their erased forms");
     assert!(pruned.fails(1, &["digest"]).contains("protocol 4"));
 
-    upgrade(&federation, &whole, 4);
+    upgrade(&federation, &whole, 5);
     let digest = pruned.says(&["digest", "--trust", "trust.json"]);
     for member in 0..3 {
         let output = run(member);
@@ -220,4 +231,127 @@ fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then
     let admin = format!("127.0.0.1:{}", federation.nodes[0].admin);
     whole.says(&["backup", "create", "--to", "backup", "--admin", &admin]);
     whole.says(&["backup", "verify", "backup", "--genesis", "genesis.json"]);
+}
+
+/// Whether an answer has all that an earlier one had. It may have further fields.
+fn covers(now: &Value, then: &Value) -> bool {
+    match (now, then) {
+        (Value::Object(_), Value::Object(then)) => {
+            then.iter().all(|(name, then)| covers(&now[name], then))
+        }
+        (Value::Array(now), Value::Array(then)) => {
+            now.len() == then.len() && now.iter().zip(then).all(|(now, then)| covers(now, then))
+        }
+        _ => now == then,
+    }
+}
+
+#[test]
+fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
+    let mut federation = Federation::stored("released-4", &archive("cb39863f"));
+    federation.start_all();
+    federation.nodes.iter().for_each(|node| votes_in(4, node));
+    let node = &federation.nodes[0];
+    let shell = Shell::at(&federation.scratch.0, node.api);
+    let expected = expected_in(&shell.home);
+    let committed = upgrade(&federation, &shell, 5);
+    for id in ids(&expected["committed"]).iter().chain(&committed) {
+        until(&format!("it has {id}"), || node.has(id).then_some(()));
+    }
+    let read =
+        |path: &str| until(path, || Client::new().json(node.api, &format!("/api/v2/{path}")));
+    for (path, then) in expected["answers"].as_object().unwrap() {
+        let now = read(path);
+        assert!(covers(&now, then), "{path}: {now} was {then}");
+    }
+    shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust trust.json"));
+    shell.says(&words("verify digest digest-early.txt --trust trust.json"));
+
+    let schema = json!({
+        "required": ["vin", "colour"],
+        "properties": { "colour": { "enum": ["red", "blue"] }, "plate": { "type": "string" } },
+    });
+    let key = "--key keys/registry.key";
+    shell.says(&words(&format!("class update vehicle --schema {schema} {key}")));
+    // The first version of the class refuses such a plate.
+    for (name, revision, vin) in [("car", 3, "V1"), ("van", 1, "V3")] {
+        let id = text(&expected["ids"], name);
+        let data = |colour: &str| json!({ "vin": vin, "plate": name, "colour": colour });
+        let update = |colour| {
+            format!("record update {id} --revision {revision} --data {} {key}", data(colour))
+        };
+        assert!(shell.fails(1, &words(&update("green"))).contains("colour"));
+        shell.says(&words(&update("red")));
+        assert_eq!(shell.value(&["record", "show", id])["data"], data("red"));
+    }
+    federation.each_commits();
+    let admin = format!("127.0.0.1:{}", node.admin);
+    shell.says(&["backup", "create", "--to", "backup", "--admin", &admin]);
+    shell.says(&["backup", "verify", "backup", "--genesis", "genesis.json"]);
+    federation.nothing_alarming();
+}
+
+/// A running `cairn dev`. Its validators end with it.
+struct Dev(Child);
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn linked_shards_end_their_open_moves_and_upgrade() {
+    let scratch = Scratch::new("released-linked");
+    unpack(&archive("89aec61a-linked"), &scratch.0);
+    let expected = expected_in(&scratch.0);
+    let [first, .., second, _, _, _] = free_ports::<104>();
+    let shells = [first, second].map(|port| Shell::at(&scratch.0, port));
+    let start = format!("dev --shards 2 --validators 1 --data d --base-port {first}");
+    let mut dev = Dev(shells[0].command(&words(&start)).stdout(Stdio::piped()).spawn().unwrap());
+    let mut lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap() == "ready"));
+
+    let read = |port: u16, path: &str| Client::new().json(port, &format!("/api/v2/{path}"));
+    for (at, (port, home)) in [(first, "d"), (second, "d/shard-1")].into_iter().enumerate() {
+        for id in ids(&expected["committed"][at]) {
+            assert_eq!(read(port, &format!("transactions/{id}")).unwrap()["status"], "committed");
+        }
+        assert_eq!(read(port, "status").unwrap()["protocol"], 3);
+        let approve = format!("federation upgrade --key {home}/members/validator-0.key");
+        shells[at].says(&words(&approve));
+        until("it is upgraded", || read(port, "status").filter(|it| it["protocol"] == 5));
+    }
+    let asset = text(&expected, "asset");
+    let supply = |field: &str| -> Option<u64> {
+        read(first, &format!("assets/{asset}/supply"))?[field].as_str()?.parse().ok()
+    };
+    // The two open moves expired long ago, so only the settled one is away.
+    until("the open moves are refunded", || supply("circulating").filter(|it| *it == 700));
+    let to = format!("--to-ledger shard-1 --to {}", text(&expected, "receiver"));
+    let line = format!("asset move {asset} 5 {to} --key payer.key --shards d/shards.json");
+    assert!(shells[0].says(&words(&line)).contains("arrived"));
+    assert_eq!(supply("circulating"), Some(695));
+    shells[0].says(&words("dev stop --data d"));
+}
+
+#[test]
+fn a_chain_that_earlier_validators_began_with_a_genesis_of_protocol_5_goes_on() {
+    let mut federation = Federation::found_of(5, "overlooked", 1, 1, &super::backend());
+    let (file, written) = (federation.scratch.0.join("genesis.json"), federation.genesis.to_json());
+    // This stands for the released program.
+    fs::write(&file, federation.genesis.without_later_protocol().unwrap().to_json()).unwrap();
+    let node = &mut federation.nodes[0];
+    node.start_and_serve();
+    let first = node.commits();
+    node.stop();
+
+    fs::write(&file, &written).unwrap();
+    let ended = node.fails();
+    assert!(ended.code == Some(11) && ended.said.contains(r#""protocol": 3"#), "{ended:?}");
+    fs::write(&file, written.replacen('{', r#"{"protocol": 3,"#, 1)).unwrap();
+    node.start_and_serve();
+    let second = node.commits();
+    federation.agrees_on(&[first, second]);
 }
