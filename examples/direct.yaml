@@ -1,5 +1,5 @@
 # No ordered log and no leader: validators send their transactions straight to each other. For members that are far
-# apart, or that trust nobody with the lead. It needs protocol 3, which new chains have.
+# apart, or that trust nobody with the lead.
 apiVersion: cairndb.io/v1alpha1
 kind: BlockchainCluster
 metadata:

@@ -20,15 +20,15 @@ from waiting import until
 # The flags of `cairn dev` for each kind of ledger.
 KINDS = {
     "federation": "--validators=4",
-    "pruning": "--validators=1 --protocol=4",
+    "pruning": "--validators=1",
     "shards": "--validators=1 --shards=3",
-    "history": "--validators=1 --protocol=4",
+    "history": "--validators=1",
     "federation-4": "--validators=4 --protocol=4",
-    "shards-4": "--validators=1 --shards=3 --protocol=4",
-    "tikv": "--validators=1 --protocol=4 --order=tikv --store=tikv",
+    "protocol-3": "--validators=1 --protocol=3",
+    "tikv": "--validators=1 --order=tikv --store=tikv",
 }
-# A scenario runs on these, unless it names its own. So the default protocol has them all.
-USUAL_KINDS = ("federation", "pruning", "shards", "history")
+# A scenario runs on these, unless it names its own.
+USUAL_KINDS = ("federation", "pruning", "shards", "history", "protocol-3")
 BACKUP_PAUSE_S = 3
 KEPT_BLOCKS = 16
 

@@ -15,7 +15,7 @@ def start(text: str | None) -> tuple[Client, Trust, str | None]:
     """Read the flags: a node, whose signatures count, and the URL of the ledger's copy in PostgreSQL."""
     parser = argparse.ArgumentParser(description=text)
     url = os.environ.get("CAIRN_URL", "http://127.0.0.1:9984")
-    parser.add_argument("--url", default=url, help="a node of a chain with protocol 4")
+    parser.add_argument("--url", default=url, help="a node of the ledger")
     parser.add_argument("--genesis", required=True, help="from the ledger's members")
     parser.add_argument(
         "--database",

@@ -1,7 +1,7 @@
-// A register of energy certificates, with the TypeScript library. It runs once on a chain with protocol 4.
+// A register of energy certificates, with the TypeScript library. It runs once on a new ledger.
 // Copy it into a project that has installed the library, as clients/typescript/README.md says. Then, in two terminals:
 //
-//   cairn dev --protocol 4 --data-dir cairn-dev
+//   cairn dev --data-dir cairn-dev
 //   node certificates.mjs cairn-dev/genesis.json
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'

@@ -123,6 +123,8 @@ pub struct NodeReport {
     pub consensus_key_retired: bool,
     /// The protocol of the next block. Older versions do not report it.
     pub protocol: u16,
+    /// The last protocol that its program supports. Versions without protocol 5 do not report it.
+    pub newest_protocol: Option<u16>,
     /// Its genesis document. It is only requested during a restore.
     pub genesis: Option<String>,
     /// The open elections.
@@ -164,7 +166,7 @@ pub struct NodeReport {
 }
 
 impl NodeReport {
-    /// The report of these responses, without a genesis.
+    /// The report of these responses, without a genesis and the newest protocol.
     fn of(status: NodeStatus, identity: &NodeIdentity) -> Self {
         // A validator that votes lists itself, unless its version reports no votes.
         let reports_votes = !status.voting_validators.is_empty();
@@ -185,6 +187,7 @@ impl NodeReport {
             quorum_margin: reports_votes.then_some(status.quorum_margin),
             voting_power: Some(status.voting_power).filter(|power| !power.is_empty()),
             genesis: None,
+            newest_protocol: None,
             validator: status.validator,
             chain_id: status.chain_id,
             height: status.height,

@@ -8,6 +8,7 @@ mod list;
 mod status;
 mod template;
 
+use cairn_ledger::protocol::Protocol;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt};
@@ -164,6 +165,13 @@ impl ObservedShards<'_> {
         Err(Obstacle::stalled("ShardsMissing", message))
     }
 
+    /// The protocol of the first shard, unless a new chain would have the same.
+    fn earlier_protocol(&self) -> Option<Protocol> {
+        let first = named(self.clusters, &format!("{}-0", self.ledger.name_any()))?;
+        let number = u16::try_from(first["status"]["protocol"].as_u64()?).ok()?;
+        Some(Protocol::of(number).max(Protocol::V3)).filter(|it| !it.includes(Protocol::DEFAULT))
+    }
+
     fn shard(&self, number: u32, published: Option<&ShardList>) -> Result<Shard, Obstacle> {
         let (ledger, name, index) = (self.ledger, shard_name(number), number as usize);
         let namespace = ledger.namespace().unwrap_or_default();
@@ -180,6 +188,16 @@ impl ObservedShards<'_> {
         // A shard that has lost its volumes must not begin an empty chain under its name.
         if let Some(chain) = &chain {
             spec["chain"]["chainId"] = chain.as_str().into();
+        }
+        // A new shard has the rules of the first one. With a chain, the field would approve upgrades.
+        let is_founded_here = chain.is_none()
+            && spec["bootstrap"]["genesisRef"].is_null()
+            && spec["bootstrap"]["restore"].is_null();
+        if is_founded_here
+            && spec["chain"]["protocol"].is_null()
+            && let Some(protocol) = self.earlier_protocol()
+        {
+            spec["chain"]["protocol"] = protocol.number().into();
         }
         // It cannot be changed, and matters only to a new object.
         if let Some(live) = &live {

@@ -1,7 +1,9 @@
-"""The rules of registers, on two shards of protocol 4 with one validator each."""
+"""The rules of registers, on two shards with one validator each."""
 
 import asyncio
 import json
+import os
+import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir
@@ -16,8 +18,8 @@ from uuid import UUID, uuid4
 import httpx
 import pytest
 from pydantic import BaseModel, ConfigDict, Field, HttpUrl, create_model
-from test_federation import LATER, URLS, patient
-from test_shards import LIST, dev
+from test_federation import LATER, patient
+from test_shards import CAIRN, LIST, dev
 
 from cairn_client import (
     AsyncClient,
@@ -53,7 +55,7 @@ AUTHORITY = {"keys": [judge.address], "may": ["withdraw", "freeze", "reassign"]}
 
 @pytest.fixture(scope="module")
 def shards(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shards]:
-    with chdir(tmp_path_factory.mktemp("registers")), dev(2, protocol=4) as shards:
+    with chdir(tmp_path_factory.mktemp("registers")), dev(2) as shards:
         yield shards
 
 
@@ -117,8 +119,21 @@ def test_the_page_runs(url: str) -> None:
     exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{url!r}, retries=100"), {})  # noqa: S102
 
 
-def test_protocol_3_names_what_needs_protocol_4() -> None:
-    old = patient(URLS)
+@pytest.fixture(scope="module")
+def earlier_urls(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
+    """Two validators of protocol 3."""
+    port = int(os.environ["BASE_PORT"]) + 80
+    line = f"dev --protocol 3 --validators 2 --base-port {port} --data {tmp_path_factory.mktemp('earlier')}"
+    with subprocess.Popen([CAIRN, *line.split()], stdout=subprocess.PIPE) as process:
+        try:
+            assert process.stdout and b"ready\n" in process.stdout
+            yield [f"http://127.0.0.1:{it}" for it in (port, port + 10)]
+        finally:
+            process.terminate()
+
+
+def test_protocol_3_names_what_needs_protocol_4(earlier_urls: list[str]) -> None:
+    old = patient(earlier_urls)
     asset = old.create(Create(), alice).asset
     assert (old.standing(asset)["authority"], old.to_shares(asset, "7")) == (None, 7)
     calls: list[Callable[[], object]] = [
@@ -196,8 +211,10 @@ def test_a_false_height_does_not_hide_the_protocol_of_other_validators(
         twice(url, monkeypatch).prepare_class({"name": "note", "version": 2}, alice.public)
 
 
-def test_one_validator_is_enough_for_a_version_before_protocol_4(monkeypatch: pytest.MonkeyPatch) -> None:
-    urls, name = URLS[:2], f"old-{uuid4().hex}"
+def test_one_validator_is_enough_for_a_version_before_protocol_4(
+    earlier_urls: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    urls, name = earlier_urls, f"old-{uuid4().hex}"
     old, owners = patient(urls), {"administrators": [alice.public], "issuers": [alice.public]}
     old.declare_class({"name": name}, alice)
     fail(monkeypatch, urls[1], "classes/", 502)

@@ -52,9 +52,8 @@ def cairn(line):
 
 
 @contextmanager
-def dev(count, protocol=3):
+def dev(count):
     line = f"dev --data cairn-shards --validators 1 --shards {count} --base-port {int(os.environ['BASE_PORT']) + 70}"
-    line += f" --protocol {protocol}"
     with subprocess.Popen([CAIRN, *line.split()], stdout=subprocess.PIPE, env=ENVIRONMENT) as process:
         try:
             assert b"ready\n" in process.stdout

@@ -38,13 +38,13 @@ export async function repeated(call, times = 20) {
 
 export const problem = (status, code, headers) => Response.json({ code }, { status, headers })
 
-/** A client whose responses pass through `change`, which returns nothing to keep one. */
-export function through(change, roots = urls) {
+/** A client whose responses pass through `change`, which returns nothing to keep one. It has seen what `of` has. */
+export function through(change, roots = urls, of = client) {
   const changed = async (url, init) => {
     const response = await fetch(url, init)
     return (await change({ ...init, url, response })) ?? response
   }
   const faulty = new Client(roots, { fetch: changed, retries: 100 })
-  faulty.advanceTo(client.seenHeight)
+  faulty.advanceTo(of.seenHeight)
   return faulty
 }

@@ -1,4 +1,4 @@
-// The rules of registers, on two shards of protocol 4. The specification of the clients has the common cases.
+// The rules of registers, on two shards. The specification of the clients has the common cases.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,12 +8,17 @@ import { after, test } from 'node:test'
 import { Client, Decimals, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
 import { writeKeyFile } from 'cairn-client/node'
 import { z } from 'zod'
-import { cairn, client as ofProtocol3, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
+import { cairn, newOwner, problem, run, sparePort, through, until } from './harness.mjs'
 
-const start = `dev --data cairn-registers --protocol 4 --validators 1 --shards 2 --base-port ${sparePort + 10}`
-const dev = spawn(process.env.CAIRN, start.split(' '), { stdio: ['ignore', 'pipe', 'inherit'] })
-after(() => dev.kill() && once(dev, 'exit'))
-for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
+async function startLedger(flags) {
+  const dev = spawn(process.env.CAIRN, ['dev', ...flags.split(' ')], { stdio: ['ignore', 'pipe', 'inherit'] })
+  after(() => dev.kill() && once(dev, 'exit'))
+  for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
+}
+await startLedger(`--data cairn-registers --validators 1 --shards 2 --base-port ${sparePort + 10}`)
+await startLedger(`--data cairn-earlier --protocol 3 --validators 2 --base-port ${sparePort + 60}`)
+const earlierUrls = [60, 70].map((it) => `http://127.0.0.1:${sparePort + it}`)
+const ofProtocol3 = new Client(earlierUrls, { retries: 100 })
 
 const list = JSON.parse(readFileSync('cairn-registers/shards.json'))
 const [url] = list.shards[0].urls
@@ -138,10 +143,10 @@ test('one validator is enough for a version before protocol 4', async () => {
   const keys = { administrators: [key.publicKey], issuers: [key.publicKey], reissuable: false }
   const declare = (version, status, fails) => {
     const change = ({ url }) => (url.includes('/classes/') && fails(url) ? problem(status) : undefined)
-    return new Wallet(through(change), key).declareClass({ name, version, ...keys })
+    return new Wallet(through(change, earlierUrls, ofProtocol3), key).declareClass({ name, version, ...keys })
   }
   await new Wallet(ofProtocol3, key).declareClass({ name })
-  await declare(2, 502, (url) => !url.startsWith(urls[0]))
+  await declare(2, 502, (url) => !url.startsWith(earlierUrls[0]))
   await declare(3, 403, () => true)
   await ofProtocol3.currentHeight()
   assert.equal((await ofProtocol3.class(name)).version, 3)

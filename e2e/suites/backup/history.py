@@ -231,7 +231,6 @@ def main() -> None:
         f"--base-port={PORT}",
         "--validators=1",
         "--observers=2",
-        "--protocol=4",
     )
     until(
         "the federation is ready",

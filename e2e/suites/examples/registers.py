@@ -1,4 +1,4 @@
-"""Runs the applications that need protocol 4, on a validator with an observer and PostgreSQL. Each asserts its results.
+"""Runs the applications with registers, on a validator with an observer and PostgreSQL. Each asserts its results.
 
 Usage: registers.py DIRECTORY PORT
 DIRECTORY/project has the library for TypeScript.
@@ -35,7 +35,7 @@ def energy() -> None:
 
 
 directory.mkdir()
-flags = f"--protocol 4 --validators 1 --observers 1 --sql --base-port {port}".split()
+flags = f"--validators 1 --observers 1 --sql --base-port {port}".split()
 with subprocess.Popen(
     ["cairn", "dev", "--data", str(ledger), *flags], stdout=subprocess.PIPE
 ) as dev:

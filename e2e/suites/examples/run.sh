@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the applications in examples/ against a federation of four, and those that need protocol 4 against a ledger of
+# Runs the applications in examples/ against a federation of four, and those with registers against a ledger of
 # their own. Exits with 75 if what they need cannot be installed.
 # Usage: run.sh PATH/TO/cairn
 set -euo pipefail

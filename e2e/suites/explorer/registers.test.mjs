@@ -1,4 +1,4 @@
-// Passports, records and decimals. They need protocol 4, so these stories have a validator of their own.
+// Passports, records and decimals. These stories have a validator of their own.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import { CAIRN, CAIRN_URL, DATA, PHONE, PICTURES, assertFitsAndIsAccessible, cai
 const port = Number(new URL(CAIRN_URL).port) + 40
 const root = `http://127.0.0.1:${port}`
 process.env.CAIRN_URL = root
-const dev = spawn(CAIRN, ['dev', '--protocol', '4', '--validators', '1', '--data', join(DATA, 'registers'), '--base-port', port], { stdio: ['ignore', 'pipe', 'inherit'] })
+const dev = spawn(CAIRN, ['dev', '--validators', '1', '--data', join(DATA, 'registers'), '--base-port', port], { stdio: ['ignore', 'pipe', 'inherit'] })
 process.on('exit', () => dev.kill())
 for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
 dev.stdout.resume()

@@ -54,11 +54,11 @@ class Process:
 
 
 class Ledger:
-    """Validators of protocol 4, each a child of this process."""
+    """Validators, each a child of this process."""
 
     def __init__(self, stack: ExitStack, port: int, validators: int) -> None:
         self.folder, self.ports = scratch(stack), [port + 10 * at for at in range(validators)]
-        flags = [f"--data-dir={self.folder}", f"--base-port={port}", f"--validators={validators}", "--protocol=4"]
+        flags = [f"--data-dir={self.folder}", f"--base-port={port}", f"--validators={validators}"]
         founder = Process(stack, self.folder / "dev.log", "dev", *flags)
         founder.wait_for("\nready\n")
         founder.stop()

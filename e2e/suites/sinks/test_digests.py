@@ -21,7 +21,7 @@ def with_false_paths(answer: bytes) -> bytes:
 
 def test_sinks_deliver_the_digests_that_the_command_prints(tmp_path: Path) -> None:
     with (
-        Federation(tmp_path / "chain", 1, "--protocol=4") as chain,
+        Federation(tmp_path / "chain", 1) as chain,
         chain.client() as client,
         Receiver(tmp_path) as receiver,
         Nats(tmp_path) as nats,

@@ -27,7 +27,7 @@ def test_an_erasure_reaches_every_copy_and_outlasts_a_restore(
     tmp_path: Path, postgres: Postgres, database: Database
 ) -> None:
     with (
-        Federation(tmp_path / "chain", 1, "--protocol=4") as chain,
+        Federation(tmp_path / "chain", 1) as chain,
         chain.client() as client,
         Receiver(tmp_path) as hook,
     ):

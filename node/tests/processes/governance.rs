@@ -250,7 +250,7 @@ fn a_federation_of_one_or_two_admits_another_member() {
             let said = shell.fails(1, &line);
             assert!(said.contains("no election can change it in protocol 2: upgrade"), "{said}");
             (0..founders).for_each(|at| drop(by(&shell, at, &["upgrade"])));
-            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 3));
+            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 5));
         }
         let election = by(&shell, 0, &add);
         for at in 1..founders {
@@ -268,12 +268,12 @@ fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
     run_in_simulator!();
     let scratch = Scratch::new("founders-protocol");
     let shell = Shell::offline(&scratch.0);
-    for (name, flag, protocol) in [("new", &[][..], 3), ("old", &["--protocol", "2"], 2)] {
+    for (name, flag, protocol) in [("new", &[][..], 5), ("old", &["--protocol", "2"], 2)] {
         let (file, home) = (format!("{name}.federation"), format!("{name}-bob"));
         let init = ["init", name, "--members", "2", "--as", "alice", "--address", "a.example"];
         shell.says(&[&["federation"], &init[..], &["--home", name], flag].concat());
         let written = fs::read_to_string(scratch.0.join(&file)).unwrap();
-        assert_eq!(written.contains("protocol"), protocol == 3, "earlier programs write none");
+        assert_eq!(written.contains("protocol"), protocol != 2, "earlier programs write none");
         let own = ["--as", "bob", "--address", "b.example", "--home", &home];
         shell.says(&[&["federation", "join", &file], &own[..]].concat());
         let genesis = fs::read_to_string(scratch.0.join(home).join("genesis.json")).unwrap();

@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     commands::{Shell, text},
-    federation::{Node, Scratch, place},
+    federation::{Node, Scratch, place, until},
 };
 
 const NOBODY: u32 = 65_534;
@@ -61,6 +61,9 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     nodes.iter_mut().for_each(Node::start);
     nodes.iter_mut().for_each(Node::serves);
     nodes[1].commits();
+    let status =
+        until("the first block is reported", || nodes[1].status().filter(|it| it["height"] != 0));
+    assert_eq!(status["protocol"], 5);
 
     // A consensus key at the wrong place is named, not replaced by another one.
     let node = &mut nodes[3];

@@ -30,7 +30,7 @@ fn protocol_3_refuses_the_rules_of_a_register_and_names_the_remedy() {
         "authority freeze --class stone --owner b --reason audit",
         "record list",
     ] {
-        market.refuses(line, "cairn federation upgrade --protocol 4");
+        market.refuses(line, "cairn federation upgrade");
     }
     assert_eq!(market.run("authority show --class stone --owner b")["frozen"], false);
     market.write("large.json", &json!({"const": "x".repeat(9000)}).to_string());

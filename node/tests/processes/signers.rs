@@ -127,7 +127,7 @@ fn a_signer_upgrades_proposes_votes_and_recovers() {
     let members = [KEY, "validator-1/member.key"];
     nodes[1].commits();
     for key in members {
-        by(key, &["upgrade"]);
+        by(key, &["upgrade", "--protocol", "3"]);
     }
     until("protocol 3", || nodes[1].status().filter(|it| it["protocol"] == 3));
 

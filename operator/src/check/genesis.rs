@@ -3,8 +3,9 @@
 //! and the volumes name.
 
 use cairn_ledger::{
-    genesis::{Genesis, Validator},
+    genesis::{Genesis, PROTOCOLS, Validator},
     ids::PublicKey,
+    protocol::Protocol,
 };
 use kube::ResourceExt;
 use serde_json::Value;
@@ -36,9 +37,11 @@ pub(super) fn resolve(
 ) -> Result<GenesisState, Vec<Refusal>> {
     let pinned = cluster.status.as_ref().and_then(|status| status.chain_id.clone());
     let published = observed.objects.get(&(Kind::ConfigMap, name.genesis()));
+    let known = pinned.clone().or_else(|| known_to_volumes(cluster, name, observed));
+    let expected = known.as_ref().or(cluster.spec.chain.chain_id.as_ref()).map(String::as_str);
     let (genesis, waiting_for) = match published {
         Some(live) => (Some(read_published(name, live)?), String::new()),
-        None => match create(cluster, observed)? {
+        None => match create(cluster, observed, expected)? {
             Ok(genesis) => (Some(genesis), String::new()),
             Err(waiting_for) => (None, waiting_for),
         },
@@ -64,13 +67,11 @@ pub(super) fn resolve(
         }
     }
     // The chain exists, but its document is missing. A new document would start another chain.
-    if published.is_none() {
-        let known = pinned.clone().or_else(|| known_to_volumes(cluster, name, observed));
-        if let Some(known) = known
-            && !chain.as_ref().is_some_and(|chain| chain.starts_with(&known))
-        {
-            return Err(vec![missing(name, &known)]);
-        }
+    if published.is_none()
+        && let Some(known) = known
+        && !chain.as_ref().is_some_and(|chain| chain.starts_with(&known))
+    {
+        return Err(vec![missing(name, &known)]);
     }
     Ok(GenesisState { genesis, founded: published.is_some() || pinned.is_some(), waiting_for })
 }
@@ -109,10 +110,12 @@ fn known_to_volumes(
     cluster.spec.validators.iter().find_map(|validator| of(&validator.name))
 }
 
-/// A genesis that can be published, or what it waits for.
+/// A genesis that can be published, or what it waits for. `expected` is the beginning of the id of a chain that
+/// exists already.
 fn create(
     cluster: &BlockchainCluster,
     observed: &Observed,
+    expected: Option<&str>,
 ) -> Result<Result<Genesis, String>, Vec<Refusal>> {
     if cluster.spec.bootstrap.restore.is_some() {
         let mut restored = observed.nodes.values().flatten().flat_map(|report| &report.genesis);
@@ -130,16 +133,56 @@ fn create(
             let message = format!("ConfigMap {}, {}: {error}", reference.name, reference.key);
             vec![mismatch("spec.bootstrap.genesisRef", message)]
         })?;
-        return agree(cluster, observed, &genesis)
-            .map(|waiting_for| waiting_for.map_or(Ok(genesis), Err));
+        let waiting_for = agree(cluster, observed, &genesis)?;
+        return Ok(waiting_for.map_or_else(|| supported(cluster, observed, genesis), Err));
     }
-    collect(cluster, observed)
+    let collected = collect(cluster, observed, expected)?;
+    Ok(collected.and_then(|genesis| supported(cluster, observed, genesis)))
+}
+
+/// Holds a genesis back from programs that would overlook its protocol, and begin the chain with other rules. This
+/// is no refusal, because a new image must still reach the pods.
+fn supported(
+    cluster: &BlockchainCluster,
+    observed: &Observed,
+    genesis: Genesis,
+) -> Result<Genesis, String> {
+    let protocol = genesis.rules();
+    let earlier = without_support(cluster, observed, protocol);
+    if earlier.is_empty() || genesis.without_later_protocol().is_none() {
+        return Ok(genesis);
+    }
+    Err(format!(
+        "an image that supports protocol {protocol} on {}: set a later image, or found the chain with protocol 3",
+        earlier.join(", ")
+    ))
+}
+
+/// The validators that have answered, and do not report that their program supports a protocol.
+fn without_support<'a>(
+    cluster: &'a BlockchainCluster,
+    observed: &Observed,
+    protocol: Protocol,
+) -> Vec<&'a str> {
+    let lacks = |report: &NodeReport| {
+        report.newest_protocol.is_none_or(|newest| !Protocol::of(newest).includes(protocol))
+    };
+    let names = cluster.spec.validators.iter().map(|it| it.name.as_str());
+    names.filter(|name| with_keys(observed, name).is_some_and(lacks)).collect()
+}
+
+/// The protocol of a new chain. For earlier images the default is the one that they were released with.
+fn first_protocol(cluster: &BlockchainCluster, observed: &Observed) -> Protocol {
+    let is_supported = without_support(cluster, observed, Protocol::DEFAULT).is_empty();
+    let default = if is_supported { Protocol::DEFAULT } else { Protocol::V3 };
+    cluster.spec.approved_protocol().unwrap_or(default)
 }
 
 /// Makes the genesis from the keys that the validators report.
 fn collect(
     cluster: &BlockchainCluster,
     observed: &Observed,
+    expected: Option<&str>,
 ) -> Result<Result<Genesis, String>, Vec<Refusal>> {
     let mut validators = Vec::new();
     let mut missing_keys = Vec::new();
@@ -174,8 +217,14 @@ fn collect(
     let hash = Sha256::digest([b"cairn/salt".as_slice(), uid.as_bytes()].concat());
     let mut salt = [0; 16];
     salt.copy_from_slice(&hash[..16]);
-    let protocol = cluster.spec.protocol().into();
-    let genesis = Genesis::of_protocol(protocol, name, salt, validators)
+    let make = |protocol| Genesis::of_protocol(protocol, name.clone(), salt, validators.clone());
+    // A lost document has the protocol of its day, whatever the spec and the default are now.
+    let again = expected.and_then(|expected| {
+        let mut all = PROTOCOLS.filter_map(|protocol| make(protocol).ok());
+        all.find(|genesis| genesis.chain().to_string().starts_with(expected))
+    });
+    let genesis = again
+        .map_or_else(|| make(first_protocol(cluster, observed).number()), Ok)
         .map_err(|error| vec![invalid("spec.validators", error.to_string())])?;
     Ok(Ok(genesis))
 }

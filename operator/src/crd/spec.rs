@@ -249,7 +249,7 @@ impl BlockchainClusterSpec {
             .filter(|ms| (1..=500).contains(ms))
     }
 
-    /// The protocol of a chain that this object creates.
+    /// The protocol of a chain that this object creates, if the images support it.
     #[must_use]
     pub fn protocol(&self) -> u8 {
         self.chain.protocol.unwrap_or(Protocol::DEFAULT.number() as u8)
@@ -443,12 +443,12 @@ pub struct ChainSpec {
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
-    /// The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for images of earlier
-    /// versions, and in 1 the validators never change. Registers need 4. On an existing chain, a
+    /// The version of the chain's rules. A new chain has 5 by default, or 3 if an image does not support 5.
+    /// 1 and 2 are for yet earlier images, and in 1 the validators never change. On an existing chain, a
     /// higher number makes the validators approve the upgrade, and without a value the protocol stays as it is.
     /// A chain never returns to an earlier protocol.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 4))]
+    #[schemars(range(min = 1, max = 5))]
     pub protocol: Option<u8>,
 }
 

@@ -150,7 +150,9 @@ async fn get(
 
 /// Combines both responses.
 fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
-    Ok(NodeReport::of(parse(status)?, &parse(identity)?))
+    let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
+    let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());
+    Ok(NodeReport { newest_protocol, ..NodeReport::of(parse(status)?, &parse(identity)?) })
 }
 
 fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, ProbeError> {
@@ -231,6 +233,15 @@ mod tests {
             assert_eq!(report.voting_power.is_some(), is_known);
         }
         assert!(report_of("{}", json!({})).unwrap_err().to_string().contains("missing field"));
+    }
+
+    #[test]
+    fn only_a_later_version_reports_its_newest_protocol() {
+        assert_eq!(report_of(NEWEST, json!({})).unwrap().newest_protocol, None);
+        let mut identity: JsonObject = serde_json::from_str(IDENTITY).unwrap();
+        identity.insert("newest_protocol".into(), 5.into());
+        let report = merge(serde_json::from_str(NEWEST).unwrap(), identity).unwrap();
+        assert_eq!(report.newest_protocol, Some(5));
     }
 
     #[test]

@@ -382,6 +382,7 @@ async fn admin(
             Ok(Json(json!({
                 "validator": node.validator, "consensus_key": consensus_key,
                 "member_key": member_key, "chain_id": null, "version": env!("CARGO_PKG_VERSION"),
+                "newest_protocol": cairn_ledger::protocol::Protocol::NEWEST.number(),
             })))
         }
         _ => Err(StatusCode::NOT_FOUND),

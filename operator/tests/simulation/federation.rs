@@ -48,7 +48,6 @@ fn validators_approve_the_protocol_of_the_spec() {
 #[test]
 fn a_chain_is_upgraded_only_when_the_spec_names_a_later_protocol() {
     let members = (Kind::ConfigMap, "demo-desired-federation-members".to_owned());
-    assert_eq!(settled(json!({})).cluster.status.expect("a status").protocol, Some(3));
     let mut simulation = settled(json!({ "chain": { "protocol": 2 } }));
     simulation.cluster.spec.chain.protocol = None;
     assert_eq!(steps(&simulation, &simulation.observe()), []);
@@ -58,6 +57,55 @@ fn a_chain_is_upgraded_only_when_the_spec_names_a_later_protocol() {
     assert!(text.starts_with("protocol = 3\n"), "{text}");
     let status = simulation.cluster.status.as_ref().expect("a status");
     assert_eq!((status.protocol, &*status.conditions[0].reason), (Some(2), "UpgradePending"));
+}
+
+fn with_images(are_older: bool, chain: Value) -> Simulation {
+    let mut simulation =
+        Simulation::new(json!({ "validators": [{ "name": "alice" }], "chain": chain }));
+    simulation.older = are_older;
+    simulation.settle(|_, _| {}).expect("it settles");
+    simulation
+}
+
+fn protocol(simulation: &Simulation) -> Option<u16> {
+    simulation.cluster.status.as_ref().expect("a status").protocol
+}
+
+#[test]
+fn a_new_chain_has_the_newest_protocol_unless_its_spec_or_its_image_is_older() {
+    for (are_older, chain, expected) in [
+        (false, json!({}), 5),
+        (false, json!({ "protocol": 3 }), 3),
+        (true, json!({}), 3),
+        (true, json!({ "protocol": 4 }), 4),
+    ] {
+        assert_eq!(protocol(&with_images(are_older, chain.clone())), Some(expected), "{chain}");
+    }
+}
+
+#[test]
+fn an_older_image_gets_no_genesis_whose_protocol_it_would_overlook() {
+    let mut simulation = with_images(true, json!({ "protocol": 5 }));
+    assert!(!simulation.objects.contains_key(&(Kind::ConfigMap, "demo-genesis".to_owned())));
+    let ready = &simulation.cluster.status.as_ref().expect("a status").conditions[0];
+    assert!(ready.message.contains("an image that supports protocol 5 on alice"), "{ready:?}");
+    simulation.older = false;
+    simulation.settle(|_, _| {}).expect("it settles");
+    assert_eq!(protocol(&simulation), Some(5));
+}
+
+#[test]
+fn a_lost_genesis_is_made_again_with_the_protocol_of_its_day() {
+    let genesis = (Kind::ConfigMap, "demo-genesis".to_owned());
+    for approved in [None, Some(5)] {
+        let mut simulation = with_images(true, json!({}));
+        let lost = simulation.objects.remove(&genesis).expect("it is published");
+        simulation.older = false;
+        simulation.cluster.spec.chain.protocol = approved;
+        simulation.settle(|_, _| {}).expect("it settles");
+        assert_eq!(simulation.objects[&genesis]["data"], lost["data"]);
+        assert_eq!(protocol(&simulation), Some(3));
+    }
 }
 
 #[test]

@@ -46,7 +46,7 @@ pub(crate) struct Simulation {
     /// Validators elsewhere that do not run.
     pub(crate) down: BTreeSet<String>,
     pub(crate) leader: Option<String>,
-    /// Whether the validators are of an older version that does not report about others.
+    /// Whether the validators are of an older version that reports neither about others nor its newest protocol.
     pub(crate) older: bool,
     /// The protocol that validators report, by name; others report none.
     pub(crate) protocols: BTreeMap<String, u16>,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cairn_ledger::{
     genesis::{Genesis, Validator},
+    protocol::Protocol,
     signature::SigningKey,
 };
 use cairn_operator::{
@@ -169,6 +170,7 @@ impl Simulation {
             member_key,
             not_ready_because: Some("there is no chain yet".into()),
             version: "1.0.0".into(),
+            newest_protocol: (!self.older).then_some(Protocol::NEWEST.number()),
             ..NodeReport::default()
         };
         let Some(genesis) = &self.genesis else { return Ok(founding) };

@@ -109,6 +109,24 @@ fn a_shard_is_published_once_all_its_links_are_open_and_then_stays() {
 }
 
 #[test]
+fn a_new_shard_is_founded_with_the_protocol_of_the_first_and_approves_no_upgrade() {
+    for (first, expected) in [(3, json!(3)), (4, json!(4)), (5, Value::Null)] {
+        let mut namespace = Namespace::of_two_linked_shards();
+        namespace.clusters[0]["status"]["protocol"] = first.into();
+        namespace.ledger.spec.shards = 3;
+        namespace.pass();
+        let protocols = |namespace: &Namespace| {
+            Value::from_iter(
+                namespace.clusters.iter().map(|it| it["spec"]["chain"]["protocol"].clone()),
+            )
+        };
+        assert_eq!(protocols(&namespace), json!([null, null, expected]));
+        namespace.reports(2, &[]);
+        assert_eq!(protocols(&namespace), json!([null, null, null]));
+    }
+}
+
+#[test]
 fn a_ledger_that_is_created_again_keeps_its_shards_and_their_chains() {
     let mut namespace = Namespace::of_two_linked_shards();
     assert!(namespace.lists[0]["metadata"]["ownerReferences"].is_null());

@@ -54,11 +54,12 @@ impl GeneratedChain {
             [0; 16],
             founders,
         )?;
+        let state = StateHash::default().with_past(Default::default(), Default::default());
         Ok(Self {
             keys: (0..validators).map(key).collect(),
-            tip: Tip::genesis(genesis.chain()),
+            tip: Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) },
             genesis,
-            state: StateHash::default(),
+            state,
             unspent: HashMap::new(),
             holdings: Vec::new(),
             creates_left: outputs,
@@ -125,6 +126,7 @@ impl GeneratedChain {
             self.unspent.remove(at);
         }
         self.state = execution.changes.state;
+        self.state.end_block(header.id());
         self.tip = Tip::after(&header, self.state.root());
         let vote =
             vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));

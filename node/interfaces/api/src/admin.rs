@@ -11,7 +11,7 @@ use axum::{
     routing::{get, post},
 };
 use cairn_api_types::NodeIdentity;
-use cairn_ledger::{genesis::Genesis, ids::PublicKey};
+use cairn_ledger::{genesis::Genesis, ids::PublicKey, protocol::Protocol};
 use tokio::sync::watch;
 
 use super::{
@@ -119,17 +119,26 @@ async fn status(State(admin): Shared) -> Response {
     Json(&*admin.status.borrow()).into_response()
 }
 
+/// The response of `/identity`. [`NodeIdentity`] is released, and can get no field.
+#[derive(serde::Serialize)]
+struct IdentityResponse {
+    #[serde(flatten)]
+    identity: NodeIdentity,
+    /// The last protocol that this program supports.
+    newest_protocol: u16,
+}
+
 async fn identity(State(admin): Shared) -> Response {
     let Identity { validator, consensus_key, member_key } = &admin.identity;
     let current = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
-    Json(NodeIdentity {
+    let identity = NodeIdentity {
         validator: validator.clone(),
         consensus_key: current.unwrap_or(*consensus_key),
         member_key: *member_key,
         chain_id: admin.genesis.as_ref().map(|genesis| genesis.chain()),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-    })
-    .into_response()
+    };
+    Json(IdentityResponse { identity, newest_protocol: Protocol::NEWEST.number() }).into_response()
 }
 
 async fn genesis(State(admin): Shared) -> Response {

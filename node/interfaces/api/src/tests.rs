@@ -691,6 +691,7 @@ async fn the_admin_port_serves_identity_and_genesis() {
     let mut wanted = json!({
         "validator": first.name, "consensus_key": first.consensus_key,
         "member_key": first.member_key, "chain_id": null, "version": env!("CARGO_PKG_VERSION"),
+        "newest_protocol": cairn_ledger::protocol::Protocol::NEWEST.number(),
     });
     let before = async |path| {
         let request = Request::get(path).body(Body::empty()).unwrap();

@@ -52,8 +52,8 @@ pub(crate) struct Arguments {
     /// [default: as many as DIR has]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=16))]
     shards: Option<u16>,
-    /// Protocol of the chain: 4 has the newest rules; 1 and 2 are for earlier versions of Cairn, and in 1 the
-    /// validators never change [default: 3, or the protocol that DIR was created with]
+    /// Protocol of the chain: those before 5 are for earlier versions of Cairn, and in 1 the validators never
+    /// change [default: 5, or the protocol that DIR was created with]
     #[arg(long, value_parser = genesis::protocol_number())]
     protocol: Option<u16>,
     /// Directory for all data [default: ~/.local/share/cairn/dev]
@@ -99,13 +99,11 @@ pub(crate) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
         note!("everything is kept in {}", directory.display());
     }
     let (order, store) = kinds(arguments, &directory)?;
-    // A gateway's decimals, records and authority need protocol 4.
-    let needs_registers = arguments.gateway.is_some() && !layout::genesis_file(&directory).exists();
     let plan = DevOptions {
         shard: None,
         validators: arguments.validators,
         observers: arguments.observers.unwrap_or_else(|| observers::count(&directory)),
-        protocol: arguments.protocol.or(needs_registers.then_some(4)),
+        protocol: arguments.protocol,
         base_port: arguments
             .base_port
             .or(layout::base_port(&directory))

@@ -175,13 +175,10 @@ fn main() -> Result<(), BuildError> {
         member_key: SigningKey::from_seed([4; 32]).public(),
         power: 1,
     };
-    let genesis = Genesis::of_protocol(
-        Protocol::DEFAULT.number(),
-        "costs".to_owned(),
-        [0; 16],
-        vec![founder],
-    )
-    .expect("one is enough");
+    // The recorded counts are of this protocol.
+    let genesis =
+        Genesis::of_protocol(Protocol::V3.number(), "costs".to_owned(), [0; 16], vec![founder])
+            .expect("one is enough");
     let shares = |key: &SigningKey| [Share::to(key.public(), 1)];
     let (mut state, mut allocations) = (State::default(), Allocations::default());
     let class =

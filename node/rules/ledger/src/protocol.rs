@@ -21,7 +21,7 @@ impl Protocol {
     /// Records follow their class and have editors, an authority consents to its replacement, and work has a bound.
     pub const V5: Self = Self(5);
     /// The protocol of new chains and of upgrades, unless another is asked for: the last one whose rules are final.
-    pub const DEFAULT: Self = Self::V3;
+    pub const DEFAULT: Self = Self::V5;
     /// The last protocol that this program supports.
     pub const NEWEST: Self = Self::V5;
 

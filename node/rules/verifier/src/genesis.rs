@@ -10,8 +10,8 @@ use crate::{VerifyError, header::Header, json::Field};
 
 /// Domain tag of the binary record.
 const TAG: &[u8] = b"cairn/genesis/1";
-/// The versions of the file and of the binary record: the protocols with which a chain can begin.
-const FORMATS: std::ops::RangeInclusive<u16> = 1..=5;
+/// The versions of the file and of the binary record. Chains of later protocols have format 3.
+const FORMATS: std::ops::RangeInclusive<u16> = 1..=4;
 /// Maximum length of a name, in bytes.
 const NAME_BYTES_MAX: usize = 63;
 /// Maximum number of validators.
@@ -79,7 +79,7 @@ impl Genesis {
         let [format, name, salt, chain_id, validators] = file.members(names)?;
         let protocol = format.number::<u16>()?;
         if !FORMATS.contains(&protocol) {
-            return Err(format.wrong("must be 1 to 5, the formats that this version reads"));
+            return Err(format.wrong("must be 1 to 4, the formats that this version reads"));
         }
         let wanted = "must be 1 to 63 bytes without control characters";
         let text = name.text(wanted)?;

@@ -43,7 +43,7 @@ pub(crate) enum Command {
             value_name = "name=…,consensus_key=…,member_key=…[,power=1]"
         )]
         validators: Vec<FoundingValidator>,
-        /// Protocol of the chain: 1 and 2 are for members with earlier versions of Cairn, and in 1 the
+        /// Protocol of the chain: those before 5 are for members with earlier versions of Cairn, and in 1 the
         /// validators never change
         #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,
@@ -122,6 +122,11 @@ pub(crate) fn run(command: Command) -> Result<Printed, Failure> {
             let genesis = Genesis::of_protocol(protocol, name, clock::random(), validators);
             let genesis = genesis.map_err(invalid)?;
             write_new(&out, &genesis)?;
+            if genesis.without_later_protocol().is_some() {
+                note!(
+                    "every validator of this chain needs a version of Cairn that supports protocol {protocol}; for earlier ones, make the genesis with --protocol 3"
+                );
+            }
             Ok(printed(&genesis))
         }
         Command::Show { file } => Ok(printed(&read(&file)?)),

@@ -73,15 +73,14 @@ pub(super) fn plan(
     }
     let step = layout::port_span(validators, first).next_multiple_of(PORT_STEP);
     let founded = genesis::read(&layout::genesis_file(directory)).ok().map(|it| it.protocol());
+    // A new shard has the rules of the first one, which has been upgraded if it was founded without links.
+    let of_new_shards = first.protocol.or(founded).map(|it| it.max(Protocol::V3.number()));
     let ledger = |index: u16| {
-        // A new shard with the default protocol would refuse the classes of a later one.
-        let is_new = !directory_of(directory, index).exists();
-        let later =
-            first.protocol.or(founded).filter(|it| is_new && *it > Protocol::DEFAULT.number());
+        let is_new = !layout::genesis_file(&directory_of(directory, index)).exists();
         let plan = DevOptions {
             shard: shards.map(|_| index),
             validators: Some(validators),
-            protocol: if index == 0 { first.protocol } else { later },
+            protocol: if index == 0 { first.protocol } else { of_new_shards.filter(|_| is_new) },
             base_port: first.base_port.saturating_add(step * index),
             ..*first
         };
@@ -174,6 +173,19 @@ mod tests {
         assert!(start(Some(2)).unwrap_err().message.contains("has 3 shards"));
         fs::remove_dir_all(scratch.0.join("shard-2")).unwrap();
         assert!(start(None).unwrap_err().message.contains("shard-2/genesis.json is missing"));
+    }
+
+    #[test]
+    fn a_new_shard_has_the_protocol_of_the_first() {
+        for (asked, expected) in [(None, 5), (Some(3), 3), (Some(4), 4)] {
+            let scratch = Scratch::new("shard-protocols");
+            layout::create_files(&scratch.0, &DevOptions { protocol: asked, ..PLAN }).unwrap();
+            for ledger in plan(&scratch.0, Some(2), &PLAN).unwrap() {
+                layout::create_files(&ledger.directory, &ledger.plan).unwrap();
+                let genesis = genesis::read(&layout::genesis_file(&ledger.directory)).unwrap();
+                assert_eq!(genesis.protocol(), expected, "{}", ledger.name());
+            }
+        }
     }
 
     #[test]

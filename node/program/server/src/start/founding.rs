@@ -244,7 +244,7 @@ pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
     }
     let given = read_genesis(&config.genesis)?;
     if given.chain() == kept.chain() {
-        return Ok(kept);
+        return Ok(given);
     }
     Err(Failure::new(
         ExitCode::DataDirectory,
@@ -369,7 +369,7 @@ fn record_key_loss(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
 /// opened: from then on the directory is known to be this chain's.
 pub(super) fn pin(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
     let pinned = pinned(config);
-    if pinned.exists() {
+    if read_genesis(&pinned).is_ok_and(|kept| kept == *genesis) {
         return Ok(());
     }
     let text = genesis.to_json();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_accounts::{Accounts, AccountsSettings};
 use cairn_archive::backup::blocks_at;
-use cairn_base::exit::Failure;
+use cairn_base::exit::{ExitCode, Failure};
 use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_query::Query;
@@ -35,7 +35,11 @@ pub(crate) fn read_or_restore_history(
     store: &dyn Store,
 ) -> Result<History, Failure> {
     let read = || History::read(store, genesis, &config.data);
-    match (read(), config.pruning_backup()) {
+    let history = read();
+    if let Err(StoreError::Corrupt { .. }) = &history {
+        check_first_protocol(config, genesis, store)?;
+    }
+    match (history, config.pruning_backup()) {
         (Err(lost @ StoreError::Corrupt { .. }), Some(place)) if store.pruned_to() > Height(0) => {
             History::restore_copies(store, genesis, &config.data, &blocks_at(place, genesis))
                 .map_err(|why| {
@@ -45,6 +49,23 @@ pub(crate) fn read_or_restore_history(
         }
         (history, _) => history.map_err(store_failure),
     }
+}
+
+/// Released programs overlook the protocol in the salt of a genesis, and begin its chain with protocol 3.
+fn check_first_protocol(
+    config: &Config,
+    genesis: &Genesis,
+    store: &dyn Store,
+) -> Result<(), Failure> {
+    let earlier = genesis.without_later_protocol();
+    let fits = |earlier: &Genesis| History::read(store, earlier, &config.data).is_ok();
+    let Some(earlier) = earlier.filter(fits) else { return Ok(()) };
+    let (named, actual) = (genesis.protocol(), earlier.protocol());
+    let why = format!(
+        "the genesis names protocol {named}, but validators of an earlier version began this chain with protocol {actual}: add the field \"protocol\": {actual} to {} on every node",
+        config.genesis.display()
+    );
+    Err(Failure::new(ExitCode::Genesis, why))
 }
 
 /// Such a node keeps no index of searches or accounts, because both need all blocks.

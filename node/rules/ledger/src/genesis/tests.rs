@@ -141,7 +141,7 @@ fn an_invalid_record_is_rejected_with_a_reason() {
 fn an_invalid_file_is_rejected_with_a_reason() {
     let good = founders(2).0.to_json();
     let cases: [(&str, &str, &str); 9] = [
-        ("\"format\": 1", "\"format\": 6", "format is 6: this version reads 1 to 5"),
+        ("\"format\": 1", "\"format\": 5", "format is 5: this version reads 1 to 4"),
         ("\"format\": 1,", "", "missing field `format`"),
         ("\"format\": 1", "\"format\": 1, \"extra\": 0", "unknown field `extra`"),
         ("\"format\": 1", "\"format\": 1, \"format\": 1", "duplicate field `format`"),

@@ -181,7 +181,7 @@ fn terms(error: &TermsError) -> String {
         }
         TermsError::NoRegisters(protocol) => format!(
             "this needs protocol 4, and this chain has protocol {protocol}; nothing was sent. Its members can \
-             upgrade it: cairn federation upgrade --protocol 4. To try it out: cairn dev --protocol 4 --data-dir NEW_DIR"
+             upgrade it: cairn federation upgrade. To try it out: cairn dev --data-dir NEW_DIR"
         ),
         TermsError::NoRecord(id) => format!(
             "asset {id} is no record, because its class was not created with --records: cairn asset show prints it"
