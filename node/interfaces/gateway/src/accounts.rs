@@ -98,11 +98,12 @@ impl Accounts {
         let Some(key) = self.existing.get(name) else {
             return Ok(self.secret.signing_key(name).into());
         };
-        if let Some(opened) = key.opened.lock().clone() {
-            return Ok(opened);
+        // The other first requests wait, because a signer can be checked only a few times a minute.
+        let mut opened = key.opened.lock();
+        if let Some(opened) = &*opened {
+            return Ok(Arc::clone(opened));
         }
-        let opened = key.file.clone().for_owner()?;
-        Ok(key.opened.lock().insert(opened.into()).clone())
+        Ok(Arc::clone(opened.insert(key.file.clone().for_owner()?.into())))
     }
 
     /// The derived key, and then those of the account's file.

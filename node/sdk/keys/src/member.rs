@@ -22,6 +22,9 @@ pub use self::{request::SignerError, signer::Signer};
 /// Stands where a signature is missing. It is valid for no sound key.
 const NO_SIGNATURE: [u8; 64] = [0; 64];
 
+/// The message whose signature [`SigningKey::external`] asks for.
+const SECRET_MESSAGE: &[u8] = b"cairn/secret/1";
+
 /// The private key of a member. Clones share one signer and its limits.
 #[derive(Clone, Debug)]
 pub enum MemberKey {
@@ -75,10 +78,10 @@ impl MemberKey {
     /// # Errors
     /// When the signer fails.
     pub fn for_owner(self) -> Result<SigningKey, Failure> {
-        self.signer().map_or(Ok(()), |signer| signer.check())?;
         match self {
             Self::Local(key) => Ok(SigningKey::from_seed(key.seed())),
             Self::External(signer) => {
+                signer.check_with(SECRET_MESSAGE)?;
                 SigningKey::external(signer.public(), move |it| signer.sign_unlimited(it))
                     .map_err(|error| Failure::new(ExitCode::Key, error))
             }

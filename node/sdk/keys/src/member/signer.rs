@@ -82,27 +82,43 @@ impl Signer {
     /// # Errors
     /// Why it cannot serve.
     pub fn check(&self) -> Result<(), SignerError> {
-        let message = [CHECK_TAG, &clock::random::<16>()].concat();
+        self.check_with(&[CHECK_TAG, &clock::random::<16>()].concat())
+    }
+
+    /// The same with a message whose signature is needed anyway, and is then remembered.
+    pub(crate) fn check_with(&self, message: &[u8]) -> Result<(), SignerError> {
         let _turn = self.turn.lock();
-        let (first, second) = (self.request(&message)?, self.request(&message)?);
+        let (first, second) = (self.request(message)?, self.request(message)?);
         if first == second { Ok(()) } else { Err(SignerError::NotDeterministic) }
     }
 
     pub(crate) fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignerError> {
-        let remembered =
-            || self.state.lock().signatures.iter().find(|it| it.0 == message).map(|it| it.1);
-        if let Some(signature) = remembered() {
+        if let Some(signature) = self.remembered(message) {
             return Ok(signature);
         }
         let _place = self.callers.try_acquire().map_err(|_| SignerError::Busy)?;
         let _turn = self.turn.lock();
-        remembered().map_or_else(|| self.request(message), Ok)
+        self.remembered(message).map_or_else(|| self.request(message), Ok)
     }
 
-    /// A payment needs a signature for each input, and no stranger can cause it, so it has no rate limit.
+    /// A payment needs a signature for each input, and no stranger can cause it, so it has no rate limit. It pauses
+    /// only after a timeout, for which each waiting payment would otherwise wait in turn.
     pub(crate) fn sign_unlimited(&self, message: &[u8]) -> Result<[u8; 64], SignerError> {
         let _turn = self.turn.lock();
-        request::ask(&self.settings, message)
+        if let Some(signature) = self.remembered(message) {
+            return Ok(signature);
+        }
+        let paused = self.state.lock().paused_by();
+        if let Some(error @ SignerError::Timeout(_)) = paused {
+            return Err(error);
+        }
+        let answer = request::ask(&self.settings, message);
+        self.state.lock().record(message, &answer);
+        answer
+    }
+
+    fn remembered(&self, message: &[u8]) -> Option<[u8; 64]> {
+        self.state.lock().signatures.iter().find(|it| it.0 == message).map(|it| it.1)
     }
 
     fn request(&self, message: &[u8]) -> Result<[u8; 64], SignerError> {
@@ -114,11 +130,16 @@ impl Signer {
 }
 
 impl State {
+    /// The error of the last request, during the pause after it.
+    fn paused_by(&self) -> Option<SignerError> {
+        let outage = self.outage.as_ref()?;
+        let is_paused = outage.since_request.elapsed() < BACKOFF.after_failures(outage.failures);
+        is_paused.then(|| outage.error.clone())
+    }
+
     fn admit(&mut self) -> Result<(), SignerError> {
-        if let Some(outage) = &self.outage
-            && outage.since_request.elapsed() < BACKOFF.after_failures(outage.failures)
-        {
-            return Err(outage.error.clone());
+        if let Some(error) = self.paused_by() {
+            return Err(error);
         }
         self.last_minute.retain(|it| it.elapsed() < MINUTE);
         if self.last_minute.len() >= REQUESTS_PER_MINUTE {

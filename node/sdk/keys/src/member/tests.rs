@@ -7,6 +7,7 @@ use std::{
         net::UnixListener,
     },
     path::PathBuf,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
     time::Duration,
 };
 
@@ -100,6 +101,32 @@ fn a_signer_that_hangs_is_given_up_and_not_asked_again_at_once() {
 }
 
 #[test]
+fn an_owner_needs_two_requests_to_begin() {
+    static REQUESTS: AtomicUsize = AtomicUsize::new(0);
+    let socket = Socket::serve(|message| {
+        REQUESTS.fetch_add(1, Relaxed);
+        key().sign(message)
+    });
+    let owner = member(&socket.field()).for_owner().unwrap();
+    assert_eq!(owner.try_sign(b"m"), Ok(key().sign(b"m")));
+    assert_eq!(REQUESTS.load(Relaxed), 3);
+}
+
+#[test]
+fn payments_do_not_each_wait_for_a_signer_that_hangs() {
+    let name = format!("cairn-signer-{}", hex::encode(clock::random::<8>()));
+    let calls = std::env::temp_dir().join(name);
+    let command = format!("command = ['sh', '-c', 'echo >>{}; sleep 600; true']", calls.display());
+    let member = member(&format!("{command}\ntimeout_seconds = 1"));
+    let timeout = SignerError::Timeout(Duration::from_secs(1));
+    for _ in 0..10 {
+        assert_eq!(member.signer().unwrap().sign_unlimited(b"m"), Err(timeout.clone()));
+    }
+    assert!(std::fs::read(&calls).unwrap_or_default().len() < 10);
+    let _ = std::fs::remove_file(&calls);
+}
+
+#[test]
 fn a_message_is_signed_once_and_requests_have_a_rate() {
     let socket = Socket::serve(|message| key().sign(message));
     let member = member(&socket.field());
@@ -114,6 +141,7 @@ fn a_signer_with_random_signatures_fails_the_check() {
     let socket = Socket::serve(|message| key().with_entropy(clock::random()).sign(message));
     let checked = member(&socket.field()).signer().unwrap().check();
     assert_eq!(checked, Err(SignerError::NotDeterministic));
+    assert!(member(&socket.field()).for_owner().is_err());
 }
 
 #[test]
