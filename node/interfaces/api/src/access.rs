@@ -227,6 +227,11 @@ impl Access {
         &self.settings
     }
 
+    /// The names of the API keys that are valid now, in no order.
+    pub fn key_names(&self) -> Vec<String> {
+        self.keys.as_ref().map(|it| it.names()).unwrap_or_default()
+    }
+
     /// The client's address; `None` for a request without a socket.
     fn address_of(&self, request: &Request) -> Option<IpAddr> {
         let PeerAddress(peer) = request.extensions().get()?;

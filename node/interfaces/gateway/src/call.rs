@@ -40,7 +40,7 @@ pub(crate) struct Call<'a> {
     pub(crate) body: Fields<'a>,
     /// Those of the path and of the query.
     pub(crate) parameters: Fields<'a>,
-    pub(crate) idempotency_key: Option<&'a str>,
+    idempotency_key: Option<&'a str>,
     route: &'static Route,
 }
 
@@ -71,8 +71,9 @@ pub(crate) fn run(
         idempotency_key,
         route,
     };
+    let handle = || service.shards.refuse_shard(call.client).and_then(|()| (route.handler)(&call));
     if !route.is_write() {
-        return (route.handler)(&call);
+        return handle();
     }
 
     let signers = mentions.iter().filter(|it| it.role == Role::Signer).filter_map(|it| it.name);
@@ -83,7 +84,7 @@ pub(crate) fn run(
         target: LOG_TARGET, request_id, credential, route = route.label, accounts, idempotency_key,
         "a write begins"
     );
-    let result = (route.handler)(&call);
+    let result = handle();
     let (outcome, ids, code) = match &result {
         Ok(reply) => {
             let ids = reply.sent.iter().map(|it| it.id).chain(reply.published);
@@ -265,13 +266,16 @@ impl Call<'_> {
         writes: &[(Write<'_>, &SigningKey)],
         condition: &str,
     ) -> cairn_client::Result<Vec<Sent>> {
-        let name = self.idempotency_key.map(|key| {
-            let Route { label, parameters, body, .. } = self.route;
-            let parameters = self.parameters.meaning(parameters);
-            let body = self.body.meaning(body.map_or(&[][..], |it| it.fields));
-            NamedRequest::new(key, format!("{label} {parameters} {condition} {body}"))
-        });
-        self.client.write_once(writes, name.as_ref())
+        self.client.write_once(writes, self.named_request(condition).as_ref())
+    }
+
+    /// The idempotency key with all that a repetition has too, if the request has a key.
+    pub(crate) fn named_request(&self, condition: &str) -> Option<NamedRequest> {
+        let key = self.idempotency_key?;
+        let Route { label, parameters, body, .. } = self.route;
+        let parameters = self.parameters.meaning(parameters);
+        let body = self.body.meaning(body.map_or(&[][..], |it| it.fields));
+        Some(NamedRequest::new(key, format!("{label} {parameters} {condition} {body}")))
     }
 
     /// The query for API v2. The read then sees every write that any replica has answered.

@@ -1,10 +1,10 @@
 //! What a credential may do. One grant must permit a whole request, so two grants never add up to a third.
 
-use cairn_api::guard::Credential;
+use cairn_api::{access::Access, guard::Credential};
 use cairn_client::ErrorCode;
 use serde::Deserialize;
 
-use crate::{accounts::check_name, rejection::Rejection};
+use crate::{LOG_TARGET, accounts::check_name, rejection::Rejection};
 
 /// What a grant can permit. Each route needs one, and some fields another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,6 +129,30 @@ impl WrittenGrant {
 /// Whether somebody has pasted the key in place of its name.
 fn is_api_key(text: &str) -> bool {
     text.starts_with("cairn_") && text.len() > 45
+}
+
+/// Logs the grants and API keys that lack each other. They are no errors, because the file of keys can still change.
+pub(crate) fn warn_of_unmatched(grants: &[Grant], access: &Access) {
+    let keys = Vec::from_iter(access.key_names().into_iter().map(Credential::Key));
+    for Grant { credential, .. } in grants {
+        match credential {
+            Credential::Key(_) if !keys.contains(credential) => tracing::warn!(
+                target: LOG_TARGET, credential = credential.to_string(),
+                "a grant names an API key that api.keys does not have"
+            ),
+            Credential::Subject(_) if access.settings().oidc.is_none() => tracing::warn!(
+                target: LOG_TARGET, credential = credential.to_string(),
+                "a grant names a subject, but without api.oidc no token is accepted"
+            ),
+            _ => {}
+        }
+    }
+    for key in keys.iter().filter(|key| grants.iter().all(|it| it.credential != **key)) {
+        tracing::warn!(
+            target: LOG_TARGET, credential = key.to_string(),
+            "an API key has no grant, and may do nothing"
+        );
+    }
 }
 
 /// Fails unless one grant of the credential permits the action and every mention.

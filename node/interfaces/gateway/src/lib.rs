@@ -11,7 +11,7 @@
 //! | `reply`, `rejection` | write the response |
 //!
 //! `routes` lists every route with its schemas, and `openapi` writes the document from that list. `config` reads
-//! `gateway.toml`, and `process` opens the ports and stops them.
+//! `gateway.toml`, and `process` opens the ports and stops them. `shards` stops all requests if the ledger is a shard.
 
 mod accounts;
 mod browsers;
@@ -27,6 +27,7 @@ mod routes;
 mod scales;
 mod schema;
 mod service;
+mod shards;
 
 pub use self::{
     accounts::Accounts,

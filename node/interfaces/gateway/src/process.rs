@@ -36,9 +36,11 @@ use tokio::{
 
 use crate::{
     Config, LOG_TARGET,
+    grants::warn_of_unmatched,
     routes::ROUTES,
     scales::Scales,
     service::{self, STOP_TIMEOUT, Service},
+    shards::ShardCheck,
 };
 
 /// The most requests in progress; others wait. Each has a thread, because the library blocks.
@@ -88,7 +90,9 @@ impl Gateway {
         let invalid = |why: String| Failure::new(ExitCode::Config, why);
         let metrics = Arc::new(Metrics::new());
         let request_timeout = api.access.request_timeout;
-        let guard = Guard::new(Access::open(api.access).map_err(invalid)?, Arc::clone(&metrics));
+        let access = Access::open(api.access).map_err(invalid)?;
+        warn_of_unmatched(grants.as_deref().unwrap_or_default(), &access);
+        let guard = Guard::new(access, Arc::clone(&metrics));
         let tls = api
             .tls
             .map(|files| Tls::open(files, Arc::clone(&metrics)))
@@ -113,6 +117,7 @@ impl Gateway {
             accounts,
             grants,
             scales: Scales::default(),
+            shards: ShardCheck::default(),
             guard,
             metrics,
             threads: Arc::new(Semaphore::new(CALLS_MAX)),
@@ -178,12 +183,12 @@ impl Gateway {
 
 impl Health {
     fn watch_ledger(&self) {
-        let Service { client, metrics, stop, .. } = &*self.service;
+        let Service { client, metrics, shards, stop, .. } = &*self.service;
         let (gauge, mut was_up) = (metrics.gateway_ledger_up.with_label_values::<&str>(&[]), None);
         while !*stop.borrow() {
-            let error = client.current_height().err();
+            let error = client.current_height().and_then(|_| shards.ask(client)).err();
             let is_up = error.is_none();
-            gauge.set(is_up.into());
+            gauge.set((is_up && !shards.is_shard()).into());
             let has_answered = self.has_answered.fetch_or(is_up, Relaxed) || is_up;
             match error {
                 _ if was_up.replace(is_up) == Some(is_up) => {}
@@ -200,7 +205,7 @@ impl Health {
 }
 
 async fn show_health(State(health): State<Arc<Health>>, request: Request) -> Response {
-    let Service { metrics, stop, .. } = &*health.service;
+    let Service { metrics, shards, stop, .. } = &*health.service;
     let answer = match request.uri().path() {
         "/metrics" => {
             let kind = [(header::CONTENT_TYPE, Format::Text.content_type())];
@@ -209,6 +214,9 @@ async fn show_health(State(health): State<Arc<Health>>, request: Request) -> Res
         "/readyz" if *stop.borrow() => (StatusCode::SERVICE_UNAVAILABLE, "stopping\n"),
         "/readyz" if !health.has_answered.load(Relaxed) => {
             (StatusCode::SERVICE_UNAVAILABLE, "no validator has answered yet\n")
+        }
+        "/readyz" if shards.is_shard() => {
+            (StatusCode::SERVICE_UNAVAILABLE, "the ledger is a shard\n")
         }
         "/livez" | "/readyz" => (StatusCode::OK, "ok\n"),
         _ => (StatusCode::NOT_FOUND, "this port has /livez, /readyz and /metrics\n"),

@@ -14,6 +14,8 @@ use cairn_client::{
     ledger::refusal::Refusal,
 };
 
+use crate::LOG_TARGET;
+
 /// A failure that API v2 does not have, with its status and cause.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OwnCode(&'static str, u16, &'static str);
@@ -26,7 +28,7 @@ pub(crate) const PRECONDITION_REQUIRED: OwnCode =
     OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
 pub(crate) const SIGNER_FAILED: OwnCode =
     OwnCode("SIGNER_FAILED", 503, "The signer of the account has failed");
-const LEDGER_UNAVAILABLE: OwnCode =
+pub(crate) const LEDGER_UNAVAILABLE: OwnCode =
     OwnCode("LEDGER_UNAVAILABLE", 503, "No validator has given the gateway a usable answer");
 
 /// Why a request has no result. Nothing was written, unless its outcome is unknown.
@@ -138,7 +140,10 @@ impl From<Error> for Rejection {
             Error::Payment(error) => of_payment(*error, Decimals(0)),
             Error::NotFound(NotFound::Pending(_)) => Self::new(ErrorCode::TxNotDecided, error),
             Error::NotFound(_) => Self::new(ErrorCode::NotFound, error),
-            Error::Signer(_) => Self::own(SIGNER_FAILED, error),
+            Error::Signer(_) => {
+                tracing::warn!(target: LOG_TARGET, %error, "a signer has failed");
+                Self::own(SIGNER_FAILED, error)
+            }
             Error::Terms(error) => of_terms(&error),
             Error::Sealing(error) => of_sealing(&error),
             Error::Shard(_) if !error.is_transient() => Self::own(NOT_POSSIBLE, error),
@@ -204,7 +209,7 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
 }
 
 /// The key belongs to a transaction of another request.
-pub(crate) fn key_used(id: TransactionId, detail: &str) -> Rejection {
+fn key_used(id: TransactionId, detail: &str) -> Rejection {
     let mut rejection =
         Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field("Idempotency-Key");
     rejection.0.id = Some(id);

@@ -217,7 +217,14 @@ fn meaning(value: &Value<'_>, kind: Kind) -> String {
         (Kind::Address(_), Value::String(text)) => {
             parse_key(text).map(|it| it.to_string()).unwrap_or_default()
         }
-        _ => text_of(value),
+        (Kind::Time, Value::String(text)) => {
+            text.parse::<jiff::Timestamp>().map(|it| it.to_string()).unwrap_or_default()
+        }
+        _ => {
+            let mut text = Vec::new();
+            json::write_canonical(value, &mut text);
+            String::from_utf8(text).expect("JSON is UTF-8")
+        }
     }
 }
 

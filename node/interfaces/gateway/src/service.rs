@@ -26,6 +26,7 @@ use crate::{
     reply::Reply,
     routes::{self, Route},
     scales::Scales,
+    shards::ShardCheck,
 };
 
 const OPENAPI_PATH: &str = "/v1/openapi.json";
@@ -43,6 +44,7 @@ pub(crate) struct Service {
     pub(crate) accounts: Accounts,
     pub(crate) grants: Option<Vec<Grant>>,
     pub(crate) scales: Scales,
+    pub(crate) shards: ShardCheck,
     pub(crate) guard: Guard,
     pub(crate) metrics: Arc<Metrics>,
     /// A permit for each thread. A call keeps its permit also after its caller has left.

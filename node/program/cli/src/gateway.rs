@@ -83,6 +83,11 @@ pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Fa
         }
         Some(Command::Openapi) => Ok(Printed { table: cairn_gateway::openapi(), json: None }),
         None => {
+            if context.profile.shards(&connection)?.is_some() {
+                let why =
+                    "a gateway serves one ledger, and no shards: use the command or a library";
+                return Err(Failure::new(ExitCode::Usage, why));
+            }
             cairn_sink::start_log();
             let config = files.load(Overrides { listen, admin, ..Overrides::default() })?;
             let gateway = Gateway::open(config, client(&context.profile.settings(&connection)?)?)?;

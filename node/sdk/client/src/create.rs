@@ -36,6 +36,8 @@ pub struct Create {
     /// The records that the transaction of a new record has read.
     pub(crate) unchanged: Vec<Unchanged>,
     pub(crate) idempotency_key: Option<String>,
+    /// The keyed hash of a [`crate::NamedRequest`].
+    pub(crate) request: Option<String>,
     pub(crate) is_deterministic: bool,
     wait: Wait,
 }
@@ -53,6 +55,7 @@ impl Create {
             terms: Terms::default(),
             unchanged: Vec::new(),
             idempotency_key: None,
+            request: None,
             is_deterministic: false,
             wait: Wait::Committed,
         }
@@ -362,7 +365,8 @@ impl<'a> Creation<'a> {
             None => (has_terms || is_sealed).then(|| random_key(issuer)),
             named => named,
         };
-        let metadata = key.map(|key| key.add_to(&metadata)).unwrap_or(metadata);
+        let metadata =
+            key.map(|key| key.add_with(asset.request.as_deref(), &metadata)).unwrap_or(metadata);
         let mut made = Self { metadata, key, protection, class, ..self };
         if derives {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
@@ -439,6 +443,7 @@ impl<'a> Creation<'a> {
             && earlier.has_content(client, &draft, self.secret);
         match is_same {
             true => earlier.with_readers(&draft, &self.protection).map(Some),
+            false if self.asset.request.is_some() => Err(earlier.differs(Difference::Request)),
             false => Err(earlier.differs(Difference::Creation)),
         }
     }

@@ -10,8 +10,8 @@ use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
 
 use crate::{
-    AuthorityAct, ClassDefinition, Client, Difference, EscrowEnd, FreezeTarget, PaymentError,
-    Prepared, RegisterRules, Result, Seals, Sent, SigningKey, Transfer, Update, Wait,
+    AuthorityAct, ClassDefinition, Client, Create, Difference, EscrowEnd, FreezeTarget,
+    PaymentError, Prepared, RegisterRules, Result, Seals, Sent, SigningKey, Transfer, Update, Wait,
     idempotency::{Earlier, key_of, random_name},
     moves::PAUSE,
     sending::{checked_metadata, is_overtaken, until_decided},
@@ -68,6 +68,36 @@ impl NamedRequest {
     pub fn new(key: impl Into<String>, request: impl Into<String>) -> Self {
         Self { key: key.into(), request: request.into() }
     }
+
+    /// The hash of the request for one idempotency key, keyed with the secret of its payer.
+    fn hash_for(&self, key: &IdempotencyKey, payer: &SigningKey) -> String {
+        let secret = hmac::Key::new(hmac::HMAC_SHA256, &request_secret(payer));
+        let text = format!("cairn/request/1 {} {}", key.hash, self.request);
+        Hash(hmac::sign(&secret, text.as_bytes()).as_ref().as_chunks().0[0]).to_string()
+    }
+
+    fn first_hash(&self, payer: &SigningKey) -> String {
+        self.hash_for(&IdempotencyKey::of_text(payer.public(), &self.key), payer)
+    }
+}
+
+impl Transfer {
+    /// Like [`Transfer::idempotency_key`], but only a call with the same request is a repetition. So a payer with an
+    /// external signer notices other sealed values too.
+    pub fn named_request(self, name: &NamedRequest, payer: &SigningKey) -> Self {
+        let mut transfer = self.idempotency_key(name.key.as_str());
+        transfer.request = Some(name.first_hash(payer));
+        transfer
+    }
+}
+
+impl Create {
+    /// Names the creation and its request: see [`Transfer::named_request`].
+    pub fn named_request(self, name: &NamedRequest, issuer: &SigningKey) -> Self {
+        let mut creation = self.idempotency_key(name.key.as_str());
+        creation.request = Some(name.first_hash(issuer));
+        creation
+    }
 }
 
 impl Client {
@@ -122,7 +152,8 @@ impl Client {
         writes: &[(Write<'_>, &SigningKey)],
         name: Option<&NamedRequest>,
     ) -> Result<Vec<Term>> {
-        let Some(NamedRequest { key: text, request }) = name else { return Ok(Vec::new()) };
+        let Some(name) = name else { return Ok(Vec::new()) };
+        let text = &name.key;
         let (_, first) = writes.first().ok_or(PaymentError::NoKey)?;
         // This checks the text and the protocol.
         key_of(self, first.public(), Some(text.as_str()))?;
@@ -133,10 +164,7 @@ impl Client {
                 0 => IdempotencyKey::of_text(payer, text),
                 before => IdempotencyKey::of_text(payer, &format!("{text}\0write {before}")),
             };
-            let secret = hmac::Key::new(hmac::HMAC_SHA256, &request_secret(signer));
-            let tag =
-                hmac::sign(&secret, format!("cairn/request/1 {} {request}", key.hash).as_bytes());
-            terms.push(Term { key, request: Hash(tag.as_ref().as_chunks().0[0]).to_string() });
+            terms.push(Term { key, request: name.hash_for(&key, signer) });
         }
         Ok(terms)
     }

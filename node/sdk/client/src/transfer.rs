@@ -37,6 +37,8 @@ pub struct Transfer {
     pub(crate) seals: Seals,
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<String>,
+    /// The keyed hash of a [`crate::NamedRequest`].
+    pub(crate) request: Option<String>,
     wait: Wait,
 }
 
@@ -53,6 +55,7 @@ impl Transfer {
             seals: Seals::default(),
             terms: Terms::default(),
             idempotency_key: None,
+            request: None,
             wait: Wait::Committed,
         }
     }

@@ -115,6 +115,10 @@ impl Keys {
     pub(super) fn owner(&self, key: &str) -> Option<Arc<Owner>> {
         self.owners.read().get(&hash(key)).cloned()
     }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        self.owners.read().values().map(|it| it.name.clone()).collect()
+    }
 }
 
 /// Whether the text has the form of an API key.

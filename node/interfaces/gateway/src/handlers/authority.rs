@@ -1,14 +1,21 @@
 //! The acts of a class's authority.
 
-use cairn_client::{AuthorityAct, Client, Condition, ErrorCode, FreezeTarget, PublicKey, Write};
+use cairn_client::{
+    AuthorityAct, Client, Condition, Create, ErrorCode, FreezeTarget, PublicKey, Sent, SigningKey,
+    Subject, Write,
+};
 
 use super::{Answer, TO, only};
 use crate::{
     call::{Call, amount},
+    rejection::Rejection,
     reply::{Object, Reply},
 };
 
 const FROM: [&str; 2] = ["from", "from_address"];
+
+/// The data of the attestation that stands for a freeze without effect.
+const NO_CHANGE: &str = r#"{"note":"a request to freeze or unfreeze has changed nothing"}"#;
 
 pub(crate) fn freeze(call: &Call<'_>) -> Answer {
     set_frozen(call, true)
@@ -56,16 +63,42 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Answer {
     };
     let write = Write::Freeze { target: &target, frozen, reason: body.required("reason")? };
     let authority = call.signer(body, "authority")?;
-    let sent = call.write_once(&[(write, &*authority)], "")?;
-    if sent.is_empty() && !is_authority(call.client, &target, &authority.public())? {
-        return Err(body.rejection(
-            "authority",
-            ErrorCode::AuthoritySigner,
-            "is not the authority of the class",
-        ));
+    let writes = [(write, &*authority)];
+    let mut state = Object::default().json("frozen", &frozen);
+    let mut sent = call.write_once(&writes, "")?;
+    if sent.is_empty() {
+        if !is_authority(call.client, &target, &authority.public())? {
+            let why = "is not the authority of the class";
+            return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
+        }
+        match use_idempotency_key(call, &authority) {
+            // Another request with this key was faster, and may be a repetition that has met another state.
+            Err(used) if used.0.code == ErrorCode::IdempotencyKeyUsed => {
+                sent = call.write_once(&writes, "")?;
+            }
+            note => return Ok(Reply { sent: Vec::from_iter(note?), ..Reply::of(state) }),
+        }
     }
-    let state = sent.iter().fold(Object::default().json("frozen", &frozen), Object::committed);
+    if let Some(written) = sent.first()
+        && (!written.resubmitted || is_freeze(call.client, written)?)
+    {
+        state = state.committed(written);
+    }
     Ok(Reply { sent, ..Reply::of(state) })
+}
+
+/// The ledger takes no freeze without effect, so an attestation gets the key. Otherwise a late repetition would undo
+/// what the authority has done since.
+fn use_idempotency_key(call: &Call<'_>, authority: &SigningKey) -> Result<Option<Sent>, Rejection> {
+    let Some(name) = call.named_request("") else { return Ok(None) };
+    let note = Create::new(NO_CHANGE).about(Subject::Key(authority.public()));
+    Ok(Some(call.client.create(&note.named_request(&name, authority), authority)?))
+}
+
+/// Whether the transaction of an earlier request has changed the state.
+fn is_freeze(client: &Client, sent: &Sent) -> Result<bool, Rejection> {
+    let transaction = client.transaction(&sent.id)?;
+    Ok(transaction.register_terms().is_some_and(|it| it.freeze.is_some()))
 }
 
 /// The ledger checks that only where a freeze changes something.

@@ -78,8 +78,8 @@ fn with_class(call: &Call<'_>) -> Result<(Create, RegisterRules), Rejection> {
 
 fn send(call: &Call<'_>, content: Create, issuer: &SigningKey) -> Answer {
     let mut content = content.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
-    if let Some(key) = call.idempotency_key {
-        content = content.idempotency_key(key);
+    if let Some(name) = call.named_request("") {
+        content = content.named_request(&name, issuer);
     }
     let sent = match call.client.create(&content, issuer) {
         // The validator that was asked for the key may have lagged.

@@ -8,7 +8,7 @@ use cairn_client::{
 use super::{Answer, TO, only, payments::Payment, reads::first_page};
 use crate::{
     call::{Call, amount, metadata, optional_amount},
-    rejection::{NOT_POSSIBLE, Rejection, key_used},
+    rejection::{NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
 };
 
@@ -23,19 +23,7 @@ pub(crate) fn hold(call: &Call<'_>) -> Answer {
     let until = u64::try_from(until.as_millisecond()).unwrap_or(0);
     payment.transfer =
         payment.transfer.escrow(payer, receiver, amount(&call.body, payment.scale)?, until);
-    let sent = payment.send(call)?;
-    // The library lets a repetition have another deadline.
-    if sent.resubmitted
-        && call.idempotency_key.is_some()
-        && call.client.escrowed_by(&sent.id)?.iter().any(|it| it.until != until)
-    {
-        let why = format!(
-            "this idempotency key was used for hold {}, which has another `until`",
-            sent.id
-        );
-        return Err(key_used(sent.id, &why));
-    }
-    Ok(Reply::written(sent))
+    payment.send(call).map(Reply::written)
 }
 
 pub(crate) fn capture(call: &Call<'_>) -> Answer {

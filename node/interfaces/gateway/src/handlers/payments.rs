@@ -40,8 +40,8 @@ impl<'a> Payment<'a> {
     }
 
     pub(super) fn send(self, call: &Call<'_>) -> Result<Sent, Rejection> {
-        let transfer = match call.idempotency_key {
-            Some(key) => self.transfer.idempotency_key(key),
+        let transfer = match call.named_request("") {
+            Some(name) => self.transfer.named_request(&name, &self.payer),
             None => self.transfer,
         };
         call.client.transfer(&transfer, &[&self.payer]).map_err(|error| match error {

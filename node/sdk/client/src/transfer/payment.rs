@@ -107,8 +107,9 @@ impl Payment {
         let key = key.or_else(|| needs_key.then(|| random_key(payer)));
         // A transaction does not show that its amount was everything, or all of some outputs.
         let outputs = named.iter().map(|it| format!(" {}:{}", it.transaction, it.index));
-        let request =
+        let everything =
             amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
+        let request = transfer.request.clone().or(everything);
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
         let protection = match has_data || !transfer.seals.is_empty() {
@@ -274,7 +275,10 @@ impl Payment {
         }
         let draft = free_form("null", &self.metadata);
         if !earlier.has_content(client, &draft, self.comparer(payer)) {
-            return Err(earlier.differs(Difference::Metadata));
+            return Err(earlier.differs(match self.transfer.request {
+                Some(_) => Difference::Request,
+                None => Difference::Metadata,
+            }));
         }
         earlier.with_readers(&draft, &self.protection)
     }

@@ -1,0 +1,57 @@
+//! Refuses to serve a shard. Its balances would be parts, and a freeze or a reader key would miss the other shards.
+
+use std::sync::atomic::{
+    AtomicBool,
+    Ordering::{Acquire, Release},
+};
+
+use cairn_client::{Client, Error, ledger::link::LinkState};
+
+use crate::{
+    LOG_TARGET,
+    rejection::{LEDGER_UNAVAILABLE, Rejection},
+};
+
+/// Whether the ledger is a shard. It can become one while the gateway runs.
+#[derive(Debug, Default)]
+pub(crate) struct ShardCheck {
+    is_shard: AtomicBool,
+    has_asked: AtomicBool,
+}
+
+impl ShardCheck {
+    /// Asks the ledger. Two validators must agree, so that no single one can stop the gateway.
+    pub(crate) fn ask(&self, client: &Client) -> cairn_client::Result<()> {
+        let links = match client.links() {
+            // A validator that does not know the route has no links.
+            Err(Error::Rejected(answer)) if answer.status == 404 => Vec::new(),
+            found => found?.links,
+        };
+        let is_shard = links.iter().any(|it| {
+            it.link.shard
+                && it.link.state != LinkState::Closed
+                && client.confirmed_link(&it.link.name).is_ok_and(|link| link.shard)
+        });
+        if is_shard && !self.is_shard.swap(true, Release) {
+            tracing::error!(target: LOG_TARGET, "the ledger is a shard, and a gateway serves no shards");
+        }
+        self.has_asked.store(true, Release);
+        Ok(())
+    }
+
+    pub(crate) fn is_shard(&self) -> bool {
+        self.is_shard.load(Acquire)
+    }
+
+    /// Fails on a shard. Only a request that comes before the first answer asks the ledger itself.
+    pub(crate) fn refuse_shard(&self, client: &Client) -> Result<(), Rejection> {
+        if !self.has_asked.load(Acquire) {
+            self.ask(client)?;
+        }
+        if self.is_shard() {
+            let why = "the ledger is a shard, and a gateway serves no shards: use the command or a library";
+            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
+        }
+        Ok(())
+    }
+}
