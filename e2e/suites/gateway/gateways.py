@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import signal
+import ssl
 import subprocess
 import tempfile
 from contextlib import ExitStack, closing
@@ -107,8 +108,14 @@ class Answer:
 
 
 def request(port: int, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None) -> Answer:
+    return exchange(http.client.HTTPConnection("127.0.0.1", port, timeout=120), method, path, body, headers)
+
+
+def exchange(
+    connection: http.client.HTTPConnection, method: str, path: str, body: Json, headers: dict[str, str] | None
+) -> Answer:
     text = body if body is None or isinstance(body, str) else json.dumps(body)
-    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+    with closing(connection):
         connection.request(method, path, text, {"Content-Type": "application/json"} | (headers or {}))
         response = connection.getresponse()
         return Answer(response.status, response.headers, response.read().decode())
@@ -125,14 +132,20 @@ def metric(admin_port: int, beginning: str) -> float:
 
 
 class Caller:
-    """Compares every answer with the OpenAPI document."""
+    """Compares every answer with the OpenAPI document. With a certificate to trust, it uses TLS."""
 
-    def __init__(self, port: int, api_key: str | None = None) -> None:
-        self.port, self.headers = port, {"Authorization": f"Bearer {api_key}"} if api_key else {}
+    def __init__(self, port: int, credential: str | None = None, certificate: Path | None = None) -> None:
+        self.port, self.headers = port, {"Authorization": f"Bearer {credential}"} if credential else {}
+        self.tls = ssl.create_default_context(cafile=certificate) if certificate else None
+
+    def connect(self) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=120, context=self.tls)
+        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
 
     def ask(self, method: str, path: str, body: Json = None, key: str | None = None, **headers: str) -> Answer:
         named = {name.replace("_", "-"): it for name, it in headers.items()} | ({"Idempotency-Key": key} if key else {})
-        answer = request(self.port, method, f"/v1/{path}", body, self.headers | named)
+        answer = exchange(self.connect(), method, f"/v1/{path}", body, self.headers | named)
         check(answer.json, schema_of(method, path) if answer.status == 200 else {"$ref": "Problem"})
         return answer
 

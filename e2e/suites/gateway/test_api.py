@@ -4,7 +4,7 @@ import json
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, timezone
 
 from waiting import until
 
@@ -68,6 +68,19 @@ class Api(unittest.TestCase):
         receipt = self.folder / "receipt.json"
         receipt.write_text(self.api.ask("GET", f"transactions/{paid['transaction_id']}/receipt").text)
         self.assertEqual(run("verify", "receipt", receipt, "--genesis", self.folder / "genesis.json").returncode, 0)
+
+    def test_only_the_same_request_is_a_repetition(self) -> None:
+        self.api.post("accounts/auditor/reader-key", {})
+        pay, end = payment(self.api.create("strict", "10"), "strict", "ann", "1"), datetime.fromisoformat(later(3600))
+        sealed = pay | {"metadata": {"price": 1.5}, "seal": [{"field": "price", "readers": ["auditor"]}]}
+        self.api.post("transfers", sealed, "sealed")
+        self.assertEqual(self.api.ask("POST", "transfers", sealed | {"seal": None}, "sealed").problem, KEY_USED)
+        self.api.post("transfer-groups", {"transfers": [pay, pay | {"to": "strict"}]}, "group")
+        self.assertEqual(self.api.ask("POST", "transfers", pay, "group").problem, KEY_USED)
+        held = self.api.post("holds", pay | {"until": end.isoformat(), "metadata": {"a": 1.5, "b": 2}}, "hold")
+        respelled = {"until": end.astimezone(timezone(timedelta(hours=2))).isoformat(), "metadata": {"b": 2, "a": 1.5}}
+        text = json.dumps(pay | respelled | {"amount": "1.0"}).replace("1.5}", "1.50}")
+        self.assertEqual(self.replica.post("holds", text, "hold"), held)
 
     def test_a_class_gives_amounts_their_scale(self) -> None:
         self.once("classes", {"name": "euro", "administrator": "bank", "decimals": 2}, {"decimals": 3})
@@ -211,8 +224,12 @@ class Api(unittest.TestCase):
         freeze = act | {"class": "kwh", "account": "plant"}
         frozen = self.once("freezes", freeze, {"reason": "other"})
         self.assertEqual(self.api.post("freezes", freeze), {"frozen": True})
+        idle = [it.ask("POST", "freezes", freeze, "idle") for it in (self.api, self.replica)]
+        self.assertEqual([it.json for it in idle], [{"frozen": True}] * 2)
+        self.assertEqual([it.headers["Idempotent-Replayed"] for it in idle], [None, "true"])
+        self.assertEqual(self.api.ask("POST", "unfreezes", freeze, "idle").problem, KEY_USED)
         self.assertEqual(
-            self.api.ask("POST", "freezes", freeze | {"authority": "ann"}).problem[1:],
+            self.api.ask("POST", "freezes", freeze | {"authority": "ann"}, "idle").problem[1:],
             ("AUTHORITY_SIGNER", "authority"),
         )
         too_much = act | payment(asset, "plant", "ann", "101")
@@ -224,6 +241,8 @@ class Api(unittest.TestCase):
         self.assertEqual(
             self.api.post("freezes", freeze, f"{self.id()} POST freezes"), frozen, "it does not freeze again"
         )
+        self.assertEqual(self.api.post("freezes", freeze, "idle"), {"frozen": True}, "nor does one without effect")
+        self.assertEqual(self.api.get("accounts/regulator/balances")["items"], [])
         self.api.post("transfers", payment(asset, "plant", "ann", "1"))
         self.assertEqual(self.api.balances(asset, "plant", "ann"), ["49", "31"])
         weaker = authority | {"may": ["freeze"], "dropped": ["reassign", "withdraw"]}
@@ -249,16 +268,30 @@ class Api(unittest.TestCase):
             self.folder / "kms.key",
         )
         first = self.api.post("classes", declaration, "k")
+        self.api.post("accounts/notary/reader-key", {})
+        sealed = {"metadata": {"x": 1}, "seal": [{"field": "x", "readers": ["notary"]}]}
+        pay = payment(self.api.create("kms", "9"), "kms", "ann", "1", **sealed)
+        writes = {"transfers": pay, "assets": {"issuer": "kms", "data": {}} | sealed}
+        before = {path: self.api.post(path, body, f"before {path}") for path, body in writes.items()}
         run("gateway", "export", "kms", "--config", self.folder / "gateway.toml", "--out", file)
         seed = 0
         for digit in file.read_text().split()[-1]:
             seed = 58 * seed + BASE58.index(digit)
         (self.folder / "kms.der").write_bytes(bytes.fromhex(f"302e020100300506032b657004220420{seed:064x}"))
-        sign = "cat >message; openssl pkeyutl -sign -rawin -keyform DER -inkey kms.der -in message"
+        sign = "echo >>calls; cat >message; openssl pkeyutl -sign -rawin -keyform DER -inkey kms.der -in message"
         file.write_text(
             f'public_key = "{self.api.get("accounts/kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n'
         )
         config.write_text((self.folder / "gateway.toml").read_text() + '[accounts]\nkms = "kms.key"\n')
         moved = Caller(Replica(self.enterContext(ExitStack()), config, BASE_PORT + 14, self.url).port)
+        with ThreadPoolExecutor(20) as pool:
+            list(pool.map(lambda _: moved.create("kms", "1"), range(20)))
+        self.assertEqual(len((self.folder / "calls").read_text()), 2 + 20, "the signer is checked once")
         self.assertEqual(moved.post("classes", declaration, "k"), first)
+        for path, body in writes.items():
+            written = {f"before {path}": before[path], f"after {path}": moved.post(path, body, f"after {path}")}
+            for key, answer in written.items():
+                for caller in (self.api, moved):
+                    self.assertEqual(caller.post(path, body, key), answer)
+                    self.assertEqual(caller.ask("POST", path, body | {"metadata": {"x": 2}}, key).problem, KEY_USED)
         self.assertEqual(moved.balances(moved.create("kms", "3", **{"class": "moved"}), "kms"), ["3"])

@@ -1,6 +1,8 @@
-"""Credentials, the secret, the log, outages and shutdown."""
+"""Credentials, TLS, the secret, the log, shards, outages and shutdown."""
 
+import http.client
 import json
+import re
 import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -8,7 +10,20 @@ from contextlib import ExitStack
 
 from waiting import until
 
-from gateways import BASE_PORT, Caller, Ledger, Replica, configure, metric, request, run, wait_until_ready
+from credentials import Issuer, write_certificate
+from gateways import (
+    BASE_PORT,
+    Caller,
+    Ledger,
+    Process,
+    Replica,
+    configure,
+    metric,
+    request,
+    run,
+    scratch,
+    wait_until_ready,
+)
 
 PORT = BASE_PORT + 50
 GRANTS = """
@@ -26,6 +41,32 @@ accounts = ["customers:"]
 recipients = ["treasury"]
 actions = ["read", "transfer", "unseal", "authority"]
 """
+MISTYPED_GRANTS = """
+[[grants]]
+key = "idel"
+accounts = ["*"]
+actions = ["*"]
+
+[[grants]]
+subject = "idle"
+accounts = ["*"]
+actions = ["*"]
+"""
+TOKENS_OVER_TLS = """
+[api.tls]
+certificates = "tls.crt"
+key = "tls.key"
+
+[api.oidc]
+issuer = "{issuer}"
+audience = ["cairn"]
+write = ["pay"]
+
+[[grants]]
+subject = "till"
+accounts = ["customers:"]
+actions = ["read", "create", "transfer"]
+"""
 
 
 class Operation(unittest.TestCase):
@@ -37,7 +78,7 @@ class Operation(unittest.TestCase):
         self.stack = self.enterContext(ExitStack())
 
     def test_a_credential_stays_within_its_grant(self) -> None:
-        config = configure(self.stack, GRANTS)
+        config = configure(self.stack, GRANTS + MISTYPED_GRANTS)
         keys = {
             it: json.loads(run("key", "api", "--name", it, "-o", "json").stdout) for it in ("admin", "shop", "idle")
         }
@@ -75,12 +116,61 @@ class Operation(unittest.TestCase):
         self.assertEqual(request(replica.port, "GET", "/v1/openapi.json").status, 200)
         self.assertEqual(admin.balances(asset, "customers:1", "treasury"), ["95", "5"])
         log = replica.log.read_text()
+        self.assertEqual(re.findall('WARN.*grant.*credential="(.*)"', log), ["key:idel", "subject:idle", "key:idle"])
         self.assertRegex(log, f'credential="key:shop".*accounts="customers:1".*"committed".*{paid["transaction_id"]}')
         for secret in (config.with_name("gateway.secret").read_text().strip(), *(it["key"] for it in keys.values())):
             self.assertNotIn(secret, log)
         self.assertEqual(
             metric(replica.port + 1, 'cairn_gateway_writes_total{action="transfer",outcome="repeated"}'), 1
         )
+
+    def test_a_token_pays_over_tls_within_the_grant_of_its_subject(self) -> None:
+        issuer = Issuer(self.stack)
+        config = configure(self.stack, TOKENS_OVER_TLS.format(issuer=issuer.url))
+        certificate = write_certificate(config.parent)
+        replica = Replica(self.stack, config, PORT + 18, self.ledger.urls)
+        claims = {"sub": "till", "scope": "pay"}
+        token = issuer.token(**claims)
+        till = Caller(replica.port, token, certificate)
+        until("the issuer's keys are known", lambda: till.ask("GET", "accounts/customers:1").status == 200)
+        asset = till.create("customers:1", "10")
+        pay = {"asset": asset, "from": "customers:1", "to": "customers:2", "amount": "3"}
+        till.post("transfers", pay)
+        self.assertEqual(till.ask("POST", "transfers", pay | {"from": "treasury"}).problem, (403, "FORBIDDEN", "from"))
+        for why, credential, status in [
+            ("none", None, 401),
+            ("expired", issuer.token(**claims, exp=1), 401),
+            ("another audience", issuer.token(**claims, aud="other"), 401),
+            ("another key", Issuer(self.stack).token(**claims, iss=issuer.url), 401),
+            ("no scope to write", issuer.token(sub="till"), 403),
+            ("no grant", issuer.token(sub="other", scope="pay"), 403),
+        ]:
+            self.assertEqual(
+                Caller(replica.port, credential, certificate).ask("POST", "transfers", pay).status, status, why
+            )
+        with self.assertRaises((OSError, http.client.HTTPException), msg="the port takes no plain HTTP"):
+            Caller(replica.port, token).ask("POST", "transfers", pay)
+        renewed = Caller(replica.port, token, write_certificate(config.parent))
+        until("the new certificate is served", lambda: renewed.ask("GET", "accounts/customers:1").status == 200)
+        self.assertEqual(renewed.balances(asset, "customers:1", "customers:2"), ["7", "3"])
+        log = replica.log.read_text()
+        self.assertRegex(log, 'credential="subject:till".*"gateway/transfer".*"committed"')
+        self.assertNotIn(token.rpartition(".")[2], log)
+
+    def test_a_shard_is_not_served(self) -> None:
+        folder, config = scratch(self.stack), configure(self.stack)
+        flags = [f"--data-dir={folder}", f"--base-port={PORT + 20}", "--shards=2", "--validators=1"]
+        Process(self.stack, folder / "dev.log", "dev", *flags).wait_for("\nready\n")
+        start = ["gateway", f"--config={config}", f"--listen=127.0.0.1:{PORT + 30}", f"--shards={folder}/shards.json"]
+        for more in ([], ["--shard=shard-0"]):
+            self.assertIn("serves one ledger, and no shards", run(*start, *more).stderr)
+        replica = Replica(self.stack, config, PORT + 30, f"http://127.0.0.1:{PORT + 20}")
+        api = Caller(replica.port)
+        for answer in (api.ask("POST", "assets", {"issuer": "a", "data": {}}), api.ask("GET", "accounts/a/balances")):
+            self.assertEqual(answer.problem, (503, "LEDGER_UNAVAILABLE", None))
+            self.assertIn("is a shard", answer.json["detail"])
+        self.assertEqual(request(replica.port + 1, "GET", "/readyz").status, 503)
+        self.assertEqual(metric(replica.port + 1, "cairn_gateway_ledger_up"), 0)
 
     def test_an_unsafe_start_is_refused(self) -> None:
         config = configure(self.stack)
