@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use self::sheet::Sheet;
 use crate::{
-    asset::signers,
+    asset::{Caveats, signers},
     certified::ReadSource,
     console::print::Printed,
     context::{
@@ -134,7 +134,7 @@ fn note_stop(entry: &BalanceEntry, asset: &TransactionId, when: &When) {
 }
 
 pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
-    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let ledgers = arguments.open(context)?;
     if arguments.when.merges(&ledgers) {
         return shards::holders(&ledgers.parts(Some(&arguments.asset))?, &arguments.when, context);
     }
@@ -169,7 +169,7 @@ fn holding_cells(holding: &Holding, decimals: Decimals) -> Vec<String> {
 }
 
 pub(super) fn supply(arguments: &AssetArguments, context: &Context) -> Result<Printed, Failure> {
-    let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
+    let ledgers = arguments.open(context)?;
     let (client, (supply, json)) = if arguments.when.merges(&ledgers) {
         let parts = ledgers.parts(Some(&arguments.asset))?;
         (parts[0].client.clone(), shards::supply(&parts, &arguments.when)?)
@@ -220,6 +220,17 @@ pub(super) fn when_indexed<T>(
 }
 
 impl AssetArguments {
+    /// The ledgers. It says on stderr what stops the asset now.
+    fn open(&self, context: &Context) -> Result<Ledgers, Failure> {
+        let ledgers = self.source.ledgers(context, Ledgers::reading)?;
+        let home = ledgers.home(&self.asset)?;
+        let id = self.asset.resolve(&home)?;
+        if home.check_asset(&id).is_ok() {
+            Caveats::note_stops(&home, &id);
+        }
+        Ok(ledgers)
+    }
+
     fn supply(&self, ledgers: &Ledgers) -> Result<(Client, SupplyAt), Failure> {
         let client = ledgers.only("--as-of")?;
         let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));

@@ -18,6 +18,7 @@ mod sending;
 mod show;
 mod split;
 mod standing;
+pub(super) mod stops;
 mod table;
 pub(super) mod transfer;
 mod writing;

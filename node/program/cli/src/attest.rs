@@ -8,7 +8,8 @@ use serde_json::json;
 
 use crate::{
     asset::{
-        Annotations, Idempotency, acts::Numbered, cells, json_text, only_signer, sent_as, signers,
+        Annotations, Caveats, Idempotency, acts::Numbered, cells, json_text, only_signer, sent_as,
+        signers,
     },
     certified::ReadSource,
     console::{
@@ -153,6 +154,7 @@ fn list(
         rows,
         |Part { client, asset, .. }, rows| {
             asset.iter().try_for_each(|id| client.check_asset(id))?;
+            asset.iter().for_each(|id| Caveats::note_stops(client, id));
             let subject = asset.map(Subject::Asset).or(about_key.map(Subject::Key));
             let query = issuer
                 .iter()

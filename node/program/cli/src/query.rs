@@ -1,8 +1,10 @@
 //! `cairn query`: finds assets, transactions and outputs by fields or words, and prints them page by page.
 
+use std::collections::BTreeSet;
+
 use cairn_base::exit::Failure;
 use cairn_client::{
-    ErrorCode, PublicKey, Query, Searched, TextMatch,
+    ErrorCode, PublicKey, Query, Searched, TextMatch, TransactionId,
     api::{Count, Explain},
     ledger::ids::Hash,
 };
@@ -11,7 +13,10 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 use crate::{
-    asset::{cells, history, required_signers},
+    asset::{
+        cells, history, required_signers,
+        stops::{self, Stops},
+    },
     certified::ReadSource,
     console::{
         number,
@@ -363,6 +368,8 @@ fn select_on(
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
     let (mut is_empty, scales) = (true, Scales::on(client)?);
+    let mut stops = Stops::on(client);
+    let mut noted = BTreeSet::new();
     pairs.extend(sort.map(|sort| ("sort", sort)));
     pairs.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
     pairs.extend(explain.then(|| ("explain", "true".to_owned())));
@@ -394,6 +401,9 @@ fn select_on(
             fallback.zip(page.next_cursor.as_deref()).map(|(query, next)| query.cursor(next));
         is_empty &= page.items.is_empty();
         scales.mark_all(&mut page.items)?;
+        if path == "/api/v2/outputs" && selection.as_of.is_none() && selection.until.is_none() {
+            note_stopped_outputs(&page.items, &mut stops, &mut noted)?;
+        }
         let is_old = |item: &Item| height_of(&json_of(item)) <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
             page.items.truncate(end);
@@ -428,6 +438,22 @@ fn select_on(
     Ok(())
 }
 
+/// Says on stderr what stops the unspent outputs of a page, once for each asset.
+fn note_stopped_outputs(
+    outputs: &[Item],
+    stops: &mut Stops<'_>,
+    noted: &mut BTreeSet<TransactionId>,
+) -> Result<(), Failure> {
+    for output in outputs.iter().map(|it| json_of(it)).filter(|it| it["spent_by"].is_null()) {
+        let Ok(asset) = text(&output["asset_id"]).parse() else { continue };
+        let words = stops.of(&asset)?;
+        if !words.is_empty() && noted.insert(asset) {
+            note!("asset {asset}: {}", words.join(", "));
+        }
+    }
+    Ok(())
+}
+
 fn height_of(item: &Json) -> Option<u64> {
     item["created"]["height"]
         .as_u64()
@@ -442,13 +468,14 @@ fn asset(item: &Json) -> Vec<Vec<String>> {
         Json::Bool(false) => "retired or moved away",
         _ => "not known",
     };
+    let stops = stops::words_in(item);
     vec![vec![
         cell(height),
         text(&item["id"]),
         cells::amount(item, &item["amount"]),
         free(&cells::data(item)),
         cells::class(item),
-        state.to_owned(),
+        if stops.is_empty() { state.to_owned() } else { stops.join(", ").to_uppercase() },
     ]]
 }
 
@@ -491,14 +518,20 @@ fn find(words: &TextQuery, context: &Context) -> Result<Printed, Failure> {
     ledgers.print_each(None, Rows::new(context.output, &["transaction", field]), |part, rows| {
         let found = part.client.library().search(&words.words, within, limit).map_err(failure)?;
         let shown = if field == "data" { cells::data } else { cells::metadata };
+        let mut stops = Stops::on(&part.client);
         let row = |it: &TextMatch| {
+            let words = if within == Searched::Assets { stops.of(&it.id)? } else { Vec::new() };
             let mut item = Json::Object(Vec::new());
             item.set(field, json_of(&it.content));
             item.set("id", json!(it.id));
-            Row::line(vec![it.id.to_string(), free(&shown(&item))], &item)
+            if !words.is_empty() {
+                item.set("stops", json!(words));
+            }
+            let content = stops::marked(&words, free(&shown(&item)));
+            Ok(Row::line(vec![it.id.to_string(), content], &item))
         };
         let most = words.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
-        let page = found.items.iter().take(most).map(row).collect();
+        let page = found.items.iter().take(most).map(row).collect::<Result<_, Failure>>()?;
         if rows.print(page)? {
             check_end(found.items.len(), most, !found.is_complete)?;
         }

@@ -157,7 +157,13 @@ impl Own {
         let client = ledgers.having(&id)?;
         let last = match client.library().standing(&id) {
             Err(Error::NotFound(_)) => None,
-            standing => standing.map_err(failure)?.revision_id.filter(|it| *it != id),
+            standing => {
+                let standing = standing.map_err(failure)?;
+                if !standing.rules.is_empty() {
+                    crate::asset::Caveats::note_stops(&client, &id);
+                }
+                standing.revision_id.filter(|it| *it != id)
+            }
         };
         match last {
             Some(last) if !matches!(name.0, cairn_client::AssetName::Id(_)) => {

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
-    asset::{cells, json_text, sent_as},
+    asset::{Caveats, cells, json_text, sent_as, stops},
     console::print::{Printed, Rows, cell, clip},
     context::{
         Context,
@@ -129,7 +129,8 @@ fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Pri
     };
     let record = serde_json::to_vec(&record).map_err(Failure::general)?;
     let record = Json::parse(&record).map_err(Failure::general)?;
-    let mut fields = vec![
+    let mut fields = Caveats::read(client, id)?.stops();
+    fields.extend([
         ("record", id.to_string()),
         ("class", cells::class(&record)),
         ("revision", cell(&record["revision"])),
@@ -137,7 +138,7 @@ fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Pri
         ("signed by", cells::keys(&record["signers"])),
         ("time", cells::time(&record["decided"]["time_ms"])),
         ("transaction", text(&record["revision_id"])),
-    ];
+    ]);
     fields.extend(cells::erasure(&record).map(|it| ("erased", it)));
     Ok(Printed::fields(&fields, record))
 }
@@ -185,6 +186,7 @@ fn history(
 ) -> Result<Printed, Failure> {
     // Its error says what else has this id.
     client.library().record(id).map_err(failure)?;
+    Caveats::note_stops(client, id);
     since.inspect(|time| time.note_zone("--since"));
     until.inspect(|time| time.note_zone("--until"));
     let query = since.into_iter().fold(Query::new(), |all, it| all.since_ms(it.start_ms()));
@@ -215,7 +217,9 @@ fn list(selection: &query::Selection, context: &Context) -> Result<Printed, Fail
     let rows = Rows::new(context.output, &["record", "class", "revision", "time", "data"]);
     let has_rows = selection.print("/api/v2/records", context, rows, |it| {
         let time = cells::time(&it["decided"]["time_ms"]);
-        vec![vec![text(&it["id"]), cells::class(it), cell(&it["revision"]), time, clip(&data(it))]]
+        let words = (!it["frozen_by"].is_null()).then_some("frozen");
+        let data = stops::marked(words.as_slice(), clip(&data(it)));
+        vec![vec![text(&it["id"]), cells::class(it), cell(&it["revision"]), time, data]]
     })?;
     if !has_rows {
         note!("{}", why_empty(&client, selection.class())?);
@@ -237,7 +241,9 @@ fn why_empty(client: &Client, class: Option<&str>) -> Result<String, Failure> {
 
 /// The data of a revision, with the names of the readers in place of each sealed field.
 fn data(revision: &Json) -> String {
-    if revision["deleted"] == true {
+    if revision["withdrawn"] == true {
+        "(withdrawn by the authority)".to_owned()
+    } else if revision["deleted"] == true {
         "(deleted)".to_owned()
     } else {
         cells::whole(&cells::data(revision))

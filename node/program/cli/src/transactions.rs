@@ -16,7 +16,7 @@ use clap::{
 };
 
 use crate::{
-    asset::{self, ReceiptArguments},
+    asset::{self, ReceiptArguments, stops::Stops},
     console::{
         Output,
         pasted::pasted,
@@ -130,6 +130,17 @@ fn show(arguments: &Show, context: &Context) -> Result<Printed, Failure> {
         // A transaction that is not committed can name an asset that does not exist.
         let is_committed = report["status"] == "committed";
         scales::mark(&mut report, if is_committed { found? } else { found.unwrap_or_default() });
+        let asset = asset::asset_of(&report["transaction"]).and_then(|id| id.parse().ok());
+        if let Some(asset) = asset.filter(|_| is_committed && context.output == Output::Table) {
+            // The state is a remark, so a transaction is shown without it too.
+            let words = Stops::on(&client).of(&asset).unwrap_or_default();
+            if !words.is_empty() {
+                note!(
+                    "asset {asset} now: {}; cairn asset show {asset} says more",
+                    words.join(", ")
+                );
+            }
+        }
     }
     if context.output == Output::Json {
         return Ok(Printed { table: String::new(), json: Some(report) });
@@ -146,6 +157,7 @@ fn described(report: &Json) -> String {
         fields.push(("decided in", place));
     }
     if let Some(why) = report["reason"]["message"].as_str() {
+        let why = cairn_client::api::time::with_dates(why);
         fields.push(("reason", format!("{}: {why}", text(&report["reason"]["code"]))));
     }
     fields.extend(asset::cells::erasure(report).map(|it| ("erased", it)));

@@ -206,7 +206,7 @@ fn table(check: &ReceiptCheck, proven: &Proven, basis: &Basis, named: bool) -> S
         Outcome::Committed => fields.push(("outcome", "committed".to_owned())),
         Outcome::Refused { number: _, text } => {
             fields.push(("outcome", "refused".to_owned()));
-            fields.push(("reason", text.clone()));
+            fields.push(("reason", cairn_client::api::time::with_dates(text)));
         }
     }
     fields.extend(check.content.rows());

@@ -12,6 +12,9 @@ export function summary(receipt) {
   }
   const ofTransfer = terms.authority ? takenRows : terms.revision ? revisedRows : transferredRows
   const rows = { CREATE: createdRows, TRANSFER: ofTransfer }[transaction.operation]?.(transaction, terms) ?? []
+  if (terms.class && !terms.about && !terms.declares) {
+    rows.push(['now', 'not known: a receipt does not show a later withdrawal, expiry or freeze'])
+  }
   if (receipt.format > 2 && mayHaveDecimals(transaction.operation, terms)) {
     rows.push(['unit', "these amounts lack their decimal point: if the asset's class has 2 decimals, divide them by 100"])
   }

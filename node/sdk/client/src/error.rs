@@ -17,7 +17,7 @@ pub use self::{
     sealing::SealingError,
     terms::TermsError,
 };
-use crate::{ErrorCode, OutputReference, TransactionId, api::time::Zone};
+use crate::{ErrorCode, OutputReference, TransactionId, api::time::with_dates};
 
 /// The advice for a URL without a path that is not the root of an API.
 const OTHER_PORT: &str =
@@ -181,16 +181,6 @@ impl fmt::Display for ErrorAnswer {
         let detail = with_dates(detail.as_deref().unwrap_or("without saying why"));
         write!(f, "{url} answered {:.1000}", format!("{status}{code}: {detail}"))
     }
-}
-
-/// A refusal with its deadline as a date. Blocks record the text, so the ledger cannot change it.
-fn with_dates(detail: &str) -> String {
-    let dated = || {
-        let (before, after) = detail.split_once(" ms since 1970)")?;
-        let (before, ms) = before.rsplit_once('(')?;
-        Some(format!("{before}({}){after}", Zone::UTC.at(ms.parse().ok()?)))
-    };
-    dated().unwrap_or_else(|| detail.to_owned())
 }
 
 /// Why no validator could serve a request.

@@ -110,13 +110,7 @@ impl Client {
 
     /// The asset for which a voucher stands; `None` for any other id. The id of a voucher proves the answer.
     pub fn voucher(&self, id: &TransactionId) -> Result<Option<AssetHome>> {
-        let read = |query| self.read(&format!("/api/v2/assets/{id}"), query, Height(0));
-        let answer = match read(Query::new().parameter("holders", 0)) {
-            Err(error) if error.code() == Some(&crate::ErrorCode::ParamUnknown) => {
-                read(Query::new())
-            }
-            answer => answer,
-        }?;
+        let answer = self.read_asset(id)?;
         if answer.status == 404 {
             return Ok(None);
         }

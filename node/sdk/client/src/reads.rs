@@ -127,6 +127,17 @@ impl Client {
         self.read_json(&format!("/api/v2/assets/{id}"))?.ok_or_else(|| self.missing_asset(id))
     }
 
+    /// The answer for an asset, which has its holders only if the validator cannot leave them out.
+    pub(crate) fn read_asset(&self, id: &TransactionId) -> Result<Response> {
+        let read = |query| self.read(&format!("/api/v2/assets/{id}"), query, Height(0));
+        match read(Query::new().parameter("holders", 0)) {
+            Err(error) if error.code() == Some(&crate::ErrorCode::ParamUnknown) => {
+                read(Query::new())
+            }
+            answer => answer,
+        }
+    }
+
     /// Checks that there is an asset with this id, and does not read its holders.
     pub fn check_asset(&self, id: &TransactionId) -> Result<()> {
         let path = format!("/api/v2/assets/{id}/history");

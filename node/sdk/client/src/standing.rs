@@ -1,6 +1,6 @@
 //! What the rules of a register say about an asset, and the handovers between its custodians.
 
-use cairn_api_types::registers::Standing;
+use cairn_api_types::registers::{AssetState, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     ids::ChainId,
@@ -8,12 +8,46 @@ use cairn_ledger::{
     terms::{Terms, add_salt},
     transaction::build,
 };
+use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
-    Client, Condition, Decimals, Height, PaymentError, Prepared, PublicKey, Query, Result, Sent,
-    Share, SigningKey, Subject, TermsError, TransactionId, classes::make_set, moves::public_keys,
-    sending::has_members,
+    Client, Condition, Decimals, Height, PaymentError, Power, Prepared, PublicKey, Query, Result,
+    Sent, Share, SigningKey, Subject, TermsError, TransactionId, classes::make_set,
+    moves::public_keys, sending::has_members,
 };
+
+/// An answer for an asset.
+#[derive(Deserialize)]
+struct Shown {
+    state: Option<AssetState>,
+    class: Option<IgnoredAny>,
+    #[serde(default)]
+    holders: Vec<IgnoredAny>,
+    holders_complete: Option<bool>,
+    last_transaction: Option<Last>,
+}
+
+#[derive(Deserialize)]
+struct Last {
+    id: TransactionId,
+    metadata: Option<Metadata>,
+}
+
+#[derive(Deserialize)]
+struct Metadata {
+    #[serde(default, rename = "$cairn")]
+    terms: RegisterTerms,
+}
+
+impl Shown {
+    /// The last transaction, if it has withdrawn all that was left.
+    fn withdrawal(&self) -> Option<TransactionId> {
+        let last = self.last_transaction.as_ref()?;
+        let act = last.metadata.as_ref()?.terms.authority.as_ref()?.act;
+        let is_gone = self.holders.is_empty() && self.holders_complete != Some(false);
+        (act == Power::Withdraw && is_gone).then_some(last.id)
+    }
+}
 
 impl Client {
     /// Whether the chain has protocol 4, and so the rules of registers. A node that lags first catches up, because it may not
@@ -51,6 +85,48 @@ impl Client {
         let path = format!("/api/v2/assets/{asset}/standing");
         let found = self.current_if_absent(|| self.read_found(&path, Height(0)))?;
         found.ok_or_else(|| self.missing_asset(asset))?.json()
+    }
+
+    /// Whether an asset is withdrawn, deleted, expired or frozen, whether it was made from a frozen one, and who wrote
+    /// its present data. It is one validator's word. Look at it before you rely on the asset's data or files.
+    pub fn asset_state(&self, asset: &TransactionId) -> Result<AssetState> {
+        if !self.has_registers()? {
+            return Ok(AssetState::default());
+        }
+        let answer = match self.read_asset(asset) {
+            Ok(answer) if answer.status != 404 => answer,
+            Err(error) if !error.needs_blocks() && !error.is_store_unavailable() => {
+                return Err(error);
+            }
+            Ok(_) | Err(_) => return self.state_by_standing(asset, None),
+        };
+        let mut shown: Shown = answer.json()?;
+        match shown.state.take() {
+            Some(state) => Ok(state),
+            None if shown.class.is_none() => Ok(AssetState::default()),
+            None => self.state_by_standing(asset, Some(&shown)),
+        }
+    }
+
+    /// The state for a validator that does not tell it. `shown` is its answer for the asset, if it has the blocks.
+    fn state_by_standing(
+        &self,
+        asset: &TransactionId,
+        shown: Option<&Shown>,
+    ) -> Result<AssetState> {
+        let standing = self.standing(asset)?;
+        let mut state = AssetState::default();
+        state.decimals = standing.rules.decimals;
+        state.frozen_by = standing.frozen_by;
+        state.expires_ms = standing.expires_ms;
+        state.deleted = standing.deleted;
+        state.revision = standing.revision_id.map(|_| standing.revision);
+        state.revision_id = standing.revision_id;
+        state.withdrawn_by = shown.and_then(Shown::withdrawal);
+        if standing.revision > 0 && shown.is_some() {
+            state.written_by = self.record(asset)?.signers;
+        }
+        Ok(state)
     }
 
     /// The decimal places of an asset's amounts. A false scale would multiply a payment, so two of several validators

@@ -1,11 +1,16 @@
 //! Holds, which the ledger calls escrows.
 
 use cairn_client::{
-    Decimals, Error, ErrorCode, EscrowEnd, Escrowed, SigningKey, TermsError, Write,
-    keys::address_of,
+    Decimals, Error, ErrorCode, EscrowEnd, Escrowed, SigningKey, TermsError, TransactionId, Write,
+    api::accounts::OpenEscrow, keys::address_of,
 };
+use serde::Deserialize;
 
-use super::{Answer, TO, only, payments::Payment, reads::first_page};
+use super::{
+    Answer, TO, only,
+    payments::Payment,
+    reads::{first_page, has_passed},
+};
 use crate::{
     call::{Call, amount, metadata, optional_amount},
     rejection::{NOT_POSSIBLE, Rejection},
@@ -41,16 +46,26 @@ pub(crate) fn cancel(call: &Call<'_>) -> Answer {
 }
 
 pub(crate) fn list(call: &Call<'_>) -> Answer {
-    let page = first_page(call.client.escrows(&call.account()?, call.current_query()?))?;
+    #[derive(Deserialize)]
+    struct Listed {
+        #[serde(flatten)]
+        hold: OpenEscrow,
+        frozen_by: Option<TransactionId>,
+        expires_ms: Option<u64>,
+    }
+    let path = format!("/api/v2/accounts/{}/escrows", call.account()?);
+    let page = first_page(call.client.pages::<Listed>(&path, call.current_query()?))?;
     let mut items = Vec::new();
-    for hold in page.items {
+    for Listed { hold, frozen_by, expires_ms } in page.items {
         let item = Object::default()
             .text("id", &hold.output.transaction_id)
             .text("asset_id", &hold.asset_id)
             .text("amount", &call.scale(&hold.asset_id)?.text(hold.amount))
             .text("from_address", &address_of(&hold.sender))
             .text("to_address", &address_of(&hold.receiver))
-            .time("until", hold.until_ms);
+            .time("until", hold.until_ms)
+            .flag("frozen", frozen_by.is_some())
+            .flag("expired", has_passed(expires_ms));
         items.push(item);
     }
     Ok(Reply::page(items, page.next_cursor))

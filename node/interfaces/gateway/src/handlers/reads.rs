@@ -1,5 +1,6 @@
 //! Reads of accounts, assets and transactions, and those that pass through to API v2.
 
+use cairn_base::clock;
 use cairn_client::{
     Decimals, Error, ErrorCode, NotFound, Page, Pages, PublicKey, Query,
     api::{Step, TransactionStatus, accounts::BalanceEntry},
@@ -12,7 +13,7 @@ use cairn_client::{
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 
-use super::{Answer, opening::opened};
+use super::{Answer, opening::opened, records};
 use crate::{
     call::Call,
     rejection::Rejection,
@@ -25,6 +26,10 @@ const NOT_PASSED: [&str; 3] = ["docs", "feed", "stream"];
 
 pub(super) fn first_page<T: DeserializeOwned>(mut pages: Pages<T>) -> Result<Page<T>, Rejection> {
     Ok(pages.next().expect("every list has a page")?)
+}
+
+pub(super) fn has_passed(unix_ms: Option<u64>) -> bool {
+    unix_ms.is_some_and(|it| it <= clock::unix_ms())
 }
 
 pub(crate) fn account(call: &Call<'_>) -> Answer {
@@ -46,6 +51,7 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
             .optional_text("incoming", unless_zero(amounts.escrow_in))
             .optional_text("joint", unless_zero(amounts.joint))
             .flag("frozen", entry.frozen_by.is_some())
+            .flag("expired", has_passed(entry.expires_ms))
     };
     Ok(Reply::page(page.items.iter().map(item).collect(), page.next_cursor))
 }
@@ -77,12 +83,23 @@ pub(crate) fn statement(call: &Call<'_>) -> Answer {
 pub(crate) fn asset(call: &Call<'_>) -> Answer {
     call.client.current_height()?;
     let origin = call.client.origin(&call.parameters.id("id")?)?;
+    let state = call.client.asset_state(&origin.id)?;
+    let (data, is_erased) = if state.revision > Some(1) {
+        let last = call.client.record(&origin.id)?;
+        (records::data_of(call, &last)?, last.erased.is_some())
+    } else {
+        (opened(call, &origin.id, "data", Some(&origin.data))?, origin.erasure.is_some())
+    };
     let asset = Object::default()
         .text("asset_id", &origin.id)
         .optional_text("class", origin.class.map(|it| it.name))
         .json("decimals", &call.scale(&origin.id)?.0)
-        .optional_json("data", opened(call, &origin.id, "data", Some(&origin.data))?)
-        .flag("erased", origin.erasure.is_some());
+        .optional_json("data", data)
+        .flag("deleted", state.deleted)
+        .flag("frozen", state.frozen_by.is_some())
+        .flag("withdrawn", state.withdrawn_by.is_some())
+        .flag("expired", has_passed(state.expires_ms))
+        .flag("erased", is_erased);
     Ok(Reply::of(asset))
 }
 

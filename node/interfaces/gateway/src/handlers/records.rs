@@ -65,16 +65,24 @@ fn replaced_revision(call: &Call<'_>) -> Result<u32, Rejection> {
     })
 }
 
-fn shown(call: &Call<'_>, record: &Record) -> Result<Object, Rejection> {
+/// The data of a revision, opened for the reader of the call.
+pub(super) fn data_of(call: &Call<'_>, record: &Record) -> Result<Option<String>, Rejection> {
     let place = if record.revision == 1 { "data" } else { "metadata.document" };
-    let data = record.data.as_deref().map(|it| it.get());
+    opened(call, &record.revision_id, place, record.data.as_deref().map(|it| it.get()))
+}
+
+fn shown(call: &Call<'_>, record: &Record) -> Result<Object, Rejection> {
+    let signers = Vec::from_iter(record.signers.iter().filter_map(|it| it.parse().ok()));
     Ok(Object::default()
         .text("id", &record.id)
         .json("revision", &record.revision)
-        .optional_json("data", opened(call, &record.revision_id, place, data)?)
+        .optional_json("data", data_of(call, record)?)
         .json("deleted", &record.deleted)
+        .addresses("signers", &signers)
         .text("transaction_id", &record.revision_id)
         .json("height", &record.decided.height)
         .time("time", record.decided.time_ms)
+        .flag("frozen", record.frozen_by.is_some())
+        .flag("withdrawn", record.withdrawn)
         .flag("erased", record.erased.is_some()))
 }

@@ -15,6 +15,9 @@ const HEIGHT: Field = required("height", NUMBER, "The block that has committed i
 const TIME: Field = required("time", Time, "The time of that block");
 const METADATA: Field = optional("metadata", FreeForm, "The metadata of the transaction");
 const ERASED: Field = optional("erased", Boolean, "True if data and metadata were erased");
+const FROZEN: Field = optional("frozen", Boolean, "True if the authority has frozen it");
+const WITHDRAWN: Field = optional("withdrawn", Boolean, "True if the authority has withdrawn it");
+const EXPIRED: Field = optional("expired", Boolean, "True if the asset has expired");
 const NEXT: Field = optional("next", Text, "The `cursor` of the next page; left out on the last");
 
 #[rustfmt::skip]
@@ -53,6 +56,7 @@ const BALANCE: Schema = Schema { name: "Balance", fields: &[
     optional("incoming", Amount,  "What open holds have for it"),
     optional("joint",    Amount,  "What it owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
+    EXPIRED,
 ]};
 
 #[rustfmt::skip]
@@ -73,6 +77,8 @@ const HOLD: Schema = Schema { name: "Hold", fields: &[
     required("from_address", Text,   "The payer"),
     required("to_address",   Text,   "The receiver"),
     required("until",        Time,   "Its deadline"),
+    optional("frozen",       Boolean, "True if a freeze of the asset or of a party stops its capture"),
+    EXPIRED,
 ]};
 
 #[rustfmt::skip]
@@ -80,8 +86,9 @@ pub(crate) const ASSET: Schema = Schema { name: "Asset", fields: &[
     ASSET_ID,
     optional("class",    Text,        "Its class"),
     required("decimals", Integer(18), "The decimal places of its amounts"),
-    optional("data",     FreeForm,    "The data with which it was created"),
-    ERASED,
+    optional("data",     FreeForm,    "Its data; of a record, the last revision"),
+    optional("deleted",  Boolean,     "True if it is a deleted record"),
+    FROZEN, WITHDRAWN, EXPIRED, ERASED,
 ]};
 
 #[rustfmt::skip]
@@ -108,7 +115,8 @@ pub(crate) const RECORD: Schema = Schema { name: "Record", fields: &[
     required("revision", NUMBER,   "The number of the revision, from 1. In quotes it is the `ETag`"),
     optional("data",     FreeForm, "The whole data; left out after a deletion or an erasure"),
     required("deleted",  Boolean,  "Whether this revision deletes the record"),
-    TRANSACTION_ID, HEIGHT, TIME, ERASED,
+    required("signers",  TEXTS,    "The addresses that have written this revision"),
+    TRANSACTION_ID, HEIGHT, TIME, FROZEN, WITHDRAWN, ERASED,
 ]};
 
 const fn items(kind: Kind) -> Field {

@@ -7,7 +7,7 @@ use cairn_client::{Query, TransactionId};
 use cairn_tables::json::Json;
 use clap::Args;
 
-use super::{acts::Deed, cells};
+use super::{Caveats, acts::Deed, cells};
 use crate::{
     certified::ReadSource,
     console::print::{Printed, Row, Rows, cell},
@@ -73,6 +73,7 @@ fn timed_rows(
     arguments: &Arguments,
 ) -> Result<impl Iterator<Item = Result<(u64, Row), Failure>>, Failure> {
     client.check_asset(&id)?;
+    Caveats::note_stops(client, &id);
     let decimals = Scales::on(client)?.of_asset(&id)?;
     let before = arguments.since.map_or(Ok(0), |time| time.height_before(client))?;
     let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(client))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cairn_base::exit::Failure;
 use cairn_client::{
-    Condition, Decimals, ErrorCode, PublicKey, Query, TransactionId,
+    Condition, Decimals, ErrorCode, PublicKey, Query, Subject, TransactionId,
     api::{
         AssetKind, AssetOrigin, Output, OutputEscrow,
         accounts::{Amounts, Balance, BalanceEntry},
@@ -16,7 +16,12 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{cells, show::signers_of, signers};
+use super::{
+    cells,
+    show::signers_of,
+    signers,
+    stops::{self, Stops},
+};
 use crate::{
     certified::ReadSource,
     console::print::{Printed, Row, Rows},
@@ -68,6 +73,10 @@ struct Holding {
     /// `None` from a validator without classes.
     origin: Option<AssetOrigin>,
     decimals: Decimals,
+    /// Its id on the ledger that lists it.
+    local: TransactionId,
+    /// What keeps the owner from spending it.
+    stops: Vec<&'static str>,
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
@@ -79,6 +88,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let rows =
         Rows::new(context.output, &["asset", "owner", "amount", "outputs", "class", "issued by"]);
     ledgers.print_each(None, rows, |part, rows| {
+        let mut stops = Stops::on(&part.client);
         for owner in &owners {
             let mut held = holdings(&part.client, owner, arguments)?;
             // The API's `issuer` also selects by the signer of a further issue, and so parts of holdings.
@@ -87,6 +97,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
                     it.origin.as_ref().is_some_and(|origin| origin.issuers.contains(key))
                 });
             }
+            add_stops(&mut held, &part.client, owner, &mut stops)?;
             if !rows
                 .print(held.iter().map(|(asset, holding)| holding.row(asset, owner)).collect())?
             {
@@ -98,6 +109,26 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 }
 
 type Holdings = BTreeMap<TransactionId, Holding>;
+
+fn add_stops(
+    held: &mut Holdings,
+    client: &Client,
+    owner: &PublicKey,
+    stops: &mut Stops<'_>,
+) -> Result<(), Failure> {
+    let mut frozen_in = BTreeMap::new();
+    for holding in held.values_mut() {
+        holding.stops = stops.of(&holding.local)?;
+        let class = holding.origin.as_ref().and_then(|it| it.class.as_ref());
+        let Some(name) = class.map(|it| &it.name).filter(|_| stops.is_possible()) else { continue };
+        if !frozen_in.contains_key(name) {
+            let freezes = client.library().freezes(name, Subject::Key(*owner));
+            frozen_in.insert(name.clone(), freezes.map_err(failure)?.frozen);
+        }
+        holding.stops.extend(frozen_in[name].then_some("owner frozen"));
+    }
+    Ok(())
+}
 
 fn holdings(
     client: &Client,
@@ -186,8 +217,13 @@ fn from_balances(
             let Balance { asset_id, home, amounts } = entry.balance;
             if amounts == (Amounts { own: amounts.own, ..Amounts::default() }) {
                 let own = Total { amount: amounts.own.unsigned_abs(), outputs };
-                let holding =
-                    Holding { own, origin, decimals: entry.decimals, ..Holding::default() };
+                let holding = Holding {
+                    own,
+                    origin,
+                    decimals: entry.decimals,
+                    local: asset_id,
+                    ..Holding::default()
+                };
                 held.insert(client.home_id(asset_id, home), holding);
                 continue;
             }
@@ -212,12 +248,15 @@ fn add_outputs(
             Some(origin) => scales.of_class(origin.class.as_ref().map(|it| it.name.as_str()))?,
             None => scales.of_asset(&output.asset_id)?,
         };
+        let local = output.asset_id;
         output.asset_id = client.home_id(output.asset_id, output.home);
         let invalid =
             || Failure::general(format!("{} lists an output that is invalid", client.url()));
-        let holding = held
-            .entry(output.asset_id)
-            .or_insert_with(|| Holding { decimals, ..Holding::default() });
+        let holding = held.entry(output.asset_id).or_insert_with(|| Holding {
+            decimals,
+            local,
+            ..Holding::default()
+        });
         holding.add(output).ok_or_else(invalid)?;
     }
     Ok(())
@@ -249,7 +288,7 @@ impl Holding {
                 owner.to_owned(),
                 self.decimals.text(amount),
                 outputs.to_string(),
-                cells::class(&origin),
+                stops::marked(&self.stops, cells::class(&origin)),
                 cells::keys(&origin["issuers"]),
             ]
         };
@@ -266,11 +305,14 @@ impl Holding {
                 "amount": total.amount.to_string(), "outputs": total.outputs,
             })
         });
-        let json = json!({
+        let mut json = json!({
             "asset_id": asset, "owner": owner, "amount": self.own.amount.to_string(),
             "outputs": self.own.outputs, "joint": joint.collect::<Vec<_>>(),
             "escrowed": escrowed.collect::<Vec<_>>(), "asset": self.origin,
         });
+        if !self.stops.is_empty() {
+            json["stops"] = json!(self.stops);
+        }
         Row::lines(lines, &marked(json, self.decimals))
     }
 }

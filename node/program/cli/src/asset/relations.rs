@@ -7,7 +7,7 @@ use cairn_client::{ErrorCode, PublicKey, Query, TransactionId, ledger::terms::Su
 use cairn_tables::json::Json;
 use serde_json::json;
 
-use super::{acts::Numbered, cells};
+use super::{acts::Numbered, cells, stops};
 use crate::{
     console::print::{cell, table},
     context::{
@@ -177,7 +177,7 @@ fn child(child: &Json) -> Vec<String> {
         text(&child["id"]),
         cells::class(child),
         cells::keys(&child["issuers"]),
-        cell(&cells::data(child)),
+        stops::marked(&stops::words_in(child), cell(&cells::data(child))),
     ]
 }
 

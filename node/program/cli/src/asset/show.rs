@@ -6,11 +6,7 @@ use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::json;
 
-use super::{
-    Caveats,
-    acts::{self, Deed},
-    cells, relations,
-};
+use super::{Caveats, cells, relations};
 use crate::{
     certified::ReadSource,
     console::{
@@ -83,6 +79,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         asset.set("holders", Json::Array(holders));
     }
     scales::mark(&mut asset, caveats.decimals());
+    if caveats.state != Default::default() {
+        asset.set("state", json!(caveats.state));
+    }
+    // A withdrawal can take the last shares of one shard, and leave those of another.
+    if circulating(&asset) > 0 {
+        warnings.retain(|(name, _)| *name != "WITHDRAWN");
+    }
     if is_json {
         caveats.json().into_iter().for_each(|it| asset.set("standing", it));
         return Ok(Printed { table: format!("{asset}\n"), json: None });
@@ -91,12 +94,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         let links = ledgers.first()?.library().links();
         asset.set("may_be_away", json!(!links.is_ok_and(|it| it.links.is_empty())));
     }
-    let rows = register_rows(&caveats, &asset, &parts[0].client);
+    let rows = register_rows(&caveats);
     Ok(Printed { table: described(&asset, (warnings, rows)), json: None })
 }
 
 /// What the rules of a register add, beside the warnings.
-fn register_rows(caveats: &Caveats, asset: &Json, client: &Client) -> Fields {
+fn register_rows(caveats: &Caveats) -> Fields {
     let standing = &caveats.standing;
     let mut rows = Vec::from_iter(caveats.authority().map(|it| ("authority", it)));
     if standing.rules.custody {
@@ -106,18 +109,6 @@ fn register_rows(caveats: &Caveats, asset: &Json, client: &Client) -> Fields {
     if let Some(id) = standing.revision_id {
         rows.push(("revision", format!("{}, by transaction {id}", standing.revision)));
     }
-    let has_ended = circulating(asset) == 0 && standing.rules.authority.is_some();
-    let last = has_ended.then(|| text(&asset["last_transaction"]["id"]).parse().ok()).flatten();
-    let last =
-        last.and_then(|id| Deed::of(&acts::fetch(client, &id))).filter(|it| it.name == "withdraw");
-    rows.extend(last.map(|it| {
-        ("withdrawn", format!("in its newest transaction {}", it.described(names::all_shown)))
-    }));
-    rows.extend(
-        standing
-            .deleted
-            .then(|| ("deleted", "its revisions stay: cairn record history shows them".to_owned())),
-    );
     rows
 }
 
@@ -248,11 +239,15 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
             "amount",
             format!("{} on this ledger", scales::of(asset).text(circulating(asset))),
         ));
+        head.extend(asset["class"].is_null().then(|| ("unit", scales::UNIT_OF_VOUCHER.to_owned())));
         return head;
     }
     head.extend(class(asset).map(|class| ("class", class)));
+    head.push(("issued by", cells::keys(&asset["issuers"])));
+    if asset["state"]["revision"].as_u64() > Some(1) {
+        head.push(("data written by", cells::keys(&asset["state"]["written_by"])));
+    }
     head.extend([
-        ("issued by", cells::keys(&asset["issuers"])),
         ("data", cells::whole(&cells::data(asset))),
         ("metadata", cells::whole(&cells::own_metadata(asset))),
     ]);

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use cairn_base::{clock, exit::Failure};
 use cairn_client::{
-    Authority, Decimals, Power, PublicKey, Subject, TransactionId, api::registers::Standing,
+    Authority, Decimals, Power, PublicKey, Subject, TransactionId,
+    api::registers::{AssetState, Standing},
 };
 use cairn_tables::json::Json;
 use serde_json::{Value, json};
 
 use super::acts;
+use crate::console::print::harmless;
 use crate::context::{
     client::{Client, failure},
     dates::utc,
@@ -20,12 +22,20 @@ use crate::context::{
 /// Each owner takes a request.
 const OWNERS_CHECKED_MAX: usize = 32;
 
+/// The name of the warning about an expiry that has not come yet.
+const EXPIRES: &str = "expires";
+
 /// The standing of an asset on one ledger.
 #[derive(Default)]
 pub(crate) struct Caveats {
     pub(crate) standing: Standing,
+    pub(crate) state: AssetState,
     /// Why it is frozen, in quotes, unless that is erased or pruned.
     reason: Option<String>,
+    /// The same for its withdrawal.
+    withdrawal_reason: Option<String>,
+    /// Who can replace the keys of its authority without it, before protocol 5.
+    administrators: Vec<PublicKey>,
 }
 
 /// The owners of an asset on one ledger that are frozen in its class.
@@ -43,8 +53,35 @@ impl Caveats {
             return Ok(Self::default());
         }
         let standing = client.library().standing(asset).map_err(failure)?;
-        let reason = standing.frozen_by.and_then(|id| acts::reason(&acts::fetch(client, &id)));
-        Ok(Self { standing, reason })
+        let state = client.library().asset_state(asset).map_err(failure)?;
+        let reason_of = |id: TransactionId| acts::reason(&acts::fetch(client, &id));
+        let reason = standing.frozen_by.and_then(reason_of);
+        let withdrawal_reason = state.withdrawn_by.and_then(reason_of);
+        let administrators = match standing.class.as_ref().filter(|_| standing.authority.is_some())
+        {
+            Some(class) => replacers(client, &class.name)?,
+            None => Vec::new(),
+        };
+        Ok(Self { standing, state, reason, withdrawal_reason, administrators })
+    }
+
+    /// Says on stderr what stops an asset now, for a command that shows something else about it.
+    pub(crate) fn note_stops(client: &Client, asset: &TransactionId) {
+        match Self::read(client, asset) {
+            Ok(caveats) => {
+                for (name, text) in caveats.stops() {
+                    note!("{}", harmless(&format!("asset {asset}: {name} {text}")));
+                }
+            }
+            Err(why) => note!("warning: the state of asset {asset} is not known: {why}"),
+        }
+    }
+
+    /// What stops the asset now.
+    pub(crate) fn stops(&self) -> Vec<(&'static str, String)> {
+        let mut all = self.warnings();
+        all.retain(|(name, _)| *name != EXPIRES);
+        all
     }
 
     pub(crate) fn decimals(&self) -> Decimals {
@@ -60,9 +97,32 @@ impl Caveats {
         });
         let expiry = expires_ms.map(|ms| match self.standing.is_expired(clock::unix_ms()) {
             true => ("EXPIRED", format!("since {}: it gets no other owner", utc(ms))),
-            false => ("expires", format!("at {}: then it gets no other owner", utc(ms))),
+            false => (EXPIRES, format!("at {}: then it gets no other owner", utc(ms))),
         });
-        frozen.into_iter().chain(expiry).collect()
+        let parents = self.state.frozen_parents.iter().map(|parent| {
+            let id = parent.asset_id;
+            (
+                "PARENT FROZEN",
+                format!("it was made from asset {id}: cairn asset show {id} says why"),
+            )
+        });
+        let unchecked = self
+            .state
+            .parents_unchecked
+            .then(|| ("parents", "not all of them were checked for a freeze".to_owned()));
+        let stops = self.ending().into_iter().chain(frozen).chain(expiry);
+        stops.chain(parents).chain(unchecked).collect()
+    }
+
+    /// Its withdrawal or deletion.
+    fn ending(&self) -> Option<(&'static str, String)> {
+        let Some(id) = self.state.withdrawn_by else {
+            let text = "its revisions stay: cairn record history shows them";
+            return self.standing.deleted.then(|| ("DELETED", text.to_owned()));
+        };
+        let why = because(self.withdrawal_reason.as_deref());
+        let text = format!("by the authority in transaction {id}, {why}: no share is left here");
+        Some(("WITHDRAWN", text))
     }
 
     /// Which of these owners are frozen in its class; `None` if the authority cannot freeze.
@@ -92,7 +152,11 @@ impl Caveats {
             all => format!("{} of {all} keys: {}", authority.needed(), names::all_shown(keys)),
         };
         let powers = Vec::from_iter(may.iter().map(|it| it.name())).join(", ");
-        Some(format!("may {powers} without the owners: {who}"))
+        let replacers = match &self.administrators[..] {
+            [] => String::new(),
+            keys => format!("; its keys can be replaced without it by {}", names::all_shown(keys)),
+        };
+        Some(format!("may {powers} without the owners: {who}{replacers}"))
     }
 
     /// The warnings and the authority, as sentences that name the asset.
@@ -142,6 +206,15 @@ impl FrozenOwners {
         asset.set("frozen_owners", Json::Array(all));
         asset.set("frozen_owners_complete", json!(is_complete));
     }
+}
+
+/// The administrators of a class, on a chain where they need no consent of its authority.
+fn replacers(client: &Client, class: &str) -> Result<Vec<PublicKey>, Failure> {
+    if client.library().status().map_err(failure)?.protocol >= 5 {
+        return Ok(Vec::new());
+    }
+    let current = client.library().class(class).map_err(failure)?.and_then(|it| it.parse().ok());
+    Ok(current.map(|it| it.administrators).unwrap_or_default())
 }
 
 fn because(reason: Option<&str>) -> String {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::DigestProof;
+use cairn_client::{DigestProof, api::time::with_dates};
 use cairn_tables::json::Json;
 use cairn_verifier::{
     Outcome, Trust, VerifyError,
@@ -208,7 +208,7 @@ pub(super) fn receipt(
     let id = included.transaction_id.map_or_else(|| "without an id".to_owned(), hex::encode);
     let outcome = match &included.outcome {
         Outcome::Committed => "committed".to_owned(),
-        Outcome::Refused { text, .. } => format!("refused: {text}"),
+        Outcome::Refused { text, .. } => format!("refused: {}", with_dates(text)),
     };
     let mut fields = vec![
         ("proven", format!("this transaction is in the {} blocks of your digest", digest.size)),

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use cairn_base::exit::Failure;
-use cairn_client::{AttachedBy, Error, NotFound, PublicKey, TransactionId, attachment};
+use cairn_client::{AttachedBy, Error, NotFound, PublicKey, Subject, TransactionId, attachment};
 use cairn_ledger::terms::File;
 use cairn_verifier::{Outcome, Trust};
 use clap::Args;
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{Basis, ReceiptCheck, table, verdict};
 use crate::{
+    asset::{Caveats, stops},
     console::{
         pasted::pasted,
         print::{Printed, harmless},
@@ -22,6 +23,8 @@ use crate::{
         profile::Connection,
     },
 };
+
+const OFFLINE: &str = "not checked: a receipt does not show a later withdrawal, expiry or freeze";
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -53,22 +56,48 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let (trust, basis) = Basis::read(&arguments.genesis)?;
     let file =
         attachment(&arguments.file).map_err(|error| fail(format!("cannot be read: {error}")))?;
-    let checks = match &arguments.receipt {
-        Some(receipt) => vec![ReceiptCheck::on(receipt, &trust)],
-        None => fetch(arguments, &Client::new(&arguments.connection, context)?, &file, &trust)?,
+    let (client, checks) = match &arguments.receipt {
+        Some(receipt) => (None, vec![ReceiptCheck::on(receipt, &trust)]),
+        None => {
+            let client = Client::new(&arguments.connection, context)?;
+            let checks = fetch(arguments, &client, &file, &trust)?;
+            (Some(client), checks)
+        }
     };
     let File { size, sha256, .. } = file;
     let content = format!("{path} has {size} bytes with SHA-256 {sha256}, and is attached to:");
     let (mut tables, mut attachments) = (vec![harmless(&content) + "\n"], Vec::new());
     for check in &checks {
-        let (table, json) = proof(check, &file, &basis).map_err(fail)?;
-        tables.push(table);
+        let (table, mut json) = proof(check, &file, &basis).map_err(fail)?;
+        let state = match &client {
+            Some(client) => state_rows(client, check, &mut json)?,
+            None => vec![("state", OFFLINE.to_owned())],
+        };
+        tables.push(Printed::fields(&state, Value::Null).table + &table);
         attachments.push(json);
     }
     let json = json!({
         "valid": true, "file": path.to_string(), "size": size, "sha256": sha256, "attachments": attachments,
     });
     Ok(Printed { table: tables.join("\n"), json: Some(json.into()) })
+}
+
+/// What stops the asset that has the file, or that the statement with it is about. It also adds that to the verdict.
+fn state_rows(
+    client: &Client,
+    check: &ReceiptCheck,
+    verdict: &mut Value,
+) -> Result<Vec<(&'static str, String)>, Failure> {
+    let asset = match check.content.terms.about {
+        Some(Subject::Asset(id)) => Some(id),
+        Some(Subject::Key(_)) => None,
+        None => check.content.asset().parse().ok(),
+    };
+    let Some(asset) = asset else { return Ok(Vec::new()) };
+    let caveats = Caveats::read(client, &asset)?;
+    verdict["stops"] = json!(stops::words(&caveats.state));
+    let rows = caveats.stops().into_iter();
+    Ok(rows.map(|(name, text)| (name, format!("{text} (asset {asset})"))).collect())
 }
 
 /// The verdict on a receipt if it proves the file, or why it does not.

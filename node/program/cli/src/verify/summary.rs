@@ -83,6 +83,10 @@ impl Content {
             },
             _ => Vec::new(),
         };
+        if self.terms.class.is_some() && self.terms.has_shares() {
+            let limit = "a receipt does not show a later withdrawal, expiry or freeze";
+            rows.push(("now", format!("not known: {limit}")));
+        }
         if self.has_terms && scales::may_have_decimals(&self.transaction) {
             let (name, text) = scales::UNIT_UNKNOWN;
             rows.push((name, text.to_owned()));
