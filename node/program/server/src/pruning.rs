@@ -1,5 +1,5 @@
 //! Gives [`cairn_pruning`] its facts, and publishes its status. A node with all blocks and without `retention`
-//! sends no request, unless it is stuck or far behind the others.
+//! sends no request, unless it is stuck, far behind the others, or has a damaged block.
 
 use std::{
     sync::{

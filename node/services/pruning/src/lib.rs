@@ -131,11 +131,12 @@ impl Pruner {
         })
     }
 
-    /// Whether the node prunes, or lacks old blocks.
+    /// Whether the node prunes, lacks old blocks, or has damaged ones.
     pub fn is_concerned(&self) -> bool {
         self.retention.is_some()
             || self.store.pruned_to() > Height(0)
             || self.first_absent().is_some()
+            || !self.store.damaged().is_empty()
     }
 
     /// Why the store lacks earlier blocks, or the status cannot yet say whether the pruned ones are safe. That no validator
@@ -196,6 +197,7 @@ impl Pruner {
         let unreadable_because = self.unreadable_because(facts, &copies);
         let reasons = [
             unreadable_because,
+            damaged_because(facts, &*self.store),
             at_risk_because,
             lacks_ids_because(&*self.store),
             self.ids_failure(),
@@ -211,7 +213,10 @@ impl Pruner {
             validators: copies.holders(pruned_to),
             backup: copies.backup.is_ok_and(|to| to >= pruned_to),
         };
-        let is_shown = self.retention.is_some() || pruned_to > Height(0) || is_cut_off;
+        let is_shown = self.retention.is_some()
+            || pruned_to > Height(0)
+            || is_cut_off
+            || at_risk_because.is_some();
         let status =
             PruningStatus { pruned_to: pruned_to.0, held_back_because, at_risk_because, history };
         Round {
@@ -352,6 +357,20 @@ impl Pruner {
     fn first_absent(&self) -> Option<Height> {
         self.store.snapshots()?.first_absent()
     }
+}
+
+/// Names the damaged blocks of a chain's only validator. Any other node gets them from a peer.
+fn damaged_because(facts: &Facts<'_>, store: &dyn Store) -> Option<String> {
+    let is_alone = !facts.is_observer && facts.history.epoch().set.validators().len() == 1;
+    let damaged = store.damaged();
+    let first = damaged.iter().min().filter(|_| is_alone)?;
+    let blocks = match damaged.len() - 1 {
+        0 => format!("block {first}"),
+        later => format!("block {first} and {later} more"),
+    };
+    Some(format!(
+        "this node cannot read {blocks}, because its store is damaged and no other validator has a copy: it takes blocks from the backup that `retention.backup` names; otherwise put its files back from a copy"
+    ))
 }
 
 /// The height before the snapshot with which a store began, while it lacks earlier blocks.

@@ -255,3 +255,29 @@ fn a_node_without_the_ids_of_pruned_blocks_prunes_nothing_in_protocol_3() {
         assert_eq!((status.pruned_to, status.at_risk_because.is_none()), (expected, has_ids));
     }
 }
+
+#[test]
+fn only_a_validator_without_peers_names_its_damaged_blocks_until_their_repair() {
+    for validators in [1, 4] {
+        let federation = Federation::newest(validators);
+        let history = History::founded(&federation.genesis);
+        let facts = Facts {
+            history: &history,
+            ranges: Vec::new(),
+            all_answered: true,
+            is_observer: false,
+            takes_snapshots: true,
+            unreadable_because: None,
+            holds: &|_| Vec::new(),
+        };
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        let (chain, metrics) = (federation.genesis.chain(), Arc::new(Metrics::new()));
+        let pruner = Pruner::new(Arc::clone(&store) as _, chain, None, metrics).unwrap();
+        store.faults.write().damaged = vec![Height(2), Height(3)];
+        assert!(pruner.is_concerned());
+        let why = pruner.round(&facts).status.and_then(|it| it.at_risk_because).unwrap_or_default();
+        assert_eq!(why.contains("cannot read block 2 and 1 more"), validators == 1, "{why}");
+        store.faults.write().damaged.clear();
+        assert!(pruner.round(&facts).status.is_none());
+    }
+}
