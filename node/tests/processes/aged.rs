@@ -12,7 +12,7 @@ use std::{env, fs, path::Path, sync::Arc, thread, time::Duration};
 
 use cairn_archive::{
     Unattended,
-    backup::{self, AdminPort, Place, Upstream},
+    backup::{self, AdminPort, Manifest, Place, Upstream},
 };
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::TransactionId;
@@ -190,10 +190,25 @@ impl AgedLedger {
     }
 
     fn measure_backup_after_erasure(&mut self) -> Vec<Figure> {
-        let admin = self.node().admin;
-        run(&self.shell, &format!("backup create --to backup --admin 127.0.0.1:{admin}"));
+        let backup = self.shell.home.join("backup");
+        let place = Place::open(&backup, |_, _| {}).unwrap();
+        // Another program may have left files to merge or to convert.
+        while self.back_up(&place) != self.back_up(&place) {}
         run(&self.shell, &format!("erase --asset {} --key issuer.key --yes", self.order));
-        // The library counts what the command does not print.
+        assert!(has_order(&backup));
+        let place = Place::open(&backup, |_, _| {}).unwrap();
+        self.back_up(&place);
+        assert!(!has_order(&backup));
+        let traffic = place.traffic();
+        vec![
+            Figure::counted("backup: requests", traffic.requests),
+            Figure::measured("backup: KiB", traffic.bytes >> 10),
+        ]
+    }
+
+    /// The library counts what the command does not print.
+    fn back_up(&mut self, place: &Place) -> Manifest {
+        let admin = self.node().admin;
         let height = self.node().end().unwrap();
         let get = |path: &str| {
             let answer = ureq::get(format!("http://127.0.0.1:{admin}{path}")).call()?;
@@ -201,16 +216,7 @@ impl AgedLedger {
         };
         let port = AdminPort { url: "the validator".to_owned(), get: Box::new(get) };
         let upstream = Upstream::choose(vec![port], None).unwrap();
-        let backup = self.shell.home.join("backup");
-        let place = Place::open(&backup, |_, _| {}).unwrap();
-        assert!(has_order(&backup));
-        backup::create(&place, &upstream, &Unattended).unwrap();
-        assert!(!has_order(&backup));
-        let traffic = place.traffic();
-        vec![
-            Figure::counted("backup: requests", traffic.requests),
-            Figure::measured("backup: KiB", traffic.bytes >> 10),
-        ]
+        backup::create(place, &upstream, &Unattended).unwrap()
     }
 
     fn downloaded_bytes(&mut self) -> u64 {
