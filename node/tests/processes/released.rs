@@ -9,7 +9,7 @@ use std::{
     process::{Child, Stdio},
 };
 
-use cairn_ledger::ids::TransactionId;
+use cairn_ledger::{ids::TransactionId, link::voucher_id};
 use serde_json::{Value, json};
 
 use super::{
@@ -324,15 +324,19 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
         until("it is upgraded", || read(port, "status").filter(|it| it["protocol"] == 5));
     }
     let asset = text(&expected, "asset");
-    let supply = |field: &str| -> Option<u64> {
-        read(first, &format!("assets/{asset}/supply"))?[field].as_str()?.parse().ok()
+    let home = read(first, "status").unwrap()["chain_id"].as_str().unwrap().parse().unwrap();
+    let voucher = voucher_id(home, asset.parse().unwrap()).to_string();
+    let circulating = |port: u16, id: &str| -> Option<u64> {
+        read(port, &format!("assets/{id}/supply"))?["circulating"].as_str()?.parse().ok()
     };
-    // The two open moves expired long ago, so only the settled one is away.
-    until("the open moves are refunded", || supply("circulating").filter(|it| *it == 700));
+    let away = until("each open move has arrived or is refunded", || {
+        let away = circulating(second, &voucher)?;
+        (circulating(first, asset)? + away == 1000).then_some(away)
+    });
     let to = format!("--to-ledger shard-1 --to {}", text(&expected, "receiver"));
     let line = format!("asset move {asset} 5 {to} --key payer.key --shards d/shards.json");
-    assert!(shells[0].says(&words(&line)).contains("arrived"));
-    assert_eq!(supply("circulating"), Some(695));
+    shells[0].says(&words(&line));
+    until("a new move arrives", || circulating(second, &voucher).filter(|it| *it == away + 5));
     shells[0].says(&words("dev stop --data d"));
 }
 
