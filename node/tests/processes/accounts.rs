@@ -71,7 +71,7 @@ fn issuer(shell: &Shell, line: &str) -> serde_json::Value {
 
 #[test]
 fn a_statement_has_what_the_books_have_until_it_is_erased() {
-    let mut federation = Federation::found_changing("books", 1, 1);
+    let mut federation = Federation::found_new("books", 1, 1);
     federation.start_all();
     federation.nodes[0].commits();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
@@ -121,7 +121,7 @@ fn a_statement_has_what_the_books_have_until_it_is_erased() {
 
 #[test]
 fn neither_a_flag_nor_a_retirement_is_lost_in_a_list() {
-    let mut federation = Federation::found_changing("flags", 1, 1);
+    let mut federation = Federation::found_new("flags", 1, 1);
     federation.start_all();
     federation.nodes[0].commits();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);

@@ -12,7 +12,7 @@ use cairn_simulator::run_in_simulator;
 #[test]
 fn a_new_address_reaches_the_others_by_an_election() {
     run_in_simulator!();
-    let mut federation = Federation::found_changing("address", 4, 4);
+    let mut federation = Federation::found_new("address", 4, 4);
     federation.start_all();
     let [address] = free_ports();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);

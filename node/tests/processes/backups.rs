@@ -129,7 +129,7 @@ fn a_backup_is_deleted_in_part_or_whole_and_only_for_its_chain() {
 
 #[test]
 fn a_backup_is_not_continued_from_a_ledger_that_lacks_its_blocks() {
-    let mut federation = Federation::found_changing("backups-behind", 4, 4);
+    let mut federation = Federation::found_new("backups-behind", 4, 4);
     federation.start_all();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let admins = [3, 0].map(|at| format!("127.0.0.1:{}", federation.nodes[at].admin));

@@ -19,6 +19,7 @@ use cairn_base::clock::{self, Stopwatch};
 use cairn_ledger::{
     genesis::{Genesis, Validator},
     ids::TransactionId,
+    protocol::Protocol,
 };
 use cairn_node::keys;
 pub(crate) use cairn_testing::Scratch;
@@ -352,10 +353,15 @@ impl Federation {
         Self::found_of(1, test, validators, validators, backend)
     }
 
-    /// The first `founders` of these validators make a chain whose validators can change. The others
+    /// The first `founders` of these validators make a chain of protocol 3, whose validators can change. The others
     /// have keys.
     pub(crate) fn found_changing(test: &str, validators: usize, founders: usize) -> Self {
         Self::found_of(3, test, validators, founders, &super::backend())
+    }
+
+    /// The same with the protocol of a new ledger.
+    pub(crate) fn found_new(test: &str, validators: usize, founders: usize) -> Self {
+        Self::found_of(Protocol::DEFAULT.number(), test, validators, founders, &super::backend())
     }
 
     pub(crate) fn found_of(

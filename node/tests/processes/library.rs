@@ -22,7 +22,7 @@ mod first_page {
 }
 
 fn start(test: &str, validators: usize) -> (Federation, Client) {
-    let mut federation = Federation::found_changing(test, validators, validators);
+    let mut federation = Federation::found_new(test, validators, validators);
     federation.start_all();
     for node in &federation.nodes {
         node.commits();
@@ -144,7 +144,7 @@ fn only_a_receipt_of_the_trusted_chain_for_the_committed_transaction_is_a_proof(
     let (federation, client) = start("proofs", 1);
     let (trust, [alice, bob]) = (trust_of(&federation), [(); 2].map(|()| keys::generate()));
     let (asset, other) = (create(&client, &alice, &[1]), create(&client, &bob, &[1]));
-    let stranger = trust_of(&Federation::found_changing("proofs-stranger", 1, 1));
+    let stranger = trust_of(&Federation::found_new("proofs-stranger", 1, 1));
     let fault = |result| match result {
         Err(Error::InvalidAnswer(answer)) => answer.fault,
         other => panic!("{other:?}"),
