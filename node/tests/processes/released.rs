@@ -294,6 +294,16 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
 /// A running `cairn dev`. Its validators end with it.
 struct Dev(Child);
 
+impl Dev {
+    fn start(shell: &Shell, shards: u16, port: u16) -> Self {
+        let line = format!("dev --shards {shards} --validators 1 --data d --base-port {port}");
+        let mut dev = Self(shell.command(&words(&line)).stdout(Stdio::piped()).spawn().unwrap());
+        let mut lines = BufReader::new(dev.0.stdout.as_mut().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap() == "ready"));
+        dev
+    }
+}
+
 impl Drop for Dev {
     fn drop(&mut self) {
         let _ = self.0.kill();
@@ -306,12 +316,10 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
     let scratch = Scratch::new("released-linked");
     unpack(&archive("89aec61a-linked"), &scratch.0);
     let expected = expected_in(&scratch.0);
-    let [first, .., second, _, _, _] = free_ports::<104>();
+    let first = free_ports::<204>()[0];
+    let second = first + 100;
     let shells = [first, second].map(|port| Shell::at(&scratch.0, port));
-    let start = format!("dev --shards 2 --validators 1 --data d --base-port {first}");
-    let mut dev = Dev(shells[0].command(&words(&start)).stdout(Stdio::piped()).spawn().unwrap());
-    let mut lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
-    assert!(lines.any(|line| line.unwrap() == "ready"));
+    let mut dev = Dev::start(&shells[0], 2, first);
 
     let read = |port: u16, path: &str| Client::new().json(port, &format!("/api/v2/{path}"));
     for (at, (port, home)) in [(first, "d"), (second, "d/shard-1")].into_iter().enumerate() {
@@ -337,6 +345,15 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
     let line = format!("asset move {asset} 5 {to} --key payer.key --shards d/shards.json");
     shells[0].says(&words(&line));
     until("a new move arrives", || circulating(second, &voucher).filter(|it| *it == away + 5));
+    shells[0].says(&words("dev stop --data d"));
+    dev.0.wait().unwrap();
+
+    let _grown = Dev::start(&shells[0], 3, first);
+    assert_eq!(
+        read(first + 200, "status").unwrap()["protocol"],
+        5,
+        "a new shard is like the first"
+    );
     shells[0].says(&words("dev stop --data d"));
 }
 

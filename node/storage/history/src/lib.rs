@@ -118,6 +118,15 @@ impl History {
     /// The last validators that the copies in a data directory name, for a store that is not open yet. `None` if
     /// copies are lost.
     pub fn last_validators(genesis: &Genesis, data: &Path) -> Option<Arc<ValidatorSet>> {
+        Self::of_copies(genesis, data).map(|history| Arc::clone(&history.epoch().set))
+    }
+
+    /// The same for the protocol.
+    pub fn last_rules(genesis: &Genesis, data: &Path) -> Option<Protocol> {
+        Self::of_copies(genesis, data).map(|history| history.rules())
+    }
+
+    fn of_copies(genesis: &Genesis, data: &Path) -> Option<Self> {
         let copies = Copies::of(data, genesis.validators().len());
         let mut history = Self::founded(genesis);
         let mut heights = copies.heights();
@@ -127,7 +136,7 @@ impl History {
             // A node that prunes also has copies that no checkpoint leads to. The next step does without them.
             is_current = history.take_copy(&copies, height).is_some();
         }
-        is_current.then(|| Arc::clone(&history.epoch().set))
+        is_current.then_some(history)
     }
 
     fn take_copy(&mut self, copies: &Copies, height: Height) -> Option<()> {

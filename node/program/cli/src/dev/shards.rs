@@ -13,6 +13,7 @@ use std::{
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{ShardEntry, ShardList};
 use cairn_ledger::{ids::ChainId, protocol::Protocol};
+use cairn_server::History;
 
 use crate::dev::{
     genesis,
@@ -72,9 +73,7 @@ pub(super) fn plan(
         layout::require_protocol_3(directory, first, flag)?;
     }
     let step = layout::port_span(validators, first).next_multiple_of(PORT_STEP);
-    let founded = genesis::read(&layout::genesis_file(directory)).ok().map(|it| it.protocol());
-    // A new shard has the rules of the first one, which has been upgraded if it was founded without links.
-    let of_new_shards = first.protocol.or(founded).map(|it| it.max(Protocol::V3.number()));
+    let of_new_shards = present_rules(directory).map(Protocol::number).or(first.protocol);
     let ledger = |index: u16| {
         let is_new = !layout::genesis_file(&directory_of(directory, index)).exists();
         let plan = DevOptions {
@@ -93,6 +92,14 @@ pub(super) fn plan(
         Ok(Ledger { homes: layout::all_homes(&directory, validators, &plan), directory, plan })
     };
     (0..shards.unwrap_or(1)).map(ledger).collect()
+}
+
+/// The protocol of the ledger in a directory, for a new shard: one with other rules would refuse its classes.
+fn present_rules(directory: &Path) -> Option<Protocol> {
+    let genesis = genesis::read(&layout::genesis_file(directory)).ok()?;
+    let upgraded = History::last_rules(&genesis, &directory.join("validator-0/data"));
+    // Earlier protocols have no links.
+    Some(upgraded.unwrap_or(genesis.rules()).max(Protocol::V3))
 }
 
 /// Writes the list. Idempotency keys keep their shards when it grows.
