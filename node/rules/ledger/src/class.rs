@@ -29,6 +29,7 @@ use crate::{
     protocol::Protocol,
     refusal::Refusal,
     terms::ClassReference,
+    work::Meter,
 };
 
 /// A version of a class, without its [`RegisterRules`].
@@ -159,10 +160,12 @@ impl Class {
         root: &str,
         value: &Value<'_>,
         schema: Option<&Schema>,
+        rules: Protocol,
+        meter: &mut Meter,
     ) -> Result<(), Refusal> {
         let envelopes = self.sealed.iter().filter_map(|it| it.envelope(root, value).transpose());
         let envelopes = envelopes.collect::<Result<Vec<_>, _>>()?;
-        schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes))
+        schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes, rules, meter))
     }
 
     /// Whether it has rules for every transaction of an asset. Such an asset only moves between shards.

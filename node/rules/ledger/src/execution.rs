@@ -18,6 +18,7 @@ use crate::{
     rules::{self, Checker, OutputRow, OutputState, Reads, Time, View},
     state::{Changes, StateHash},
     transaction::{Admitted, Declaration, Output, Parsed, admit, claimed_id, group, parse_all},
+    work::Meter,
 };
 
 pub use changes::Decisions;
@@ -38,6 +39,37 @@ pub struct Execution {
     pub outcomes: Vec<Outcome>,
     /// The changes to the state.
     pub changes: Changes,
+}
+
+/// Transactions have taken more steps than their limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Overrun {
+    /// The steps of each transaction, up to the first one that does not fit. Those of a group count for its first member.
+    pub steps: Vec<usize>,
+}
+
+/// The steps of the transactions that were checked so far.
+#[derive(Default)]
+struct Progress {
+    steps: Vec<usize>,
+    total: usize,
+}
+
+impl Progress {
+    /// Gives the steps since the last call to the transaction with this index.
+    fn note(&mut self, index: usize, meter: &Meter) -> Result<(), Overrun> {
+        let total = meter.count().total();
+        if total > self.total {
+            self.steps.resize(index, 0);
+            self.steps.push(total - std::mem::replace(&mut self.total, total));
+        }
+        if meter.is_exceeded() {
+            Err(Overrun { steps: std::mem::take(&mut self.steps) })
+        } else {
+            Ok(())
+        }
+    }
 }
 
 /// Validates the transactions of a block without state, by the strict rules, with all signatures in
@@ -138,13 +170,31 @@ pub fn execute_at<E>(
 /// # Errors
 /// The first error of `read`.
 pub fn decide_at<E>(
-    mut read: impl FnMut(&Reads) -> Result<View, E>,
+    read: impl FnMut(&Reads) -> Result<View, E>,
     electorate: &Electorate,
     time_ms: u64,
     transactions: &[Candidate],
 ) -> Result<Decisions, E> {
+    let decided = decide_within(read, electorate, time_ms, transactions, Meter::unlimited())?;
+    Ok(decided.expect("the meter has no limit"))
+}
+
+/// Does [`decide_at`], unless that takes more steps than `meter` allows.
+///
+/// # Errors
+/// The first error of `read`.
+pub fn decide_within<E>(
+    mut read: impl FnMut(&Reads) -> Result<View, E>,
+    electorate: &Electorate,
+    time_ms: u64,
+    transactions: &[Candidate],
+    meter: Meter,
+) -> Result<Result<Decisions, Overrun>, E> {
     let (view, time) = (read(&reads_of(transactions, electorate))?, Time::of_block(time_ms));
-    Registry::with(read, |registry| run(view, Checker { electorate, registry, time }, transactions))
+    Registry::with(read, |registry| {
+        registry.meter = meter;
+        run(view, Checker { electorate, registry, time }, transactions)
+    })
 }
 
 /// Does [`execute_at`] at the time 0, on a state without other entries of the registry than those of `view`.
@@ -160,13 +210,19 @@ pub fn execute(
 ) -> Execution {
     let time = Time::of_block(0);
     Registry::empty(|registry| run(view, Checker { electorate, registry, time }, transactions))
+        .expect("the meter has no limit")
         .into_execution(transactions, state)
 }
 
-fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> Decisions {
+fn run(
+    view: View,
+    mut checker: Checker<'_, '_>,
+    transactions: &[Candidate],
+) -> Result<Decisions, Overrun> {
     let mut block = BlockExecution { view, ..BlockExecution::default() };
     let protocol = checker.electorate.rules();
     block.decisions.outcomes.reserve(transactions.len());
+    let mut progress = Progress::default();
     while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
         // The parser of an earlier protocol refuses a member with the terms of a register, so its group is not whole.
         let is_known = |it: &&Parsed| protocol.has_registers() || it.register_terms().is_none();
@@ -174,6 +230,7 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
             group::leading(rest.iter().map_while(|it| it.admitted().filter(is_known)))
         {
             let results = checker.check_group(&block.view, &members);
+            progress.note(block.decisions.outcomes.len(), &checker.registry.meter)?;
             assert_eq!(results.len(), members.len(), "all members of a group are decided together");
             for (member, result) in members.iter().zip(results) {
                 block.decide(member, result, protocol);
@@ -190,6 +247,7 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
             }
             Candidate::Admitted(transaction) => {
                 let result = checker.check(&block.view, transaction);
+                progress.note(block.decisions.outcomes.len(), &checker.registry.meter)?;
                 let result = result.and_then(|()| block.note_observer_change(transaction));
                 if let (Ok(()), Some(Declaration::Policy(_) | Declaration::Delivery(_))) =
                     (&result, transaction.declaration())
@@ -200,7 +258,7 @@ fn run(view: View, mut checker: Checker<'_, '_>, transactions: &[Candidate]) -> 
             }
         }
     }
-    block.decisions
+    Ok(block.decisions)
 }
 
 /// The committed ones of executed transactions, in order.

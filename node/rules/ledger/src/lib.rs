@@ -36,6 +36,7 @@
 //! 15. [`audit`]: verifies a whole ledger, from the first block to the last.
 //! 16. [`link`]: how shares move to another ledger. [`motion`]: how members close a class or freeze a link.
 //! 17. [`register`]: records, the authority of a class, and custodians.
+//! 18. [`work`]: what bounds the time that a block takes.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -91,3 +92,4 @@ pub mod trust;
 pub mod upgrade;
 pub mod validator_set;
 pub mod vote;
+pub mod work;

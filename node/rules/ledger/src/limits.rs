@@ -32,11 +32,20 @@ pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
 /// a transaction.
 pub const CLASS_BYTES_MAX: usize = 32 * 1024;
 
-/// The steps that the check of any value against a schema may take.
+/// The steps that the check of any value against a schema may take before protocol 5, by the count of that time.
 pub const SCHEMA_STEPS_BASE: usize = 10_000;
 
-/// The further steps for each byte of the value. So the size of a block bounds the work of its checks.
+/// The further steps for each byte of the value.
 pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
+
+/// Maximum [steps](crate::work) of one check against a schema. A value of the maximum size has 45 for each byte.
+pub const SCHEMA_STEPS_MAX: usize = 3_000_000;
+
+/// Maximum steps of a batch, and so of a transaction or a group. Beside one check it has room for reading its class.
+pub const BATCH_STEPS_MAX: usize = 4_000_000;
+
+/// Maximum steps of a block. They take about as long as parsing, verifying and executing a full block of plain transfers.
+pub const BLOCK_STEPS_MAX: usize = 3 * BATCH_STEPS_MAX;
 
 /// Maximum number of schemas that apply within each other. The check is recursive.
 pub const SCHEMA_DEPTH_MAX: usize = 256;

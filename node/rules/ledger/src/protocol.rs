@@ -175,6 +175,11 @@ impl Protocol {
     pub fn bounds_work(self) -> bool {
         self >= Self::V5
     }
+
+    /// The keywords for numbers apply to decimal strings.
+    pub fn bounds_decimal_strings(self) -> bool {
+        self >= Self::V5
+    }
 }
 
 impl fmt::Display for Protocol {

@@ -26,6 +26,7 @@ use crate::{
     link::Link,
     policy::Policy,
     rules::{OutputState, Reads, View},
+    work::{ENTRY_STEPS, Meter},
 };
 
 /// A key with its value.
@@ -157,6 +158,8 @@ pub struct Registry<'r> {
     classes: HashMap<OutputReference, classes::Version>,
     links: HashMap<OutputReference, Rc<Link>>,
     policy: Option<Rc<Policy>>,
+    /// Counts the steps of its reads, and of the checks that use it.
+    pub meter: Meter,
 }
 
 impl Registry<'_> {
@@ -174,7 +177,9 @@ impl Registry<'_> {
             None => read(reads).map_err(|error| failure = Some(error)).unwrap_or_default(),
         };
         let (loaded, classes, links) = Default::default();
-        let result = work(&mut Registry { read: &mut read, loaded, classes, links, policy: None });
+        let meter = Meter::unlimited();
+        let result =
+            work(&mut Registry { read: &mut read, loaded, classes, links, policy: None, meter });
         failure.map_or(Ok(result), Err)
     }
 
@@ -218,6 +223,11 @@ impl Registry<'_> {
     }
 
     fn load(&mut self, outputs: Vec<OutputReference>) {
+        self.meter.add(ENTRY_STEPS * outputs.len());
+        self.load_uncounted(outputs);
+    }
+
+    fn load_uncounted(&mut self, outputs: Vec<OutputReference>) {
         self.loaded.extend((self.read)(&Reads { transactions: Vec::new(), outputs }).outputs);
     }
 
@@ -226,7 +236,8 @@ impl Registry<'_> {
         let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
         let length = length.min(CLASS_BYTES_MAX as u64) as usize;
         let keys = (TEXT..).take(length.div_ceil(32)).map(|index| OutputReference { index, ..key });
-        self.load(keys.clone().collect());
+        // The steps of a class include its text, which a thread may have kept. Members elect all other texts.
+        self.load_uncounted(keys.clone().collect());
         let mut text = Vec::with_capacity(length.next_multiple_of(32));
         for key in keys {
             text.extend(self.get(view, key)?.0);

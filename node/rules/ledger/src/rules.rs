@@ -27,6 +27,7 @@ use crate::{
         Declaration, Operation, Parsed, refusal_in_protocol_1, refusal_of_terms,
         refusal_without_reserved_name,
     },
+    work::ENTRY_STEPS,
 };
 
 /// The field that has the signers of a CREATE.
@@ -251,6 +252,9 @@ impl Checker<'_, '_> {
 
     fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let electorate = self.electorate;
+        if transaction.declaration().is_some() {
+            self.registry.meter.add(ENTRY_STEPS * transaction.entries().len());
+        }
         let is_narrow = electorate.rules().exempts_only_used_data();
         match transaction.operation() {
             Operation::Create if electorate.rules().has_terms() => {

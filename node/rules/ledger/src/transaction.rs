@@ -20,7 +20,7 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use canonical::{Canonical, SigningHash};
 pub use operation::Operation;
@@ -52,6 +52,7 @@ use crate::{
     signature::{self, Claim},
     sponge,
     terms::{GroupMember, Terms},
+    work::StepCount,
 };
 
 /// Number of transactions that are parsed together. Their hashes are computed in parallel in the
@@ -329,12 +330,20 @@ impl Parsed {
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the
 /// verification. In the [replay](crate::execution::replayed) of an erased one, the certificate stands for that.
 #[derive(Clone, Debug)]
-pub struct Admitted(Parsed, PartHashes);
+pub struct Admitted(Parsed, PartHashes, OnceLock<StepCount>);
 
 impl Admitted {
     /// Its [leaf](crate::block::leaf_of_parts) if a block commits it at `index`. [`admit`] has hashed the text.
     pub fn leaf(&self, index: u32) -> Hash {
         self.1.leaf(index, &Outcome::Committed)
+    }
+    /// The steps that it took at admission here; none if it was not checked against the state. No rule reads them.
+    pub fn steps(&self) -> StepCount {
+        self.2.get().copied().unwrap_or_default()
+    }
+    /// Notes the steps of its first check against the state. Those of a whole group count for its first member.
+    pub fn note_steps(&self, steps: StepCount) {
+        self.2.get_or_init(|| steps);
     }
     pub(crate) fn hashes(&self) -> &PartHashes {
         &self.1
@@ -555,7 +564,7 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
             let is_forged = || transaction.declaration().is_some_and(Declaration::is_forged);
             let bad = bad.or_else(|| (transaction.is_erased || is_forged()).then_some(0));
             if bad.is_none() {
-                Ok(Admitted(transaction, parts))
+                Ok(Admitted(transaction, parts, OnceLock::new()))
             } else {
                 transaction.unsigned_input = bad;
                 Err(transaction)

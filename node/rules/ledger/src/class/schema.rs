@@ -2,12 +2,15 @@
 //!
 //! Protocol 3 has a small subset of draft 2020-12. Protocol 4 has the drafts 4 to 2020-12, without references to other
 //! files, anchors and `unevaluated…`. `read` turns a schema into [`Node`]s, and `check` applies them in a bounded
-//! number of steps.
+//! number of `steps`.
 
+mod alternatives;
 mod check;
+mod comparable;
 mod number;
 mod pattern;
 mod read;
+mod steps;
 
 use std::{
     cmp::Ordering,
@@ -16,12 +19,13 @@ use std::{
 };
 
 pub use self::number::Number;
-use self::pattern::Pattern;
+use self::{alternatives::Alternatives, pattern::Pattern};
 use crate::{
     field::Field,
     json::{self, Strictness, Value},
     protocol::Protocol,
     refusal::Refusal,
+    work::Meter,
 };
 
 /// The shape of a JSON value.
@@ -29,6 +33,8 @@ use crate::{
 pub struct Schema {
     /// The first one is the whole schema. Without any, each value fits.
     nodes: Arc<[Node]>,
+    /// Whether any node has `"format": "decimal"`.
+    has_decimals: bool,
 }
 
 /// The index of a node. A reference stays one, because a copy of its target could grow exponentially.
@@ -41,8 +47,7 @@ struct Node {
     is_forbidden: bool,
     /// Empty if any type is allowed.
     types: Vec<&'static str>,
-    /// The values of `enum` and those of `const`, as [`comparable`] writes them.
-    choices: Vec<(&'static str, BTreeSet<String>)>,
+    choices: Vec<Choice>,
     bounds: Vec<Bound>,
     multiple_of: Option<Number>,
     pattern: Option<Pattern>,
@@ -65,11 +70,60 @@ struct Node {
 
     /// The target of `$ref`, and the elements of `allOf`.
     all_of: Vec<NodeId>,
-    any_of: Vec<NodeId>,
-    one_of: Vec<NodeId>,
+    /// `anyOf`, and then `oneOf`.
+    alternatives: Vec<Alternatives>,
     not: Option<NodeId>,
     /// `if`, `then` and `else`.
     condition: Option<(NodeId, Option<NodeId>, Option<NodeId>)>,
+}
+
+impl Node {
+    /// Whether it has a keyword for numbers.
+    fn limits_numbers(&self) -> bool {
+        self.multiple_of.is_some() || self.bounds.iter().any(Bound::is_for_numbers)
+    }
+
+    /// Whether its `type` allows a number, and no string.
+    fn is_for_numbers(&self) -> bool {
+        let has = |name| self.types.contains(&name);
+        (has("number") || has("integer")) && !has("string")
+    }
+
+    /// The schemas of `$ref`, `allOf`, `anyOf` and `oneOf`.
+    fn parts(&self) -> impl Iterator<Item = NodeId> {
+        self.all_of.iter().chain(self.alternatives.iter().flat_map(|it| &it.all)).copied()
+    }
+
+    fn reading_steps(&self) -> usize {
+        let patterns = self.pattern.iter().chain(self.pattern_properties.iter().map(|it| &it.0));
+        let dependent = self.dependent_required.iter().map(|(_, names)| 1 + names.len());
+        let members = self.properties.len() + self.dependent_schemas.len() + self.required.len();
+        let texts = members + self.prefix_items.len() + self.parts().count();
+        steps::READ_NODE
+            + steps::READ_TEXT * (texts + dependent.sum::<usize>())
+            + self.choices.iter().map(|it| it.reading_steps).sum::<usize>()
+            + patterns.map(|it| steps::of_pattern(&it.source)).sum::<usize>()
+    }
+}
+
+/// The values of `enum`, or that of `const`.
+#[derive(Clone, Debug, PartialEq)]
+struct Choice {
+    keyword: &'static str,
+    /// As [`comparable`] writes them.
+    allowed: BTreeSet<String>,
+    /// The length of the longest one.
+    longest: usize,
+    reading_steps: usize,
+}
+
+impl Choice {
+    fn new(keyword: &'static str, values: Vec<comparable::Written>) -> Self {
+        let reading_steps = values.iter().map(|it| steps::READ_TEXT + it.steps).sum();
+        let allowed = BTreeSet::from_iter(values.into_iter().filter_map(|it| it.text));
+        let longest = allowed.iter().map(String::len).max().unwrap_or(0);
+        Self { keyword, allowed, longest, reading_steps }
+    }
 }
 
 /// What a bound limits.
@@ -107,6 +161,12 @@ struct Bound {
     shown: String,
 }
 
+impl Bound {
+    fn is_for_numbers(&self) -> bool {
+        BOUNDS[self.kind].1 == Measure::Number
+    }
+}
+
 impl Schema {
     /// Reads the JSON of a schema, by the newest protocol.
     ///
@@ -118,16 +178,22 @@ impl Schema {
     }
 
     pub(crate) fn read(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
-        Ok(Self { nodes: read::nodes(field, rules)?.into() })
+        let nodes = read::nodes(field, rules)?;
+        Ok(Self { has_decimals: nodes.iter().any(|it| it.is_decimal), nodes: nodes.into() })
     }
 
-    /// Checks the data or metadata that is called `name`. `null` counts as an object without members, which
-    /// the format of transactions does not allow as metadata.
+    /// The steps that reading it has taken, after its JSON was parsed.
+    pub(crate) fn reading_steps(&self) -> usize {
+        self.nodes.iter().map(Node::reading_steps).sum()
+    }
+
+    /// Checks the data or metadata that is called `name`, by the newest protocol. `null` counts as an object without
+    /// members, which the format of transactions does not allow as metadata.
     ///
     /// # Errors
     /// The first field that does not fit, and the keyword. The text does not repeat the value.
     pub fn check(&self, value: &Value<'_>, name: &str) -> Result<(), Refusal> {
-        self.check_except(value, name, &[])
+        self.check_except(value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
     }
 
     /// The same as [`Schema::check`] for any value: `null` is itself.
@@ -135,7 +201,7 @@ impl Schema {
     /// # Errors
     /// As [`Schema::check`].
     pub fn check_value(&self, value: &Value<'_>, name: &str) -> Result<(), Refusal> {
-        check::value(&self.nodes, value, name, &[])
+        check::value(self, value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
     }
 
     /// The same as [`Schema::check`], but these parts of the value pass wherever any value is allowed.
@@ -144,9 +210,11 @@ impl Schema {
         value: &Value<'_>,
         name: &str,
         sealed: &[&Value<'_>],
+        rules: Protocol,
+        meter: &mut Meter,
     ) -> Result<(), Refusal> {
         let empty = Value::Object(Vec::new());
-        check::value(&self.nodes, if value.is_null() { &empty } else { value }, name, sealed)
+        check::value(self, if value.is_null() { &empty } else { value }, name, sealed, rules, meter)
     }
 
     /// Whether the field at a path, or each element of an array there, has `"format": "decimal"`.
@@ -159,13 +227,37 @@ impl Schema {
         found.iter().any(|it| self.nodes[*it].is_decimal)
     }
 
+    /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them.
+    pub fn bounded_decimals(&self) -> Vec<String> {
+        let mut open = Vec::from_iter(self.has_decimals.then(|| (Vec::new(), vec![0])));
+        let mut visited = BTreeSet::new();
+        let mut paths = Vec::new();
+        while let Some((path, ids)) = open.pop() {
+            let nodes = Vec::from_iter(self.with_parts(ids).into_iter().map(|id| &self.nodes[id]));
+            if nodes.iter().any(|it| it.is_decimal) && nodes.iter().any(|it| it.limits_numbers()) {
+                paths.push(path.join("."));
+            }
+            let mut members = BTreeMap::<&str, Vec<NodeId>>::new();
+            for node in nodes {
+                let named = node.properties.iter().map(|(name, id)| (name.as_str(), *id));
+                let others = node.pattern_properties.iter().map(|it| it.1).chain(node.additional);
+                for (name, id) in named.chain(others.map(|id| ("*", id))) {
+                    members.entry(name).or_default().extend(visited.insert(id).then_some(id));
+                }
+            }
+            let members = members.into_iter().filter(|(_, ids)| !ids.is_empty());
+            open.extend(members.map(|(name, ids)| ([path.as_slice(), &[name]].concat(), ids)));
+        }
+        paths.sort_unstable();
+        paths
+    }
+
     /// These nodes, those that they combine, and those of their elements.
     fn with_parts(&self, mut open: Vec<NodeId>) -> BTreeSet<NodeId> {
         let mut found = BTreeSet::new();
         while let Some(id) = open.pop() {
             if found.insert(id) {
-                let Node { all_of, any_of, one_of, items, .. } = &self.nodes[id];
-                open.extend(all_of.iter().chain(any_of).chain(one_of).chain(items));
+                open.extend(self.nodes[id].parts().chain(self.nodes[id].items));
             }
         }
         found
@@ -176,50 +268,6 @@ impl Schema {
         let additional = root.additional.filter(|_| root.pattern_properties.is_empty());
         let member = root.properties.get(name).copied().or(additional);
         member.is_none_or(|it| !self.nodes[it].is_forbidden)
-    }
-}
-
-/// One text for all values that JSON Schema calls equal.
-fn comparable(value: &Value<'_>) -> String {
-    fn write(value: &Value<'_>, text: &mut Vec<u8>) {
-        match value {
-            Value::Number(digits) => text.extend(Number::of_json(digits).to_string().into_bytes()),
-            Value::Null | Value::Bool(_) | Value::String(_) => json::write_canonical(value, text),
-            Value::Array(elements) => {
-                text.push(b'[');
-                for (at, element) in elements.iter().enumerate() {
-                    text.extend((at > 0).then_some(b','));
-                    write(element, text);
-                }
-                text.push(b']');
-            }
-            Value::Object(members) => {
-                text.push(b'{');
-                for (at, (name, member)) in members.iter().enumerate() {
-                    text.extend((at > 0).then_some(b','));
-                    json::write_canonical_text(name, text);
-                    text.push(b':');
-                    write(member, text);
-                }
-                text.push(b'}');
-            }
-        }
-    }
-    let mut text = Vec::new();
-    write(value, &mut text);
-    String::from_utf8(text).expect("JSON is UTF-8")
-}
-
-/// The steps that a check may still take.
-struct Steps(usize);
-
-/// A check has used all its steps.
-struct Exhausted;
-
-impl Steps {
-    fn take(&mut self, steps: usize) -> Result<(), Exhausted> {
-        self.0 = self.0.checked_sub(steps).ok_or(Exhausted)?;
-        Ok(())
     }
 }
 

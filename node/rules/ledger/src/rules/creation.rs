@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use super::{Checker, SIGNERS, View, registers};
 use crate::{
-    class::Class,
+    class::{Class, Schema},
     ids::{OutputReference, PublicKey, TransactionId},
     json::{self, Strictness, Value},
     policy::Policy,
@@ -21,35 +21,52 @@ fn signed(transaction: &Parsed, keys: &[PublicKey]) -> usize {
     keys.iter().filter(|key| transaction.signers(0).any(|signer| signer == *key)).count()
 }
 
-/// Checks salt and metadata of any transaction of an asset of this version.
-pub(super) fn check_metadata(class: &Class, transaction: &Parsed) -> Result<(), Refusal> {
-    let (schema, lacks_salt) =
-        (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
-    let seals = class.sealed.iter().any(|it| it.field.starts_with("metadata"));
-    if transaction.is_erased || schema.is_none() && !seals && !lacks_salt {
-        return Ok(());
-    }
-    let value = transaction.value();
-    let members = value.get("metadata").and_then(Value::as_object).unwrap_or_default();
-    let of_register = transaction.register_terms();
-    // The document of a revision is the asset's data.
-    let is_document =
-        |name: &str| name == DOCUMENT && of_register.is_some_and(|it| it.revision.is_some());
-    let members = members.iter().filter(|(name, _)| name != RESERVED && !is_document(name));
-    let members: Vec<_> = members.cloned().collect();
-    let has_data = value.get("asset").and_then(|it| it.get("data")).is_some_and(|it| !it.is_null());
-    let has_files = transaction.terms().is_some_and(|terms| !terms.files.is_empty());
-    if lacks_salt && (has_data || has_files || !members.is_empty()) {
-        let why = format_args!("is missing: the class `{}` demands it with any data", class.name);
-        return Err(Rule::ClassSalt.at("metadata.$cairn.salt", why));
-    }
-    if of_register.is_some_and(|it| it.authority.is_some()) {
-        return Ok(());
-    }
-    class.check("metadata", &Value::Object(members), schema)
-}
-
 impl Checker<'_, '_> {
+    /// Checks salt and metadata of any transaction of an asset of this version.
+    pub(super) fn check_metadata(
+        &mut self,
+        class: &Class,
+        transaction: &Parsed,
+    ) -> Result<(), Refusal> {
+        let (schema, lacks_salt) =
+            (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
+        let seals = class.sealed.iter().any(|it| it.field.starts_with("metadata"));
+        if transaction.is_erased || schema.is_none() && !seals && !lacks_salt {
+            return Ok(());
+        }
+        let value = transaction.value();
+        let members = value.get("metadata").and_then(Value::as_object).unwrap_or_default();
+        let of_register = transaction.register_terms();
+        // The document of a revision is the asset's data.
+        let is_document =
+            |name: &str| name == DOCUMENT && of_register.is_some_and(|it| it.revision.is_some());
+        let members = members.iter().filter(|(name, _)| name != RESERVED && !is_document(name));
+        let members: Vec<_> = members.cloned().collect();
+        let has_data =
+            value.get("asset").and_then(|it| it.get("data")).is_some_and(|it| !it.is_null());
+        let has_files = transaction.terms().is_some_and(|terms| !terms.files.is_empty());
+        if lacks_salt && (has_data || has_files || !members.is_empty()) {
+            let why =
+                format_args!("is missing: the class `{}` demands it with any data", class.name);
+            return Err(Rule::ClassSalt.at("metadata.$cairn.salt", why));
+        }
+        if of_register.is_some_and(|it| it.authority.is_some()) {
+            return Ok(());
+        }
+        self.check_shape(class, "metadata", &Value::Object(members), schema)
+    }
+
+    /// Checks the sealed fields in the value of `root`, and all others against `schema`.
+    pub(super) fn check_shape(
+        &mut self,
+        class: &Class,
+        root: &str,
+        value: &Value<'_>,
+        schema: Option<&Schema>,
+    ) -> Result<(), Refusal> {
+        class.check(root, value, schema, self.electorate.rules(), &mut self.registry.meter)
+    }
+
     pub(super) fn check_create(
         &mut self,
         view: &View,
@@ -186,9 +203,9 @@ impl Checker<'_, '_> {
         self.check_registered(view, transaction, class, rules.as_deref())?;
         if (class.data_schema.is_some() || !class.sealed.is_empty()) && !transaction.is_erased {
             let data = json::parse(&reserved.data, Strictness::Lenient).map_err(Refusal::Json)?;
-            class.check("asset.data", &data, class.data_schema.as_ref())?;
+            self.check_shape(class, "asset.data", &data, class.data_schema.as_ref())?;
         }
-        check_metadata(class, transaction)?;
+        self.check_metadata(class, transaction)?;
         // Records release their values, and have a rule of their own.
         for (at, key, _) in
             reserved.claims().filter(|_| rules.as_ref().is_none_or(|it| !it.records))
@@ -230,7 +247,7 @@ impl Checker<'_, '_> {
             return Err(Rule::SupplyFixed.at(FIELD, why));
         }
         self.check_reissued(view, transaction, &own)?;
-        check_metadata(&own, transaction)
+        self.check_metadata(&own, transaction)
     }
 
     fn check_version(

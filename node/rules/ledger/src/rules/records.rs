@@ -47,7 +47,7 @@ impl Checker<'_, '_> {
         let value = transaction.value();
         let document =
             value.get("metadata").and_then(|it| it.get(DOCUMENT)).unwrap_or(&Value::Null);
-        class.check("asset.data", document, class.data_schema.as_ref())
+        self.check_shape(class, "asset.data", document, class.data_schema.as_ref())
     }
 
     /// Checks what a revision, or the CREATE of a record, says about other records. `members` is its group.

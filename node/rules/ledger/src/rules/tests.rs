@@ -8,6 +8,7 @@ mod exempt;
 mod motions;
 mod records;
 mod registers;
+mod work;
 
 use std::sync::Arc;
 

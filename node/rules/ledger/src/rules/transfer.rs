@@ -1,6 +1,6 @@
 //! The rules for spending outputs: double spends, amounts, owners, escrow.
 
-use super::{Checker, OutputRow, OutputState, View, creation::check_metadata, records, spent};
+use super::{Checker, OutputRow, OutputState, View, records, spent};
 use crate::{
     condition::Fingerprint,
     election::Electorate,
@@ -125,11 +125,11 @@ impl Checker<'_, '_> {
         }
         let why = match kind {
             Kind::Plain => return Ok(()),
-            Kind::OfClass(class) => return check_metadata(&class, transaction),
+            Kind::OfClass(class) => return self.check_metadata(&class, transaction),
             Kind::Statement if transaction.retired().is_some() => {
                 let class = (self.electorate.rules().checks_revocations())
                     .then(|| self.registry.class_of(view, transaction.asset()));
-                return class.flatten().map_or(Ok(()), |it| check_metadata(&it, transaction));
+                return class.flatten().map_or(Ok(()), |it| self.check_metadata(&it, transaction));
             }
             Kind::Statement => "is a statement, which can only be revoked, by retiring it",
             Kind::Declaration => "is a declaration, which has no owner",

@@ -31,7 +31,7 @@ impl Admitted {
     /// An erased transaction of a certified block, whose voters have verified its signatures.
     pub(crate) fn erased(bytes: &Arc<[u8]>) -> Option<Self> {
         let parsed = parse_erased(bytes, Strictness::Strict)?;
-        Some(Self(parsed, PartHashes::of(bytes, &Outcome::Committed)))
+        Some(Self(parsed, PartHashes::of(bytes, &Outcome::Committed), Default::default()))
     }
 }
 

@@ -70,6 +70,11 @@ impl Number {
         digits.fold(0, |rest, digit| (rest * 10 + u128::from(digit - b'0')) % modulus) == 0
     }
 
+    /// The number of digits that [`Self::is_multiple_of`] divides.
+    pub(super) fn digits_to_divide(&self, divisor: &Self) -> usize {
+        self.digits.len() + (self.exponent - divisor.exponent).clamp(0, 64) as usize
+    }
+
     /// It as a count of units with that many decimal places. `None` if it is negative, finer or too large.
     pub fn in_units(&self, places: u8) -> Option<u128> {
         if self.digits.is_empty() {

@@ -5,12 +5,14 @@
 mod syntax;
 
 use self::syntax::{Assertion, Expression, Set, Syntax};
-use super::{Exhausted, Steps};
+use super::steps::{ALLOCATION, Budget, Exhausted, Steps};
 
 /// A valid regular expression. A short one can have many states, so a class keeps only its text.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Pattern {
     pub(super) source: String,
+    /// A bound for its states.
+    pub(super) states: usize,
 }
 
 /// The automata of a pattern.
@@ -42,9 +44,10 @@ impl Pattern {
     /// supported.
     pub(super) fn read(source: &str, room: &mut Steps) -> Result<Self, &'static str> {
         let all = syntax::parse(source)?.expressions;
+        let before = room.0;
         let taken = all.iter().try_for_each(|(it, _)| room.take(states_max(it)));
         taken.map_err(|Exhausted| "so many repetitions")?;
-        Ok(Self { source: source.to_owned() })
+        Ok(Self { source: source.to_owned(), states: before - room.0 })
     }
 
     pub(super) fn compile(&self) -> Matcher {
@@ -119,23 +122,27 @@ impl Matcher {
     }
 
     /// Whether any part of the text matches.
-    pub(super) fn matches(&self, text: &str, steps: &mut Steps) -> Result<bool, Exhausted> {
+    pub(super) fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, Exhausted> {
+        budget.take(3 * ALLOCATION + text.len() / 4)?;
         let (text, mut tables) = (Vec::from_iter(text.chars()), Vec::new());
         for automaton in &self.automata {
-            tables.push(self.accepting(*automaton, &text, &tables, steps)?);
+            tables.push(self.accepting(*automaton, &text, &tables, budget)?);
         }
         Ok(tables.last().is_some_and(|whole| whole.contains(&true)))
     }
 
-    /// For each position between characters: whether a run of the automaton, begun anywhere, accepts there.
+    /// For each position between characters: whether a run of the automaton, begun anywhere, accepts there. The automaton
+    /// of the whole expression may stop at the first one.
     fn accepting(
         &self,
         Automaton { start, is_backward }: Automaton,
         text: &[char],
         tables: &[Vec<bool>],
-        steps: &mut Steps,
+        budget: &mut Budget,
     ) -> Result<Vec<bool>, Exhausted> {
-        steps.take(self.states.len() / 64)?;
+        budget.take_former(self.states.len() / 64)?;
+        budget.take(5 * ALLOCATION + self.states.len() / 16)?;
+        let stops = budget.may_skip() && tables.len() + 1 == self.automata.len();
         let (mut accepts, mut open, mut advanced) = (vec![false; text.len() + 1], vec![], vec![]);
         let mut last_visit = vec![usize::MAX; self.states.len()];
         for done in 0..=text.len() {
@@ -146,10 +153,12 @@ impl Matcher {
                 if std::mem::replace(&mut last_visit[state], at) == at {
                     continue;
                 }
-                steps.take(1)?;
+                budget.take_former(1)?;
+                budget.take(1)?;
                 match self.states[state] {
                     State::Accept => accepts[at] = true,
                     State::Read { set, next } => {
+                        budget.take(self.sets[set].search_steps())?;
                         advanced
                             .extend(character.filter(|it| self.sets[set].has(**it)).map(|_| next));
                     }
@@ -158,6 +167,9 @@ impl Matcher {
                     }
                     State::Either(one, other) => open.extend([one, other]),
                 }
+            }
+            if stops && accepts[at] {
+                break;
             }
             std::mem::swap(&mut open, &mut advanced);
         }

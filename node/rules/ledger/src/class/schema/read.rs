@@ -2,9 +2,13 @@
 //!
 //! Blocks of protocol 3 record the kind of the first fault, so its keywords are read first, and in this order.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
-use super::{BOUNDS, Bound, Measure, Node, NodeId, Number, Pattern, Steps, comparable};
+use super::{
+    Alternatives, BOUNDS, Bound, Choice, Measure, Node, NodeId, Number, Pattern,
+    comparable::{self, Written},
+    steps::Steps,
+};
 use crate::{
     field::{Field, INTEGER_MAX},
     json::{Value, truncated},
@@ -72,7 +76,11 @@ pub(super) fn nodes(root: Field<'_>, rules: Protocol) -> Result<Vec<Node>, Refus
         let name = format!("{}{}", root.path, truncated(&pointer, 100).replace('/', "."));
         reader.nodes[id] = reader.keywords(Field::root(value, &name))?;
     }
-    let Reader { nodes, mut unsupported, inner_id, has_references, .. } = reader;
+    let Reader { mut nodes, mut unsupported, inner_id, has_references, .. } = reader;
+    for id in 0..nodes.len() {
+        let indexed = nodes[id].alternatives.iter().map(|it| it.indexed(&nodes)).collect();
+        nodes[id].alternatives = indexed;
+    }
     unsupported.extend(inner_id.filter(|_| has_references));
     let all = unsupported.len();
     unsupported.truncate(NAMED_MAX);
@@ -163,8 +171,12 @@ impl Reader<'_> {
         node.multiple_of = field.optional("multipleOf", divisor)?;
         node.is_decimal = field.value.get("format").and_then(Value::as_str) == Some("decimal");
         node.all_of = target.flatten().into_iter().chain(self.list(field, "allOf")?).collect();
-        node.any_of = self.list(field, "anyOf")?;
-        node.one_of = self.list(field, "oneOf")?;
+        for (keyword, is_exclusive) in [("anyOf", false), ("oneOf", true)] {
+            let all = self.list(field, keyword)?;
+            if !all.is_empty() {
+                node.alternatives.push(Alternatives { is_exclusive, all, ..Default::default() });
+            }
+        }
         node.not = self.optional(field, "not")?;
         if let Some(test) = self.optional(field, "if")? {
             node.condition =
@@ -204,7 +216,7 @@ impl Reader<'_> {
         })?;
         let constant = field.optional("const", |it| Ok(vec![self.choice(it)?]))?;
         let choices = [("enum", listed), ("const", constant)].into_iter();
-        let choices = choices.filter_map(|(keyword, it)| Some((keyword, BTreeSet::from_iter(it?))));
+        let choices = choices.filter_map(|(keyword, it)| Some(Choice::new(keyword, it?)));
         let bounds = self.bounds(field)?;
         let types = field.optional("type", types)?.unwrap_or_default();
         let additional = self.optional(field, "additionalProperties")?;
@@ -234,10 +246,10 @@ impl Reader<'_> {
         }
     }
 
-    fn choice(&self, field: Field<'_>) -> Result<String, Refusal> {
+    fn choice(&self, field: Field<'_>) -> Result<Written, Refusal> {
         let is_scalar = matches!(field.value, Value::Null | Value::Bool(_) | Value::String(_));
         if self.is_full || is_scalar || small_number(field.value).is_some() {
-            return Ok(comparable(field.value));
+            return Ok(comparable::within(field.value, usize::MAX));
         }
         Err(field.must_be("a string, true, false, null, or a number between -2^53 and 2^53"))
     }

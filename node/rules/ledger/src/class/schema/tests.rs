@@ -140,6 +140,79 @@ fn the_work_of_a_check_is_bounded() {
     assert!(refusal.to_string().contains("so many repetitions"), "{refusal}");
 }
 
+/// Whether protocols 4 and 5 accept a value, or else the end of their refusal.
+fn verdicts(schema: &serde_json::Value, value: &serde_json::Value) -> [Result<(), String>; 2] {
+    let schema = Schema::parse(schema.to_string().as_bytes()).unwrap();
+    let text = value.to_string();
+    let value = json::parse(text.as_bytes(), Strictness::Strict).unwrap();
+    let check = |rules| schema.check_except(&value, "it", &[], rules, &mut Meter::unlimited());
+    [Protocol::V4, Protocol::V5].map(|rules| check(rules).map_err(|it| it.to_string()))
+}
+
+#[test]
+fn ordinary_documents_that_exhaust_protocol_4_fit_protocol_5() {
+    use serde_json::json;
+    let codes = Vec::from_iter(
+        (0..249_u8).map(|it| String::from_iter([it / 26, it % 26].map(|it| char::from(b'A' + it)))),
+    );
+    let countries =
+        Vec::from_iter(codes.iter().map(|it| json!({"const": it, "title": "A country"})));
+    let countries = json!({"items": {"oneOf": countries}});
+    let name = json!({"pattern": ".{1,255}"});
+    let table = [
+        (&countries, json!(codes[..8]), true),
+        (&countries, json!(codes[..10]), false),
+        (&countries, json!([&codes[..]; 40].concat()), false),
+        (&name, json!("a".repeat(100)), true),
+        (&name, json!("a".repeat(130)), false),
+        (&name, json!("a".repeat(60_000)), false),
+    ];
+    for (schema, value, fits_protocol_4) in table {
+        let [former, present] = verdicts(schema, &value);
+        assert_eq!(present, Ok(()));
+        assert_eq!(former.is_err_and(|it| it.contains("too many steps")), !fits_protocol_4);
+    }
+    let [former, present] = verdicts(&countries, &json!(["AA", "??"]));
+    assert!(present == former && present.unwrap_err().contains("fit one of 249 alternatives"));
+    let twice = json!({"oneOf": [{"const": 1}, {"enum": [1.0, 2]}, {"minimum": 2}]});
+    assert_eq!([1, 2, 3].map(|it| verdicts(&twice, &json!(it))[1].is_ok()), [false, false, true]);
+}
+
+#[test]
+fn the_keywords_for_numbers_apply_to_decimal_strings_from_protocol_5_on() {
+    use serde_json::json;
+    let decimal = json!({"type": "string", "format": "decimal"});
+    let number = json!({"type": "number", "exclusiveMinimum": 0, "maximum": 100});
+    let pydantic =
+        json!({"anyOf": [number, {"type": "string"}, {"type": "null"}], "format": "decimal"});
+    #[rustfmt::skip]
+    let table: [(_, &[&str], &[&str]); _] = [
+        (json!({"format": "decimal", "minimum": 0, "multipleOf": 0.01}), &["0", "-0.00", "12.500"], &["-5", "5.001"]),
+        (json!({"format": "decimal", "exclusiveMaximum": 0.1}),  &["0.09999999999999999999999"], &["0.10"]),
+        (pydantic,                                               &["0.01", "100.00"], &["-5", "0", "500"]),
+        (json!({"$ref": "#/$defs/decimal", "maximum": 9}),       &["9"],              &["10"]),
+        (json!({"allOf": [{"maximum": 9}, decimal]}),            &["9"],              &["10"]),
+        (json!({"anyOf": [number, decimal]}),                    &["500"],            &[]),
+        (json!({"maximum": 9}),                                  &["10"],             &[]),
+    ];
+    for (field, valid, invalid) in table {
+        let schema = json!({"items": {"properties": {"p": field}}, "$defs": {"decimal": decimal}});
+        for (texts, fits) in [(valid, true), (invalid, false)] {
+            for text in texts {
+                let found = verdicts(&schema, &json!([{"p": text}])).map(|it| it.is_ok());
+                assert_eq!(found, [true, fits], "{field} {text}");
+            }
+        }
+        let bounded = Schema::parse(schema.to_string().as_bytes()).unwrap().bounded_decimals();
+        assert!(invalid.is_empty() || bounded == ["p"], "{field}: {bounded:?}");
+    }
+    let schema = json!({
+        "properties": {"p": decimal}, "if": {"required": ["sold"]}, "then": {"properties": {"p": {"minimum": 1}}},
+    });
+    let [_, refusal] = verdicts(&schema, &json!({"p": "0.50", "sold": true}));
+    assert!(refusal.unwrap_err().starts_with("`it.p` must be at least 1 (`minimum`"));
+}
+
 #[test]
 fn one_refusal_names_all_that_is_unsupported() {
     let schema = br##"{"unevaluatedProperties":false,"$schema":"https://example.org/own","properties":{

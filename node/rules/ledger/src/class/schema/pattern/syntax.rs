@@ -29,6 +29,11 @@ impl Set {
         Self(ranges)
     }
 
+    /// The steps that [`Self::has`] takes beyond those of a small set.
+    pub(super) fn search_steps(&self) -> usize {
+        (self.0.len() + 1).ilog2() as usize / 2
+    }
+
     pub(super) fn has(&self, character: char) -> bool {
         let code = u32::from(character);
         self.0.get(self.0.partition_point(|it| it.1 < code)).is_some_and(|it| it.0 <= code)

@@ -1,0 +1,118 @@
+//! The work of checking transactions against the state, counted in steps of about 10 ns.
+//!
+//! The size of a block does not bound it: a small transaction can name a large class, or meet a schema with many
+//! alternatives. So a [`Meter`] counts what depends on the state, and each stage has a limit:
+//!
+//! | stage | limit | beyond it |
+//! |---|---|---|
+//! | one check against a schema | [`SCHEMA_STEPS_MAX`] | The transaction is refused. |
+//! | admission of a transaction or a group | [`BATCH_STEPS_MAX`] | It is rejected. |
+//! | a batch, by the counts of admission | [`BATCH_STEPS_MAX`] | The transaction goes into the next batch. |
+//! | a proposer | [`BLOCK_STEPS_MAX`] | The batch waits for the next block. |
+//! | a voter | [`BLOCK_STEPS_MAX`] | It does not vote for the block. |
+//!
+//! Only the first limit decides an outcome, so a certified block is executed without the others. Its erased
+//! transactions would give another count. The first and the last apply from protocol 5 on. Voters must count alike, so
+//! no count may depend on a cache.
+//!
+//! [`SCHEMA_STEPS_MAX`]: crate::limits::SCHEMA_STEPS_MAX
+//! [`BATCH_STEPS_MAX`]: crate::limits::BATCH_STEPS_MAX
+//! [`BLOCK_STEPS_MAX`]: crate::limits::BLOCK_STEPS_MAX
+
+use std::collections::HashSet;
+
+use crate::ids::OutputReference;
+
+/// The steps for reading or writing one entry of the registry.
+pub(crate) const ENTRY_STEPS: usize = 150;
+
+/// The steps of one transaction or group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StepCount {
+    own: usize,
+    /// For reading its classes, which a block does once for all its transactions.
+    shared: usize,
+    /// A fingerprint of those classes.
+    classes: u64,
+}
+
+impl StepCount {
+    /// So many steps, of which it shares none with another transaction.
+    pub fn of(own: usize) -> Self {
+        Self { own, ..Self::default() }
+    }
+
+    /// Its steps if it is alone in a block.
+    pub fn total(self) -> usize {
+        self.own + self.shared
+    }
+}
+
+/// The steps of transactions that are executed together.
+#[derive(Clone, Debug, Default)]
+pub struct StepSum {
+    total: usize,
+    classes: HashSet<u64>,
+}
+
+impl StepSum {
+    /// Adds a transaction or a group.
+    pub fn add(&mut self, count: StepCount) {
+        let is_new = count.shared > 0 && self.classes.insert(count.classes);
+        self.total += if is_new { count.total() } else { count.own };
+    }
+
+    /// The steps of all that were added.
+    pub fn total(&self) -> usize {
+        self.total
+    }
+}
+
+/// Counts steps up to a limit. Beyond it the rules skip their work, so their result means nothing.
+#[derive(Clone, Debug)]
+pub struct Meter {
+    limit: usize,
+    count: StepCount,
+    /// The keys of the classes whose reading is counted.
+    classes: HashSet<OutputReference>,
+}
+
+impl Meter {
+    /// A meter at zero.
+    pub fn up_to(limit: usize) -> Self {
+        Self { limit, count: StepCount::default(), classes: HashSet::new() }
+    }
+
+    /// A meter whose limit is never reached.
+    pub fn unlimited() -> Self {
+        Self::up_to(usize::MAX / 2)
+    }
+
+    /// The steps so far.
+    pub fn count(&self) -> StepCount {
+        self.count
+    }
+
+    /// Whether the steps are more than the limit.
+    pub fn is_exceeded(&self) -> bool {
+        self.count.total() > self.limit
+    }
+
+    /// The fewest further steps that exceed the limit.
+    pub(crate) fn steps_to_exceed(&self) -> usize {
+        (self.limit + 1).saturating_sub(self.count.total())
+    }
+
+    pub(crate) fn add(&mut self, steps: usize) {
+        self.count.own += steps;
+    }
+
+    /// Counts the reading of a version of a class, unless that is counted already.
+    pub(crate) fn add_class(&mut self, key: OutputReference, steps: usize) {
+        if self.classes.insert(key) {
+            let hash = key.transaction.0.first_chunk().expect("a key has 32 bytes");
+            self.count.classes = self.count.classes.wrapping_add(u64::from_be_bytes(*hash));
+            self.count.shared += steps;
+        }
+    }
+}
