@@ -54,6 +54,8 @@ pub(crate) struct Invariants {
     bodies: Vec<Body>,
     /// `None` in runs without terms.
     pub(crate) terms: Option<Model>,
+    /// A liar's batch with too many steps, which proposers leave out.
+    pub(crate) oversized: Option<cairn_consensus::direct::BatchId>,
     pub(crate) evidence: usize,
     /// The round in which the last block was decided.
     pub(crate) last_round: u32,

@@ -7,6 +7,8 @@ mod costs;
 mod direct;
 #[path = "world/trading.rs"]
 mod trading;
+#[path = "world/work.rs"]
+mod work;
 
 use std::{collections::BTreeMap, rc::Rc};
 

@@ -163,6 +163,7 @@ impl From<RejectedTransaction> for ApiError {
 pub(super) type AdmissionResult = Result<Arc<Admitted>, RejectedTransaction>;
 
 /// The transactions of a request.
+#[derive(Clone)]
 enum Items {
     /// If it is a member of a group, it may wait in the mempool for the others.
     One(Arc<[u8]>),
@@ -182,9 +183,11 @@ impl Items {
 struct AdmissionRequest {
     client: ClientId,
     items: Items,
+    /// What earlier checks have admitted of the same list. The items may depend on it.
+    earlier: Vec<Arc<Admitted>>,
     /// Whether the check may wait for further requests.
     may_wait: bool,
-    /// Receives the results in the order of `items`.
+    /// Receives the results in the order of `items`. They end early if the client has used its steps of this check.
     reply: oneshot::Sender<Result<Vec<AdmissionResult>, ApiError>>,
 }
 
@@ -257,17 +260,36 @@ impl Admission {
         Ok(answer)
     }
 
+    /// An expensive request takes several turns.
     async fn ask(
         &self,
         client: ClientId,
-        items: Items,
+        mut rest: Items,
         may_wait: bool,
     ) -> Result<Vec<AdmissionResult>, ApiError> {
-        let (reply, answers) = oneshot::channel();
-        self.requests
-            .try_send(AdmissionRequest { client, items, may_wait, reply })
-            .map_err(|_| ApiError::Overloaded)?;
-        answers.await.map_err(|_| ApiError::Stopping)?
+        let mut all: Vec<AdmissionResult> = Vec::new();
+        loop {
+            let (reply, answers) = oneshot::channel();
+            let earlier = all.iter().flatten().cloned().collect();
+            self.requests
+                .try_send(AdmissionRequest {
+                    client,
+                    items: rest.clone(),
+                    earlier,
+                    may_wait,
+                    reply,
+                })
+                .map_err(|_| ApiError::Overloaded)?;
+            let answers = answers.await.map_err(|_| ApiError::Stopping)??;
+            let count = answers.len();
+            all.extend(answers);
+            if count == rest.as_slice().len() {
+                return Ok(all);
+            }
+            if let Items::List(items) = &mut rest {
+                items.drain(..count);
+            }
+        }
     }
 
     /// Waits until this validator has every block that may have been reported to a client.

@@ -272,7 +272,9 @@ impl ApiError {
             Self::Decided(_, why) => ErrorCode::named(why.code()),
             Self::Undecided { .. } => ErrorCode::NoQuorum,
             Self::StillPending(_) => ErrorCode::TxNotDecided,
-            Self::Group(GroupError::TooLarge { .. }) => ErrorCode::GroupTooLarge,
+            Self::Group(GroupError::TooLarge { .. } | GroupError::TooManySteps(_)) => {
+                ErrorCode::GroupTooLarge
+            }
             Self::Group(GroupError::WrongHashes | GroupError::FalseMember) => {
                 ErrorCode::GroupIncomplete
             }

@@ -18,14 +18,15 @@ use std::{
 use cairn_ledger::{
     block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
     election::Electorate,
-    execution::{self, Candidate, Decisions, Outcome, candidates},
+    execution::{self, Candidate, Decisions, Outcome, Overrun, candidates},
     federation::{FederationTip, is_named},
     ids::{BlockId, Height, Position, TransactionId},
-    limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
+    limits::{BLOCK_BYTES_MAX, BLOCK_STEPS_MAX, BLOCK_TRANSACTIONS_MAX},
     recovery::is_recovery,
     state::{Changes, StateHash},
     transaction::Admitted,
     vote::Certificate,
+    work::Meter,
 };
 
 pub use self::recovery::RecoveryFault;
@@ -48,6 +49,8 @@ const KEPT_MAX: usize = 8;
 /// The number of positions by which a proposal may be ahead of this validator's log. The log may be
 /// late here, but after a block whose `order_to` no log ever reaches, no other could follow.
 const AHEAD_MAX: u64 = 10_000_000;
+
+const UNLIMITED: &str = "the meter has no limit";
 
 /// An entry of the log whose transactions were checked independently of the state. The result is
 /// the same on every validator. Only [`prepare`] creates it.
@@ -242,6 +245,8 @@ pub enum ExecutorPlant {
     TrustOutcomes,
     /// Accepts a recovery although the validators that keep their keys are a quorum.
     RecoveryWithQuorum,
+    /// Votes for a block with any number of steps.
+    AnySteps,
 }
 
 impl std::fmt::Debug for Executor {
@@ -341,17 +346,22 @@ impl Executor {
         Ok(Some(header))
     }
 
-    /// Creates the header for the transactions of some batches, of which the log has ordered `ordered`.
+    /// Creates the header for the transactions of some batches, of which the log has ordered `ordered`. In every
+    /// protocol it does so only within the steps of a block.
     pub fn build_of(
         &mut self,
         (candidates, ordered): (Vec<Candidate>, u64),
         proposer: ValidatorIndex,
         now_ms: u64,
         extension: [u8; 16],
-    ) -> Result<Header, StoreError> {
+    ) -> Result<Result<Header, Overrun>, StoreError> {
         let tip = self.store.tip().0;
         let to = Position(tip.order.0.saturating_add(ordered));
-        let executed = self.execute(candidates, Subject::Own { now_ms })?;
+        let meter = Meter::up_to(BLOCK_STEPS_MAX);
+        let executed = match self.execute_within(candidates, Subject::Own { now_ms }, meter)? {
+            Ok(executed) => executed,
+            Err(overrun) => return Ok(Err(overrun)),
+        };
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
         let header = block::build_on(
             &AllCores,
@@ -361,7 +371,7 @@ impl Executor {
         );
         self.of_batches.insert(header.id(), Arc::clone(&executed.candidates));
         self.keep(header.id(), executed);
-        Ok(header)
+        Ok(Ok(header))
     }
 
     /// Adds the transactions of the batches that a block is said to have. They are compared with its header
@@ -418,8 +428,7 @@ impl Executor {
             return Ok(Verdict::Valid);
         }
         if let Some(candidates) = self.slice(header) {
-            let executed = self.execute(candidates, Subject::Given(header))?;
-            if self.check(header, &executed).is_ok() {
+            if let Ok(executed) = self.execute_proposed(candidates, header)? {
                 self.keep(id, executed);
                 return Ok(Verdict::Valid);
             }
@@ -429,9 +438,8 @@ impl Executor {
         let Some(body) = self.journaled.get(&id).or_else(fetched) else {
             return Ok(Verdict::Missing);
         };
-        let executed = self.execute(candidates(body, |_| None), Subject::Given(header))?;
-        match self.check(header, &executed) {
-            Ok(()) => {
+        match self.execute_proposed(candidates(body, |_| None).into(), header)? {
+            Ok(executed) => {
                 if self.federation.rules().has_direct_path() {
                     self.of_batches.insert(id, Arc::clone(&executed.candidates));
                 }
@@ -444,6 +452,22 @@ impl Executor {
                 Ok(Verdict::Mismatch(format!("{fault}, with the body that a peer has sent")))
             }
         }
+    }
+
+    /// Executes transactions that are said to be those of a proposed block. The inner error says why they get no vote.
+    fn execute_proposed(
+        &self,
+        candidates: Arc<[Candidate]>,
+        header: &Header,
+    ) -> Result<Result<Executed, String>, StoreError> {
+        let is_bounded = self.federation.rules().bounds_work();
+        #[cfg(feature = "planted-bugs")]
+        let is_bounded = is_bounded && self.plant != Some(ExecutorPlant::AnySteps);
+        let meter = if is_bounded { Meter::up_to(BLOCK_STEPS_MAX) } else { Meter::unlimited() };
+        let Ok(executed) = self.execute_within(candidates, Subject::Given(header), meter)? else {
+            return Ok(Err(format!("the block takes more than {BLOCK_STEPS_MAX} steps")));
+        };
+        Ok(self.check(header, &executed).map(|()| executed).map_err(|fault| fault.to_string()))
     }
 
     fn check(&self, header: &Header, executed: &Executed) -> Result<(), HeaderFault> {
@@ -470,9 +494,21 @@ impl Executor {
         candidates: impl Into<Arc<[Candidate]>>,
         subject: Subject<'_>,
     ) -> Result<Executed, StoreError> {
+        Ok(self.execute_within(candidates, subject, Meter::unlimited())?.expect(UNLIMITED))
+    }
+
+    fn execute_within(
+        &self,
+        candidates: impl Into<Arc<[Candidate]>>,
+        subject: Subject<'_>,
+        meter: Meter,
+    ) -> Result<Result<Executed, Overrun>, StoreError> {
         let (Subject::Own { now_ms } | Subject::Given(&Header { time_ms: now_ms, .. })) = subject;
         let candidates = candidates.into();
-        let decisions = self.run(&candidates, now_ms)?;
+        let decisions = match self.run(&candidates, now_ms, meter)? {
+            Ok(decisions) => decisions,
+            Err(overrun) => return Ok(Err(overrun)),
+        };
         let height = self.tip().0.height.next();
         let (federation, link) = match subject {
             Subject::Given(header) if self.federation.is_kept_by(header) => {
@@ -482,13 +518,18 @@ impl Executor {
                 .federation
                 .after(height, execution::committed(&candidates, &decisions.outcomes)),
         };
-        Ok(Executed { candidates, decisions, federation, link })
+        Ok(Ok(Executed { candidates, decisions, federation, link }))
     }
 
-    fn run(&self, candidates: &[Candidate], now_ms: u64) -> Result<Decisions, StoreError> {
+    fn run(
+        &self,
+        candidates: &[Candidate],
+        now_ms: u64,
+        meter: Meter,
+    ) -> Result<Result<Decisions, Overrun>, StoreError> {
         let tip = self.tip().0;
         let read = |reads: &_| self.store.view(reads).map(|view| self.unstored.apply(view));
-        execution::decide_at(read, &self.electorate, tip.next_time(now_ms), candidates)
+        execution::decide_within(read, &self.electorate, tip.next_time(now_ms), candidates, meter)
     }
 
     /// The block on which the next one is executed, and the hash of the state after it.

@@ -18,6 +18,7 @@
 //! | `note` | the small messages about batches |
 //! | `pool` | the batches that are in no block yet, and when each is due |
 //! | `quotas` | the quota of a block that each origin gets |
+//! | `overrun` | the batches that stay when they take too many steps together |
 //! | `contents` | the batches of proposed blocks, and the wait for missing ones |
 //! | `erased` | the batches of a block that arrives after an erasure |
 //! | `relays` | the way around a connection that is cut or slow |
@@ -27,7 +28,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
+//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`Start::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
@@ -40,6 +41,7 @@ mod batch;
 mod contents;
 mod erased;
 mod note;
+mod overrun;
 mod path;
 mod pool;
 mod quotas;

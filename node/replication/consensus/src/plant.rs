@@ -33,6 +33,8 @@ pub enum Plant {
     WaitForLog,
     /// The shell fills a block in the order of arrival, whoever sent the batches.
     NoQuotas,
+    /// The shell cuts a block with too many steps without a regard for the origins behind the cut.
+    ExpensiveFirst,
     /// The shell neither relays batches nor tells its peers which it holds.
     BatchesOnlyFromOrigin,
 }

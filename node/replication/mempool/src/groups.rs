@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     ids::{Hash, TransactionId},
-    limits::{BATCH_BYTES_MAX, BLOCK_BYTES_MAX, TRANSACTION_BYTES_MAX},
+    limits::{BATCH_BYTES_MAX, BATCH_STEPS_MAX, BLOCK_BYTES_MAX, TRANSACTION_BYTES_MAX},
     terms::GroupMember,
     transaction::{Admitted, group},
 };
@@ -61,6 +61,9 @@ pub enum GroupError {
         /// The limit.
         most: usize,
     },
+    /// The members, which came one by one, take too long to check.
+    #[error("the members of the group take {0} steps to check, and at most {BATCH_STEPS_MAX} fit")]
+    TooManySteps(usize),
     /// Too many members are held, in all or for this group.
     #[error(
         "too many members of incomplete groups wait at this validator: send the whole group in one \
@@ -82,7 +85,11 @@ pub enum GroupError {
 pub fn check_group_size(members: &[Arc<Admitted>], validators: usize) -> Result<(), GroupError> {
     let most = (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
     let bytes = members.iter().map(|member| member.bytes().len()).sum();
-    if bytes > most { Err(GroupError::TooLarge { bytes, most }) } else { Ok(()) }
+    if bytes > most {
+        return Err(GroupError::TooLarge { bytes, most });
+    }
+    let steps = crate::state::steps_of(members);
+    if steps > BATCH_STEPS_MAX { Err(GroupError::TooManySteps(steps)) } else { Ok(()) }
 }
 
 /// The whole group with which these transactions begin.

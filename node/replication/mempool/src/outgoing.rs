@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use cairn_ledger::transaction::Admitted;
 
-use crate::{AdmissionMode, Mempool, state::TakenBatch};
+use crate::{
+    AdmissionMode, Mempool,
+    state::{TakenBatch, steps_of},
+};
 
 /// How often a batch lets other tasks run first, while they submit transactions.
 const YIELDS_MAX: usize = 4;
@@ -23,6 +26,11 @@ impl Outgoing {
         &self.transactions
     }
 
+    /// The steps that they take together, as admission has counted them.
+    pub fn steps(&self) -> usize {
+        steps_of(&self.transactions)
+    }
+
     /// Records in their traces that they have left.
     pub fn sent(&self) {
         self.mempool.state.lock().sent(&self.taken);
@@ -37,8 +45,8 @@ impl Drop for Outgoing {
 }
 
 impl Mempool {
-    /// Waits for queued transactions, and takes up to so many, with up to so many bytes. `bytes` must
-    /// suffice for the largest transaction. Nothing is lost if the call is cancelled.
+    /// Waits for queued transactions, and takes up to so many, with up to so many bytes and the steps of
+    /// a batch. `bytes` must suffice for the largest transaction. Nothing is lost if the call is cancelled.
     pub async fn next_batch(self: &Arc<Self>, transactions: usize, bytes: usize) -> Outgoing {
         let mut mode = self.mode.subscribe();
         loop {

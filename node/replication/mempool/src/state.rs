@@ -11,9 +11,12 @@ use cairn_ledger::{
     block::{Block, Place},
     execution::Outcome,
     ids::{Hash, OutputReference, Position, TransactionId},
-    limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX},
+    limits::{
+        BATCH_BYTES_MAX, BATCH_STEPS_MAX, BATCH_TRANSACTIONS_MAX, BLOCK_BYTES_MAX, BLOCK_STEPS_MAX,
+    },
     refusal::{RecordedRefusal, Refusal, Rule},
     transaction::Admitted,
+    work::{StepCount, StepSum},
 };
 use tokio::{sync::oneshot, time::Instant};
 
@@ -35,6 +38,9 @@ const LOAD_LIFETIME_MAX: Duration = Duration::from_secs(1);
 /// Maximum bytes that the encoding of a batch adds: a count, and a length for each transaction.
 const BATCH_HEAD_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 4;
+
+/// So many steps take as much of a block as one byte.
+const STEPS_PER_BYTE: usize = BLOCK_STEPS_MAX.div_ceil(BLOCK_BYTES_MAX);
 
 /// The room beyond that of all clients, which only [`Priority::First`] can use.
 const RESERVE: Usage = Usage { transactions: 16_384, bytes: 32 << 20 };
@@ -97,6 +103,13 @@ pub(super) fn answer(waiters: Waiters, outcome: &SubmitOutcome) {
     }
 }
 
+/// The steps that transactions take together, as admission has counted them.
+pub(super) fn steps_of(transactions: &[Arc<Admitted>]) -> usize {
+    let mut sum = StepSum::default();
+    transactions.iter().for_each(|it| sum.add(it.steps()));
+    sum.total()
+}
+
 /// A fast hash: each validator computes it twice for every transaction. A collision only causes
 /// another verification.
 #[derive(Clone, Default)]
@@ -145,6 +158,21 @@ impl Pending {
             (Some(own), Some(previous)) if Arc::ptr_eq(own, previous) => &[],
             _ => self.unit(),
         }
+    }
+
+    /// The part of a block that it takes in its client's turn, in bytes. The first member of a group takes that of all.
+    fn cost(&self) -> usize {
+        let steps: usize = self.unit().iter().map(|it| it.steps().total()).sum();
+        if self.bytes == 0 { 0 } else { self.bytes.max(steps / STEPS_PER_BYTE) }
+    }
+
+    /// The steps that are reserved for it beyond its count. Proposers drop a batch with more steps than admission has
+    /// counted, as after a change of the state. So each further attempt has fewer neighbours, and the sixth has none.
+    fn reserve(&self) -> StepCount {
+        StepCount::of(match self.appends {
+            0 | 1 => 0,
+            appends => BATCH_STEPS_MAX >> (2 * 5_u8.saturating_sub(appends)),
+        })
     }
 
     /// Whether a block has exactly its bytes at this index, amid those of its group. Any validator can put
@@ -346,7 +374,7 @@ impl MempoolState {
         };
         let pending = self.pending.get_mut(&entry_id.0).expect("it was found above");
         pending.turn =
-            self.queue.push(pending.client, pending.bytes, after.unwrap_or_default(), entry_id);
+            self.queue.push(pending.client, pending.cost(), after.unwrap_or_default(), entry_id);
     }
 
     /// What each entry takes of the limit on bytes; `None` if it is pending already. A group has its own copy
@@ -465,6 +493,7 @@ impl MempoolState {
         let mut batch = Batch::default();
         let mut entry_ids = Vec::new();
         let (mut bytes, mut previous) = (0, None);
+        let mut steps = StepSum::default();
         while let Some(entry_id) = self.queue.front().copied() {
             let (id, serial) = entry_id;
             if let Some(pending) = self.pending.get_mut(&id).filter(|p| p.serial == serial) {
@@ -477,6 +506,13 @@ impl MempoolState {
                 }
                 if batch.transactions.len() + added.len() > count || bytes + size > room {
                     break;
+                }
+                if !added.is_empty() {
+                    added.iter().for_each(|it| steps.add(it.steps()));
+                    steps.add(pending.reserve());
+                    if steps.total() > BATCH_STEPS_MAX && !batch.transactions.is_empty() {
+                        break;
+                    }
                 }
                 batch.transactions.extend(added.iter().map(|it| Arc::clone(it.bytes())));
                 previous.clone_from(&pending.group);

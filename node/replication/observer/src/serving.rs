@@ -231,7 +231,7 @@ impl ObserverPort {
         Ok(CertifiedHeader::of(&*block.ok_or_else(|| unreadable(height))?).encode().into())
     }
 
-    /// The state is not checked: the observer has done that, and only a block can answer its client.
+    /// The state rejects nothing here: the observer has checked it, and only a block can answer its client.
     fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), String> {
         let LocalLedger { query, mempool, .. } = &self.ledger;
         let (tip, next) = (query.history().tip(), query.height().next());
@@ -243,6 +243,7 @@ impl ObserverPort {
             }
         }
         admitted.retain(|transaction| tip.record().admits(next, transaction).is_ok());
+        query.count_steps(&admitted).map_err(|error| error.to_string())?;
         mempool
             .submit_all(ClientId::of_credential(&observer.0), admitted, None)
             .map_err(|busy| busy.to_string())

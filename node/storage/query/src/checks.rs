@@ -7,10 +7,12 @@ use cairn_ledger::{
     election::Electorate,
     federation::FederationTip,
     ids::Height,
-    refusal::Refusal,
+    limits::{BATCH_STEPS_MAX, BLOCK_STEPS_MAX},
+    refusal::{Refusal, Rule},
     registry::{self, Registry},
     rules::{self, Checker, Reads, Time, View},
-    transaction::{Declaration, Parsed},
+    transaction::{Admitted, Declaration, Parsed},
+    work::{Meter, StepCount, StepSum},
 };
 
 use super::{Query, StoreError};
@@ -24,10 +26,34 @@ pub struct Checks<'c, 'r> {
     query: &'c Query,
 }
 
-impl Checks<'_, '_> {
+impl<'c, 'r> Checks<'c, 'r> {
+    /// Applies the rules to one transaction or group.
+    ///
+    /// # Errors
+    /// When that takes more steps than a batch may have. This protects chains of every protocol.
+    pub fn within_steps<T>(
+        &mut self,
+        check: impl FnOnce(&mut Checker<'c, 'r>) -> T,
+    ) -> Result<T, Refusal> {
+        self.rules.registry.meter = Meter::up_to(BATCH_STEPS_MAX);
+        let checked = check(&mut self.rules);
+        let why = format_args!(
+            "takes more than {BATCH_STEPS_MAX} steps to check, with its group: send fewer values or classes at once, or simplify the schema"
+        );
+        match self.rules.registry.meter.is_exceeded() {
+            true => Err(Rule::ClassSchema.at("transaction", why)),
+            false => Ok(checked),
+        }
+    }
+
+    /// The steps of the last [`Self::within_steps`].
+    pub fn steps(&self) -> StepCount {
+        self.rules.registry.meter.count()
+    }
+
     /// Checks a transaction that is alone. A member of a group is refused.
     pub fn alone(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        self.rules.check(view, transaction)?;
+        self.within_steps(|rules| rules.check(view, transaction))??;
         self.admits(transaction)
     }
 
@@ -48,6 +74,24 @@ impl Query {
     ) -> Result<Vec<Result<(), Refusal>>, StoreError> {
         self.with_checks(transactions.clone(), |view, checks| {
             transactions.into_iter().map(|transaction| checks.alone(view, transaction)).collect()
+        })
+    }
+
+    /// Notes the steps of transactions that enter the mempool without admission. It takes about the steps of a block;
+    /// each further transaction counts as a whole batch.
+    pub fn count_steps(&self, transactions: &[Arc<Admitted>]) -> Result<(), StoreError> {
+        self.with_checks(transactions.iter().map(|it| &***it), |view, checks| {
+            let mut sum = StepSum::default();
+            for transaction in transactions {
+                if sum.total() > BLOCK_STEPS_MAX {
+                    transaction.note_steps(StepCount::of(BATCH_STEPS_MAX));
+                    continue;
+                }
+                // The block decides whether it is valid.
+                drop(checks.within_steps(|rules| rules.check_member(view, transaction)));
+                transaction.note_steps(checks.steps());
+                sum.add(checks.steps());
+            }
         })
     }
 

@@ -165,7 +165,8 @@ impl Node {
         let Process { batches, started_at, .. } = self.process.as_mut().expect("it is up");
         batches.proposed = proposed.to_vec();
         let mut of_origin = BTreeMap::<_, Vec<_>>::new();
-        for (batch, came) in batches.held.values() {
+        let held = batches.held.values();
+        for (batch, came) in held.filter(|(it, _)| Some(it.id()) != scene.invariants.oversized) {
             of_origin.entry(batch.origin().validator).or_default().push((batch, came));
         }
         for (origin, held) in of_origin {

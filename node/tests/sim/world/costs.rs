@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     clocks::ClockFaults,
-    links::{DIRECT, LastingFaults},
+    links::{DIRECT, LastingFaults, Orders},
 };
 
 const BLOCKS: u32 = 8;
@@ -16,16 +16,22 @@ struct Costs {
     batches: f64,
 }
 
-/// Decides one transaction after the other, while a fifth of all messages come twice.
-fn costs(validators: u8, delay_ms: u64) -> Costs {
-    let mut network = Network::new(DIRECT);
+/// Running validators without a fault, except that a fifth of all messages come twice.
+pub(super) fn calm(
+    seed: u64,
+    (validators, protocol): (u8, u16),
+    delay_ms: u64,
+    planted: Planted,
+    orders: Orders,
+) -> World {
+    let mut network = Network::new(seed);
     network.trace = None;
     network.sides = vec![0; validators.into()];
     network.faults = Faults {
         validators,
         changes: false,
         has_terms: false,
-        protocol: 3,
+        protocol,
         lost: 0,
         doubled: 200,
         delay_ms,
@@ -39,13 +45,19 @@ fn costs(validators: u8, delay_ms: u64) -> Costs {
         put_back: None,
         clocks: ClockFaults::none(validators),
         silent: None,
-        lasting: LastingFaults::default(),
+        lasting: LastingFaults { orders, ..LastingFaults::default() },
     };
-    let federation = Box::leak(Box::new(Federation::new(3, validators)));
-    let log = Rc::new(Copies::new(DIRECT, validators, Planted::Nothing));
-    let mut world = World::new(federation, network, Planted::Nothing, &mut InMemory::volume, log);
+    let federation = Box::leak(Box::new(Federation::new(protocol, validators)));
+    let log = Rc::new(Copies::new(seed, validators, Planted::Nothing));
+    let mut world = World::new(federation, network, planted, &mut InMemory::volume, log);
     (0..validators.into()).for_each(|node| world.restart(node));
     world.run_for(3000);
+    world
+}
+
+/// Decides one transaction after the other.
+fn costs(validators: u8, delay_ms: u64) -> Costs {
+    let mut world = calm(DIRECT, (validators, 3), delay_ms, Planted::Nothing, Orders::Log);
     let syncs = |world: &World| world.nodes.iter().map(Node::syncs).sum::<u64>();
     let syncs_before = syncs(&world);
     for number in 1..=BLOCKS {

@@ -57,9 +57,14 @@ impl Checker {
                 self.queue.lock().suspect(client);
             }
         }
-        let (items, waiting): (Vec<_>, Vec<_>) =
-            requests.into_iter().map(|request| (request.items, request.reply)).unzip();
-        let answers = examine(&self.query, &self.mempool, &items, verdicts).map_err(ApiError::from);
+        let answers =
+            examine(&self.query, &self.mempool, &requests, verdicts).map_err(ApiError::from);
+        for (request, results) in requests.iter().zip(answers.iter().flatten()) {
+            if results.len() < request.items.as_slice().len() {
+                self.queue.lock().suspect(request.client);
+            }
+        }
+        let waiting = Vec::from_iter(requests.into_iter().map(|request| request.reply));
         self.metrics.checked("door", count, seconds + watch.seconds());
         // A task sends the results: this thread would need a system call to wake each request.
         self.runtime.spawn(async move {

@@ -4,19 +4,25 @@
 //! BigchainDB reports a missing input or a double spend before an invalid signature, so the state is checked
 //! for transactions with invalid signatures too.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use cairn_ledger::{
     ids::OutputReference,
+    limits::BLOCK_STEPS_MAX,
     refusal::{Refusal, Rule},
     rules::{self, View},
     transaction::{self, Admitted, Parsed, group},
+    work::StepSum,
 };
 
 use super::{
-    AdmissionResult, FaultDetail, Items, Missing, RejectedTransaction, undecided::Undecided,
+    AdmissionRequest, AdmissionResult, FaultDetail, Items, Missing, RejectedTransaction,
+    undecided::Undecided,
 };
-use cairn_mempool::{Mempool, Prerequisite, checks::Verdict};
+use cairn_mempool::{ClientId, Mempool, Prerequisite, checks::Verdict};
 use cairn_query::{Checks, Query, StoreError};
 
 /// A transaction after the checks that need no state.
@@ -54,10 +60,12 @@ impl Item {
 }
 
 /// The results of each request, from the verdicts on all their transactions. The members of a whole group are all admitted, or none.
+///
+/// Each client gets the steps of one block, so that it cannot hold up the others. Its further transactions get no result.
 pub(super) fn examine(
     query: &Query,
     mempool: &Mempool,
-    requests: &[Items],
+    requests: &[AdmissionRequest],
     verdicts: Vec<Verdict>,
 ) -> Result<Vec<Vec<AdmissionResult>>, StoreError> {
     let items: Vec<_> = verdicts.into_iter().map(|verdict| Item::of(query, verdict)).collect();
@@ -65,9 +73,12 @@ pub(super) fn examine(
         let undecided = Undecided::new(mempool);
         let mut examination = Examination { query, view, checks, undecided };
         let mut rest = items.as_slice();
+        let mut steps = HashMap::<ClientId, StepSum>::new();
         let results = requests.iter().map(|request| {
-            let own = rest.split_off(..request.as_slice().len()).expect("an item for each");
-            examination.request(own, matches!(request, Items::One(_)))
+            let own = rest.split_off(..request.items.as_slice().len()).expect("an item for each");
+            request.earlier.iter().for_each(|it| examination.undecided.add(it));
+            let may_hold = matches!(request.items, Items::One(_));
+            examination.request(own, may_hold, steps.entry(request.client).or_default())
         });
         results.collect()
     })
@@ -82,9 +93,16 @@ struct Examination<'a, 'c, 'r> {
 
 impl Examination<'_, '_, '_> {
     /// With `may_hold`, a member of a group passes without the others.
-    fn request(&mut self, items: &[Item], may_hold: bool) -> Vec<AdmissionResult> {
+    fn request(
+        &mut self,
+        items: &[Item],
+        may_hold: bool,
+        steps: &mut StepSum,
+    ) -> Vec<AdmissionResult> {
         let mut results = Vec::with_capacity(items.len());
-        while let rest @ [next, ..] = &items[results.len()..] {
+        while let rest @ [next, ..] = &items[results.len()..]
+            && steps.total() <= BLOCK_STEPS_MAX
+        {
             if let Item::Unparsed(rejected) = next {
                 results.push(Err((**rejected).clone()));
                 continue;
@@ -93,10 +111,13 @@ impl Examination<'_, '_, '_> {
             let alone = next.parsed();
             let members = group.as_deref().unwrap_or(alone.as_slice());
             let unit = &rest[..members.len()];
-            let checked = self.check_after_undecided(unit, members, may_hold);
+            let checked = self.check_after_undecided(unit, members, may_hold, steps);
             if checked.iter().any(Result::is_err) {
                 results.extend(self.rejections(members, &checked).into_iter().map(Err));
                 continue;
+            }
+            if let Some(first) = next.signed() {
+                first.note_steps(self.checks.steps());
             }
             for admitted in unit.iter().filter_map(Item::signed) {
                 if group.is_some() || admitted.group().is_none() {
@@ -114,13 +135,14 @@ impl Examination<'_, '_, '_> {
         unit: &[Item],
         members: &[&Parsed],
         may_hold: bool,
+        steps: &mut StepSum,
     ) -> Vec<Result<(), Refusal>> {
-        let mut checked = self.check(self.view, members, may_hold);
+        let mut checked = self.check(self.view, members, may_hold, steps);
         if refusals(&checked).any(|refusal| Prerequisite::may_cause(refusal.number()))
             && unit.iter().all(|item| item.signed().is_some())
         {
             let view = self.undecided.view_for(members, self.view, self.checks.rules.electorate);
-            checked = self.check(&view, members, may_hold);
+            checked = self.check(&view, members, may_hold, steps);
             self.checks.rules.registry.forget(&view);
         }
         for ((result, item), member) in checked.iter_mut().zip(unit).zip(members) {
@@ -137,12 +159,15 @@ impl Examination<'_, '_, '_> {
         view: &View,
         members: &[&Parsed],
         may_hold: bool,
+        steps: &mut StepSum,
     ) -> Vec<Result<(), Refusal>> {
-        match members {
-            [one] if may_hold => vec![self.checks.rules.check_member(view, one)],
-            [one] => vec![self.checks.rules.check(view, one)],
-            group => self.checks.rules.check_group(view, group),
-        }
+        let checked = self.checks.within_steps(|rules| match members {
+            [one] if may_hold => vec![rules.check_member(view, one)],
+            [one] => vec![rules.check(view, one)],
+            group => rules.check_group(view, group),
+        });
+        steps.add(self.checks.steps());
+        checked.unwrap_or_else(|refusal| vec![Err(refusal); members.len()])
     }
 
     /// Rejects all members because one has failed. They lack the same, so they are checked again together.

@@ -73,7 +73,13 @@ mod tests {
             let (sender, mut queue) = mpsc::channel(requests.len());
             for &may_wait in requests {
                 let (items, reply) = (Items::One([0].into()), oneshot::channel().0);
-                let request = AdmissionRequest { client: ClientId::Node, items, may_wait, reply };
+                let request = AdmissionRequest {
+                    client: ClientId::Node,
+                    items,
+                    earlier: Vec::new(),
+                    may_wait,
+                    reply,
+                };
                 assert!(sender.try_send(request).is_ok());
             }
             let load = Load { pending, latency: Duration::from_millis(latency_ms) };

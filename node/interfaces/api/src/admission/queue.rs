@@ -21,7 +21,7 @@ const SUSPECTS_MAX: usize = 4096;
 pub(super) struct RequestQueue {
     ordered: FairQueue<AdmissionRequest>,
     load: usize,
-    /// The clients that have sent an invalid signature. Their signatures are verified apart from the others.
+    /// The clients that have sent an invalid signature, or more steps than one check has. They are checked after the others.
     suspects: HashSet<ClientId>,
 }
 
@@ -106,7 +106,7 @@ mod tests {
     fn queue_of(lists: &[(ClientId, usize)]) -> RequestQueue {
         let requests = lists.iter().map(|&(client, count)| {
             let (items, reply) = (Items::List(vec![[0].into(); count]), oneshot::channel().0);
-            AdmissionRequest { client, items, may_wait: false, reply }
+            AdmissionRequest { client, items, earlier: Vec::new(), may_wait: false, reply }
         });
         let mut queue = RequestQueue::default();
         queue.extend(requests.collect());

@@ -462,3 +462,38 @@ async fn the_syntax_of_a_later_protocol_is_refused_only_by_a_validator_that_is_c
         assert_eq!(certified["code"], if others.is_some() { want.1 } else { unsure.1 }, "{why}");
     }
 }
+
+/// A class in which each 16,000 digits take about 2,600,000 steps.
+fn slow_class() -> Signed {
+    let check = json!({"allOf": vec![json!({"$ref": "#/$defs/decimal"}); 650]});
+    let schema =
+        json!({"additionalProperties": check, "$defs": {"decimal": {"format": "decimal"}}});
+    let class = json!({
+        "name": "slow", "version": 1, "administrators": [], "issuers": [key(1).public()], "data_schema": schema,
+    });
+    signed(creation(class, json!({"declares": "class"})))
+}
+
+fn slow(number: usize) -> Prepared {
+    let data = json!({"v": "0".repeat(16_000) + &number.to_string()});
+    creation(data, json!({"class": {"name": "slow", "version": 1}}))
+}
+
+#[tokio::test]
+async fn an_expensive_list_is_admitted_in_several_turns_and_leaves_in_small_batches() {
+    let (world, class) = (world(), slow_class());
+    let assets = Vec::from_iter((0..6).map(|it| signed(slow(it))));
+    let transfer = signed(spending(&assets[0], &assets[0], json!({})));
+    let list = Vec::from_iter([&class].into_iter().chain(&assets).chain([&transfer]));
+    assert_eq!(results(&world, "/api/v2/transactions", &list).await, ["pending"; 8]);
+    assert_eq!(lost_batch(&world, 99).await, [class.id, assets[0].id]);
+}
+
+#[tokio::test]
+async fn a_group_with_more_steps_than_a_batch_is_rejected() {
+    let world = world();
+    decide(&world, &[&slow_class()]);
+    let [one, other] = bound([slow(1), slow(2)]);
+    let found = results(&world, "/api/v2/transactions", &[&one, &other, &signed(slow(3))]).await;
+    assert_eq!(found, ["CLASS_SCHEMA", "CLASS_SCHEMA", "pending"]);
+}

@@ -118,8 +118,14 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, StoreError> {
     let checked = query.with_checks([&**admitted], |view, checks| {
         // No client sees this `EXPIRED`: the block decides.
         checks.rules.time.reached_ms = checks.rules.time.expected_ms;
-        checks.rules.check(view, &admitted)
+        let checked = checks.within_steps(|rules| rules.check(view, &admitted));
+        admitted.note_steps(checks.steps());
+        checked
     })?;
+    let checked = match checked {
+        Ok(checked) => checked,
+        Err(too_many_steps) => return Ok(Err(ApiError::Refused(too_many_steps))),
+    };
     Ok(match (checked, admitted.terms().and_then(|terms| terms.until)) {
         (Err(refusal), _) if ErrorCode::named(refusal.code()).is_final() => Ok((admitted, refusal)),
         (Err(refusal @ (Refusal::KeyName { .. } | Refusal::Rule { rule: Rule::Chain, .. })), _) => {

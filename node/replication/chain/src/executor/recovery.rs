@@ -107,7 +107,8 @@ impl Executor {
 
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, RecoveryFault> {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
-        let decisions = self.run(&candidates, 0)?;
+        let decisions =
+            self.run(&candidates, 0, super::Meter::unlimited())?.expect(super::UNLIMITED);
         let height = self.store.tip().0.height.next();
         let committed = committed(&candidates, &decisions.outcomes);
         #[cfg(feature = "planted-bugs")]

@@ -99,13 +99,18 @@ impl<H: Host> Chain<H> {
     /// Builds a block of the batches that are due, and names them to the peers.
     pub(super) fn build_of_batches(&mut self, me: ValidatorIndex) -> Result<Option<Header>, Fatal> {
         let Some(direct) = &mut self.direct else { return Ok(None) };
-        let Some(selection) = direct.select(self.timers.now()) else {
+        let Some(mut selection) = direct.select(self.timers.now()) else {
             self.announced_work = false;
             return Ok(None);
         };
         let extension = self.machine.extension_for(me.peer()).unwrap_or_default();
-        let content = (selection.candidates, selection.ordered);
-        let header = self.executor.build_of(content, me, self.reports.block_time(), extension)?;
+        let header = loop {
+            let content = (std::mem::take(&mut selection.candidates), selection.ordered);
+            match self.executor.build_of(content, me, self.reports.block_time(), extension)? {
+                Ok(header) => break header,
+                Err(overrun) => selection = direct.reduce(&selection, &overrun, self.timers.now()),
+            }
+        };
         direct.proposes(header.id(), &selection.batches);
         self.run_direct_actions();
         Ok(Some(header))

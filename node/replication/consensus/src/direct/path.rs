@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::HashSet, sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Body, Header},
-    execution::Candidate,
+    execution::{Candidate, Overrun},
     ids::{BlockId, Height, Peer},
     transaction::Admitted,
     validator_set::ValidatorSet,
@@ -69,7 +69,7 @@ pub enum Action {
     Check(Arc<SignedBatch>),
     /// Check this batch before the others that wait for it, because a vote does.
     CheckFirst(BatchId),
-    /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
+    /// An own batch is in a block, has expired, or takes too many steps. Its transactions that are still pending need a new one.
     Ended(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
@@ -311,6 +311,15 @@ impl DirectPath {
     /// The batches for a block of this validator; `None` if none is due.
     pub fn select(&self, now: Duration) -> Option<Selection> {
         Some(self.pool.select(now)).filter(|selection| !selection.batches.is_empty())
+    }
+
+    /// The next attempt after the last selection has taken too many steps. It may be empty, and is proposed even so,
+    /// because the others wait for a block.
+    pub fn reduce(&mut self, failed: &Selection, overrun: &Overrun, now: Duration) -> Selection {
+        let (selection, oversized) = self.pool.reduce(failed, &overrun.steps, now);
+        let own = oversized.filter(|it| it.origin == self.me);
+        self.actions.extend(own.map(|it| Action::Ended(it.id)));
+        selection
     }
 
     /// Tells the others the batches of a block that this validator is about to propose.

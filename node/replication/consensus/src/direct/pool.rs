@@ -17,6 +17,7 @@ use cairn_ledger::{
 use crate::direct::{
     Start,
     batch::{BLOCK_BATCHES_MAX, BatchId, Limits, Origin, SignedBatch, fingerprint},
+    overrun::{self, Selected},
     quotas,
     recent::{RecentBatches, RecentBlocks},
 };
@@ -71,6 +72,20 @@ pub struct Selection {
     pub candidates: Vec<Candidate>,
     /// How many of the batches the log has ordered.
     pub ordered: u64,
+    /// Whether it follows a selection that took too many steps.
+    is_reduced: bool,
+}
+
+impl Selection {
+    fn of<'h>(batches: impl Iterator<Item = &'h Held>) -> Self {
+        let mut selection = Self::default();
+        for held in batches {
+            selection.batches.push(held.batch.id());
+            selection.candidates.extend(held.candidates.iter().flatten().cloned());
+            selection.ordered += u64::from(held.ordered.is_some());
+        }
+        selection
+    }
 }
 
 /// What became of a batch that was offered.
@@ -361,13 +376,32 @@ impl Pool {
             }
         }
         chosen.sort_by_key(|(place, _)| *place);
-        let mut selection = Selection::default();
-        for (_, held) in chosen {
-            selection.batches.push(held.batch.id());
-            selection.candidates.extend(held.candidates.iter().flatten().cloned());
-            selection.ordered += u64::from(held.ordered.is_some());
+        Selection::of(chosen.into_iter().map(|(_, held)| *held))
+    }
+
+    /// The selection after one whose transactions took these steps, and a batch that it has dropped as oversized.
+    pub(crate) fn reduce(
+        &mut self,
+        failed: &Selection,
+        steps: &[usize],
+        now: Duration,
+    ) -> (Selection, Option<Selected>) {
+        let selected = |id: &BatchId| {
+            let batch = &self.held(id).expect("it was selected just now").batch;
+            let transactions = batch.transactions().len();
+            Selected { id: *id, origin: batch.origin().validator, transactions }
+        };
+        let batches = Vec::from_iter(failed.batches.iter().map(selected));
+        let first = (!failed.is_reduced).then_some(self.me);
+        #[cfg(feature = "planted-bugs")]
+        let first = first.filter(|_| self.plant != Some(crate::machine::Plant::ExpensiveFirst));
+        let reduced = overrun::reduce(&batches, steps, first);
+        if let Some(Selected { id, origin, .. }) = reduced.oversized {
+            self.remove(&id);
+            self.ended.add(id, (origin, now));
         }
-        selection
+        let selection = Selection::of(reduced.batches.iter().filter_map(|it| self.held(&it.id)));
+        (Selection { is_reduced: true, ..selection }, reduced.oversized)
     }
 
     #[cfg(feature = "planted-bugs")]

@@ -1,5 +1,7 @@
 //! A polite client beside a greedy one.
 
+use cairn_ledger::{limits::BATCH_STEPS_MAX, work::StepCount};
+
 use super::*;
 
 const GREEDY: ClientId = ClientId::Network(1);
@@ -50,4 +52,31 @@ async fn a_client_gets_its_room_back_when_its_transactions_are_decided() {
         assert!(mempool.submit_all(POLITE, vec![one("second")], None).is_err());
         decide(&mempool, &block(1, 0, &[committed(&transaction)]), transaction.id());
     }
+}
+
+#[tokio::test]
+async fn expensive_transactions_fill_a_batch_sooner_and_wait_for_cheap_ones() {
+    let expensive = many(40);
+    expensive.iter().for_each(|it| it.note_steps(StepCount::of(BATCH_STEPS_MAX / 3)));
+    let mempool = filled_with(&expensive);
+    let first = mempool.next_batch(99, BATCH_BYTES_MAX).await;
+    assert_eq!(first.transactions().len(), 3);
+    let cheap = ["p", "q", "r", "s", "t"].map(one);
+    mempool.submit_all(POLITE, cheap.to_vec(), None).unwrap();
+    let second = mempool.next_batch(99, BATCH_BYTES_MAX).await;
+    assert_eq!(cheap.map(|it| position(&second, &it)), [0, 1, 2, 3, 4]);
+}
+
+#[tokio::test]
+async fn the_transactions_of_a_batch_that_no_block_takes_are_separated() {
+    let mempool = filled_with(&many(20));
+    let mut sizes = Vec::new();
+    for _ in 0..6 {
+        let mut batches = vec![mempool.next_batch(99, BATCH_BYTES_MAX).await];
+        sizes.push(batches[0].transactions().len());
+        while batches.iter().map(|it| it.transactions().len()).sum::<usize>() < 20 {
+            batches.push(mempool.next_batch(99, BATCH_BYTES_MAX).await);
+        }
+    }
+    assert_eq!(sizes, [20, 20, 20, 16, 4, 1]);
 }

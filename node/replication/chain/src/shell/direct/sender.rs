@@ -8,7 +8,13 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
 use cairn_consensus::direct::{BatchId, Limits, Origin, SignedBatch};
-use cairn_ledger::{block::Tip, execution::Candidate, ids::Peer, validator_set::ValidatorSet};
+use cairn_ledger::{
+    block::Tip,
+    execution::Candidate,
+    ids::Peer,
+    limits::{BATCH_STEPS_MAX, BLOCK_STEPS_MAX},
+    validator_set::ValidatorSet,
+};
 use cairn_mempool::{Mempool, Outgoing};
 use cairn_mesh::{SharedCredential, packing};
 use cairn_telemetry::metrics::Metrics;
@@ -26,6 +32,7 @@ const GATHER_MAX: Duration = Duration::from_millis(25);
 struct Sent {
     id: BatchId,
     load: usize,
+    steps: usize,
     since: Stopwatch,
     _transactions: Option<Outgoing>,
 }
@@ -92,7 +99,10 @@ impl Sender {
     pub(super) async fn run(self) {
         let limits = Limits::of(&self.set);
         let has_room = |WindowState { sent, load_max, .. }: &WindowState| {
+            // One block has room for the steps of all, so a new client waits for few blocks behind expensive transactions.
             sent.len() < Limits::WINDOW_BATCHES
+                && sent.iter().map(|sent| sent.steps).sum::<usize>() + BATCH_STEPS_MAX
+                    <= BLOCK_STEPS_MAX
                 && sent.iter().map(|sent| sent.load).sum::<usize>() + limits.batch
                     <= load_max.unwrap_or(limits.window)
         };
@@ -132,7 +142,8 @@ impl Sender {
         let batch = Arc::new(batch.with_packed(packed));
         let (id, load) = (batch.id(), batch.load());
         outgoing.iter().for_each(Outgoing::sent);
-        let sent = Sent { id, load, since: Stopwatch::start(), _transactions: outgoing };
+        let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
+        let sent = Sent { id, load, steps, since: Stopwatch::start(), _transactions: outgoing };
         self.window.state.lock().sent.push(sent);
         self.inbox.put(Event::Direct(DirectEvent::Own(batch, candidates), None));
         if let Some(references) = &self.references {
