@@ -13,7 +13,7 @@ mod unique;
 pub use decimals::{AmountError, Decimals};
 pub use figures::Figures;
 pub use privacy::{ErasureRule, SealedField};
-pub use register::{Authority, Power, RegisterRules};
+pub use register::{Authority, Editors, Power, RegisterRules};
 pub use schema::{Number, Schema};
 pub use unique::{Comparison, UniqueField, unique_form};
 
@@ -106,8 +106,9 @@ impl Class {
         ];
         let [repeated, others] =
             if rules.has_registers() { register::MEMBERS } else { [&[][..]; 2] };
-        data.only_of(&[members, repeated, others])?;
-        let register = RegisterRules::read(data)?;
+        let editors: &[&str] = if rules.has_living_registers() { &["editors"] } else { &[] };
+        data.only_of(&[members, repeated, others, editors])?;
+        let register = RegisterRules::read(data, rules)?;
         data.optional("description", |it| it.text())?;
         let administrators =
             data.required("administrators")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
@@ -163,9 +164,25 @@ impl Class {
         rules: Protocol,
         meter: &mut Meter,
     ) -> Result<(), Refusal> {
-        let envelopes = self.sealed.iter().filter_map(|it| it.envelope(root, value).transpose());
-        let envelopes = envelopes.collect::<Result<Vec<_>, _>>()?;
+        let envelopes = privacy::envelopes(self.sealed.iter(), root, value)?;
         schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes, rules, meter))
+    }
+
+    /// The same for the document of a revision. The fields that a `later` version seals must be sealed too, for any readers.
+    pub(crate) fn check_document(
+        &self,
+        document: &Value<'_>,
+        later: &[SealedField],
+        rules: Protocol,
+        meter: &mut Meter,
+    ) -> Result<(), Refusal> {
+        const ROOT: &str = "asset.data";
+        let for_any =
+            |it: &SealedField| SealedField { field: it.field.clone(), readers: Vec::new() };
+        let later = Vec::from_iter(later.iter().map(for_any));
+        let envelopes = privacy::envelopes(self.sealed.iter().chain(&later), ROOT, document)?;
+        let check = |it: &Schema| it.check_except(document, ROOT, &envelopes, rules, meter);
+        self.data_schema.as_ref().map_or(Ok(()), check)
     }
 
     /// Whether it has rules for every transaction of an asset. Such an asset only moves between shards.

@@ -225,7 +225,9 @@ fn run(
     let mut progress = Progress::default();
     while let rest @ [next, ..] = &transactions[block.decisions.outcomes.len()..] {
         // The parser of an earlier protocol refuses a member with the terms of a register, so its group is not whole.
-        let is_known = |it: &&Parsed| protocol.has_registers() || it.register_terms().is_none();
+        let is_known = |it: &&Parsed| {
+            it.register_terms().is_none() || protocol.includes(it.earliest_protocol())
+        };
         if let Some(members) =
             group::leading(rest.iter().map_while(|it| it.admitted().filter(is_known)))
         {

@@ -119,6 +119,12 @@ impl Federation {
         }
     }
 
+    /// The same record as after upgrades to a protocol.
+    #[cfg(test)]
+    pub(crate) fn upgraded_to(self, protocol: Protocol) -> Self {
+        Self { protocol, ..self }
+    }
+
     /// The protocol of the next block.
     pub fn protocol(&self) -> u16 {
         self.protocol.number()

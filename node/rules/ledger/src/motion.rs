@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     class,
-    field::Field,
+    field::{Field, check_keys},
     ids::{ChainId, OutputReference, PublicKey},
+    limits::CONDITION_KEYS_MAX,
+    protocol::Protocol,
     refusal::Refusal,
     registry::{self, Registry},
     rules::View,
@@ -39,10 +41,39 @@ pub enum Motion {
         /// One more than the number of motions that have frozen it, so that old votes do not freeze it again.
         number: u32,
     },
+    /// A class gets a version in which other keys sign for its authority. From protocol 5 on.
+    ReplaceAuthority {
+        /// The name of the class.
+        #[serde(rename = "replace_authority")]
+        name: String,
+        /// The new keys, sorted.
+        keys: Vec<PublicKey>,
+        /// How many of them must sign.
+        threshold: usize,
+    },
 }
 
 impl Motion {
-    pub(crate) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+    /// The motion that gives the authority of a class these keys. Their order does not matter.
+    pub fn replace_authority(
+        name: impl Into<String>,
+        mut keys: Vec<PublicKey>,
+        threshold: usize,
+    ) -> Self {
+        keys.sort_unstable();
+        keys.dedup();
+        Self::ReplaceAuthority { name: name.into(), keys, threshold }
+    }
+
+    pub(crate) fn read(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
+        if let Some(name) = field.get("replace_authority").filter(|_| rules.has_living_registers())
+        {
+            field.only(&["replace_authority", "keys", "threshold"])?;
+            let keys = field.required("keys")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
+            check_keys(&keys)?;
+            let threshold = field.required("threshold")?.integer(1..=keys.len())?;
+            return Ok(Self::replace_authority(class::read_name(name)?, keys, threshold));
+        }
         if let Some(name) = field.get("close_class") {
             field.only(&["close_class"])?;
             return Ok(Self::CloseClass { name: class::read_name(name)? });
@@ -81,7 +112,9 @@ impl Motion {
         member: &dyn Sign,
     ) -> Result<Vec<u8>, BuildError> {
         let (kind, data) = match self {
-            Self::CloseClass { .. } => (Declares::Class, version.to_owned()),
+            Self::CloseClass { .. } | Self::ReplaceAuthority { .. } => {
+                (Declares::Class, version.to_owned())
+            }
             Self::FreezeLink { .. } => (Declares::Link, format!(r#"{{"link":{version}}}"#)),
         };
         self.signed(&data, &Terms::declaring(kind, chain), member)
@@ -99,6 +132,9 @@ impl fmt::Display for Motion {
         match self {
             Self::CloseClass { name } => write!(f, "close the class {name}"),
             Self::FreezeLink { chain, .. } => write!(f, "freeze the link to chain {chain}"),
+            Self::ReplaceAuthority { name, .. } => {
+                write!(f, "replace the authority of the class {name}")
+            }
         }
     }
 }

@@ -373,6 +373,7 @@ const CODES: &[(u16, &str)] = &[
     (110, "CLASS_CONSERVED"),
     (111, "CUSTODY_SIGNER"),
     (112, "NUMBER_TAKEN"),
+    (113, "RECORD_EDITOR"),
 ];
 
 fn code_of(number: u16) -> &'static str {

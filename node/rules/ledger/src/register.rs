@@ -1,18 +1,22 @@
-//! The terms of registers, from protocol 4 on: revisions of records, acts of an authority, and handovers.
+//! The terms of registers, from protocol 4 on: revisions of records, acts of an authority, and handovers. Protocol 5
+//! adds edits and acceptances.
 //! [`crate::class::RegisterRules`] says which of them a class allows.
 //!
 //! An entry of the registry is written once. So what changes is a [`Series`] of numbered entries, of which the last one
 //! counts, and each transaction names the number that it takes.
 
+use std::rc::Rc;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    class::{self, Figures, Power, RegisterRules},
+    class::{self, Class, Comparison, Figures, Power, RegisterRules},
     field::Field,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
     limits::{CONDITION_KEYS_MAX, GROUP_MEMBERS_MAX, UNIQUE_FIELDS_MAX},
+    protocol::Protocol,
     refusal::Refusal,
-    registry::{Registry, hashed},
+    registry::{HASHED, Registry, class_key, hashed},
     rules::View,
     terms::{ClassReference, Subject, add_members},
     transaction::build::BuildError,
@@ -28,6 +32,10 @@ pub(crate) const TERMS_OF_CREATE: [&str; 5] =
     ["register", "claims", "unchanged", "freeze", "custody"];
 pub(crate) const TERMS_OF_TRANSFER: [&str; 5] =
     ["register", "claims", "unchanged", "revision", "authority"];
+
+/// The terms that protocol 5 adds.
+pub(crate) const LATER_TERMS_OF_CREATE: [&str; 1] = ["custody_class"];
+pub(crate) const LATER_TERMS_OF_TRANSFER: [&str; 2] = ["edit", "accept"];
 
 /// The members of `metadata.$cairn` for registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +64,50 @@ pub struct RegisterTerms {
     /// Makes a statement about an asset name its next custodian.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custody: Option<Handover>,
+    /// In a handover: the version with which the asset was created, without the unique fields. Its rule on erasure then
+    /// applies to the handover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub custody_class: Option<ClassReference>,
+    /// Says that an editor of the class signs a revision, in place of the owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<Edit>,
+    /// Puts a record under the powers of the current version of its class.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept: Option<Acceptance>,
+}
+
+/// The term `edit`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Edit {
+    /// The owners of the record, who keep it.
+    pub from: Vec<PublicKey>,
+}
+
+impl Edit {
+    /// The term for a record whose output lists these keys.
+    pub fn new(from: Vec<PublicKey>) -> Self {
+        Self { from }
+    }
+}
+
+/// The term `accept`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Acceptance {
+    /// The name of the record's class.
+    pub class: String,
+    /// Its current version.
+    pub version: u32,
+    /// The next number in the [`Series::Acceptances`] of the record.
+    pub number: u32,
+}
+
+impl Acceptance {
+    /// The term with these members.
+    pub fn new(class: impl Into<String>, version: u32, number: u32) -> Self {
+        Self { class: class.into(), version, number }
+    }
 }
 
 /// The term `revision`.
@@ -63,7 +115,7 @@ pub struct RegisterTerms {
 pub struct Revision {
     /// One more than the number of the revision that it replaces. The CREATE is revision 1.
     pub number: u32,
-    /// The term `class` of the record's CREATE.
+    /// The term `class` of the record's CREATE. From protocol 5 on it can name the current version instead.
     pub class: ClassReference,
 }
 
@@ -103,7 +155,7 @@ pub struct Handover {
     pub number: u32,
     /// The next custodian.
     pub custodian: PublicKey,
-    /// If the owners sign, and not the last custodian: the transaction whose only output has the asset now.
+    /// The transaction whose only output has the asset now. Owners need it to sign in place of the last custodian.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owned_in: Option<TransactionId>,
 }
@@ -120,6 +172,8 @@ pub enum Series<'s> {
     Freezes(&'s str, Subject),
     /// The handovers of an asset.
     Handovers(TransactionId),
+    /// The transfers by which the owners of a record have accepted later versions of its class.
+    Acceptances(TransactionId),
 }
 
 impl Series<'_> {
@@ -138,6 +192,7 @@ impl Series<'_> {
                 hashed(&[b"cairn/frozen-key/1", class.as_bytes(), &it.0, &digits])
             }
             Self::Handovers(asset) => hashed(&[b"cairn/handover/1", &asset.0, &digits]),
+            Self::Acceptances(record) => hashed(&[b"cairn/acceptance/1", &record.0, &digits]),
         }
     }
 }
@@ -160,6 +215,11 @@ pub fn deletion_key(record: TransactionId) -> OutputReference {
 /// The key whose value is the custodian that a handover names.
 pub(crate) fn custodian_key(handover: TransactionId) -> OutputReference {
     hashed(&[b"cairn/custodian/1", &handover.0])
+}
+
+/// The key whose value is the key of the version of a class that an acceptance or a handover names.
+pub(crate) fn named_version_key(by: TransactionId) -> OutputReference {
+    hashed(&[b"cairn/named-version/1", &by.0])
 }
 
 /// The key of an asset's [`Figures`].
@@ -185,15 +245,35 @@ impl RegisterTerms {
         is_record.then(|| self.revision.as_ref().map_or(1, |it| it.number))
     }
 
+    /// The owners of the spent outputs, if the authority or an editor signs. `owners_before` then has the signers.
+    pub fn former_owners(&self) -> Option<&[PublicKey]> {
+        let of_edit = self.edit.as_ref().map(|it| it.from.as_slice());
+        self.authority.as_ref().map(|it| it.from.as_slice()).or(of_edit)
+    }
+
+    /// Whether a member of `metadata.$cairn` with this name is one of these terms.
+    pub fn has_name(name: &str) -> bool {
+        [&TERMS_OF_CREATE[..], &TERMS_OF_TRANSFER, &LATER_TERMS_OF_CREATE, &LATER_TERMS_OF_TRANSFER]
+            .iter()
+            .any(|names| names.contains(&name))
+    }
+
+    /// Whether only protocol 5 and later ones have its syntax.
+    pub(crate) fn needs_protocol_5(&self) -> bool {
+        let compare = self.register.as_ref().and_then(|it| it.compare);
+        compare.is_some_and(Comparison::needs_protocol_5)
+            || self.custody_class.is_some()
+            || self.edit.is_some()
+            || self.accept.is_some()
+    }
+
     /// Reads each member of `metadata.$cairn`, without regard to the others. `None` if it has none of them.
-    pub(crate) fn read(reserved: Field<'_>) -> Result<Option<Box<Self>>, Refusal> {
-        if !reserved
-            .members()?
-            .any(|(name, _)| TERMS_OF_CREATE.contains(&name) || TERMS_OF_TRANSFER.contains(&name))
-        {
+    pub(crate) fn read(reserved: Field<'_>, rules: Protocol) -> Result<Option<Box<Self>>, Refusal> {
+        if !reserved.members()?.any(|(name, _)| Self::has_name(name)) {
             return Ok(None);
         }
-        let register = reserved.optional("register", RegisterRules::read_repeated)?;
+        let register =
+            reserved.optional("register", |it| RegisterRules::read_repeated(it, rules))?;
         let compare = register.as_ref().and_then(|it| it.compare);
         let revision = reserved.optional("revision", |it| {
             it.only(&["number", "class"])?;
@@ -213,6 +293,9 @@ impl RegisterTerms {
             authority: reserved.optional("authority", act)?,
             freeze: reserved.optional("freeze", freeze)?,
             custody: reserved.optional("custody", handover)?,
+            custody_class: reserved.optional("custody_class", ClassReference::read_version)?,
+            edit: reserved.optional("edit", edit)?,
+            accept: reserved.optional("accept", acceptance)?,
         })))
     }
 }
@@ -231,6 +314,20 @@ fn act(field: Field<'_>) -> Result<Act, Refusal> {
     Ok(Act {
         act: Power::read(field.required("act")?, &[Power::Reassign, Power::Withdraw])?,
         from: field.required("from")?.list(CONDITION_KEYS_MAX, |it| it.key())?,
+    })
+}
+
+fn edit(field: Field<'_>) -> Result<Edit, Refusal> {
+    field.only(&["from"])?;
+    field.required("from")?.list(CONDITION_KEYS_MAX, |it| it.key()).map(Edit::new)
+}
+
+fn acceptance(field: Field<'_>) -> Result<Acceptance, Refusal> {
+    field.only(&["class", "version", "number"])?;
+    Ok(Acceptance {
+        class: class::read_name(field.required("class")?)?,
+        version: class::read_version(field.required("version")?)?,
+        number: field.required("number")?.integer(1..=NUMBER_MAX)?,
     })
 }
 
@@ -261,6 +358,49 @@ impl Registry<'_> {
     /// The record of a revision, or the asset of a CREATE.
     pub fn record_of(&mut self, view: &View, revision: TransactionId) -> TransactionId {
         self.get(view, record_key(revision)).unwrap_or(revision)
+    }
+
+    /// Whether a transaction is the last revision of a record that is not deleted.
+    pub fn is_present_revision(
+        &mut self,
+        view: &View,
+        record: TransactionId,
+        transaction: TransactionId,
+    ) -> bool {
+        let last = self.length(view, Series::Revisions(record));
+        self.get(view, Series::Revisions(record).key(last)) == Some(transaction)
+            && self.get(view, deletion_key(record)).is_none()
+    }
+
+    /// The version of a class that an acceptance or a handover names.
+    pub fn named_version(&mut self, view: &View, by: TransactionId) -> Option<Rc<Class>> {
+        let transaction = self.get(view, named_version_key(by))?;
+        self.class(view, OutputReference { transaction, index: HASHED })
+    }
+
+    /// The version of its class that gives powers over an asset: the last one that the owners of a record have accepted,
+    /// or else [`Registry::class_of`].
+    pub fn accepted_class(&mut self, view: &View, asset: TransactionId) -> Option<Rc<Class>> {
+        let is_record = self.rules_of(view, asset).is_some_and(|it| it.records);
+        let series = Series::Acceptances(asset);
+        match if is_record { self.length(view, series) } else { 0 } {
+            0 => self.class_of(view, asset),
+            last => self.get(view, series.key(last)).and_then(|by| self.named_version(view, by)),
+        }
+    }
+
+    /// The rules of a register in that version, for an asset with shares. `None` if it has none.
+    pub fn accepted_rules(
+        &mut self,
+        view: &View,
+        asset: TransactionId,
+    ) -> Option<Rc<RegisterRules>> {
+        let first = self.rules_of(view, asset)?;
+        if !first.records {
+            return Some(first);
+        }
+        let class = self.accepted_class(view, asset)?;
+        self.rules_at(view, class_key(&class.name, class.version))
     }
 
     /// The custodian that a handover names.

@@ -13,7 +13,7 @@
 //! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
-//! | a revision, a claim, a freeze, a handover | see [`crate::register`] |
+//! | a revision, a claim, a freeze, a handover, an acceptance | see [`crate::register`] |
 
 mod classes;
 

@@ -2,6 +2,8 @@
 
 mod authority;
 mod creation;
+mod custody;
+mod editors;
 mod erasures;
 mod exempt;
 mod groups;
@@ -12,6 +14,7 @@ mod notices;
 mod records;
 mod registers;
 mod transfer;
+mod versions;
 
 use std::collections::HashMap;
 
@@ -44,6 +47,13 @@ pub struct OutputRow {
     pub condition: Fingerprint,
     /// The listed owners. By the strict rules the `owners_before` of a spender must be these.
     pub owners: Box<[PublicKey]>,
+}
+
+impl OutputRow {
+    /// Whether its owners are these different keys, in any order.
+    fn is_owned_by(&self, keys: &[PublicKey]) -> bool {
+        keys.len() == self.owners.len() && keys.iter().all(|it| self.owners.contains(it))
+    }
 }
 
 /// The state of an output.

@@ -95,6 +95,12 @@ impl ClassReference {
         registry::class_key(&self.name, self.version)
     }
 
+    /// Reads one without unique fields.
+    pub(crate) fn read_version(field: Field<'_>) -> Result<Self, Refusal> {
+        field.only(&["name", "version"])?;
+        Self::read(field, None)
+    }
+
     pub(crate) fn read(
         field: Field<'_>,
         compare: Option<class::Comparison>,

@@ -201,7 +201,7 @@ impl Parsed {
     /// The first protocol that certainly has its syntax. Only the parser of an earlier one knows whether a class fits it.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
-            Some(reserved) if reserved.has_classes() => Protocol::V5,
+            Some(reserved) if reserved.may_need_protocol_5() => Protocol::V5,
             Some(Reserved { motion: Some(_), .. } | Reserved { register: Some(_), .. }) => {
                 Protocol::V4
             }

@@ -282,7 +282,7 @@ codes! {
             "`condition.uri` does not match `condition.details`",
             "Compute the URI from the details; `detail` has the expected one";
         CustodySigner = "CUSTODY_SIGNER", 400,
-            "Neither the present custodian nor all present owners have signed a handover",
+            "Neither the present custodian nor enough present owners have signed a handover",
             "Sign with one of those keys";
         DoubleSpend = "DOUBLE_SPEND", 409,
             "An input was already spent by another transaction",

@@ -5,6 +5,7 @@ use super::{RegisterRules, schema::Number, value_at};
 use crate::{
     ids::Hash,
     json::Value,
+    protocol::Protocol,
     refusal::{Refusal, Rule},
 };
 
@@ -28,11 +29,15 @@ pub struct Figures {
 
 impl Figures {
     /// Reads them from the data of an asset. `None` if its class names no such field.
-    pub(crate) fn of(rules: &RegisterRules, data: &Value<'_>) -> Result<Option<Self>, Refusal> {
+    pub(crate) fn of(
+        rules: &RegisterRules,
+        data: &Value<'_>,
+        protocol: Protocol,
+    ) -> Result<Option<Self>, Refusal> {
         let broken = |path: &str, why| Rule::ClassSchema.at(format_args!("asset.data.{path}"), why);
         let expires_ms = rules.expires_field.as_deref().map(|path| {
             let why = "must be a day such as 2027-12-31, or a time with a zone such as 2027-12-31T18:00:00+01:00, because the asset expires then";
-            value_at(data, path).and_then(Value::as_str).and_then(expiry).ok_or_else(|| broken(path, why))
+            value_at(data, path).and_then(Value::as_str).and_then(|it| expiry(it, protocol)).ok_or_else(|| broken(path, why))
         });
         let quantity = rules.conserved_field.as_deref().map(|path| {
             let why = "must be a number or a decimal string, from 0 to below 10^19 and with at most 18 decimal places, because it is conserved";
@@ -71,8 +76,8 @@ fn quantity(value: &Value<'_>) -> Option<u128> {
     number.in_units(PLACES).filter(|it| *it < QUANTITY_END)
 }
 
-/// The end of a day in UTC, or a time of RFC 3339.
-fn expiry(text: &str) -> Option<u64> {
+/// The end of a day in UTC, or a time of RFC 3339. From protocol 5 on, a time can have the shorter forms of ISO 8601.
+fn expiry(text: &str, protocol: Protocol) -> Option<u64> {
     let (day, time) = text.split_at_checked(10)?;
     let [year, month, day] = numbers(day, '-', [4, 2, 2])?;
     let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
@@ -84,14 +89,28 @@ fn expiry(text: &str) -> Option<u64> {
     let leap_days = |last_year: i64| last_year / 4 - last_year / 100 + last_year / 400;
     let years = 365 * (year - 1970) + leap_days(year - 1) - leap_days(1969);
     let midnight = (years + lengths[..before].iter().sum::<i64>() + day - 1) * DAY_MS;
-    let ms =
-        if time.is_empty() { DAY_MS } else { time_in_utc(time.strip_prefix(['T', 't', ' '])?)? };
+    let ms = if time.is_empty() {
+        DAY_MS
+    } else {
+        time_in_utc(time.strip_prefix(['T', 't', ' '])?, protocol)?
+    };
     (midnight + ms).try_into().ok()
 }
 
 /// The milliseconds from midnight in UTC to a time such as `18:00:00.5+01:00`.
-fn time_in_utc(text: &str) -> Option<i64> {
+fn time_in_utc(text: &str, protocol: Protocol) -> Option<i64> {
     let (clock, zone) = text.split_at(text.find(['Z', 'z', '+', '-'])?);
+    let (mut clock, mut zone) = (clock.to_owned(), zone.to_owned());
+    if protocol.has_living_registers() && text.is_ascii() {
+        if clock.len() == "18:00".len() {
+            clock.push_str(":00");
+        }
+        if zone.len() == "+01".len() {
+            zone.push_str(":00");
+        } else if zone.len() == "+0100".len() {
+            zone.insert(3, ':');
+        }
+    }
     let offset = match zone.split_at(1) {
         ("Z" | "z", "") => 0,
         (sign @ ("+" | "-"), offset) => match numbers(offset, ':', [2, 2])? {
@@ -102,7 +121,7 @@ fn time_in_utc(text: &str) -> Option<i64> {
         },
         _ => return None,
     };
-    let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
+    let (clock, fraction) = clock.split_once('.').unwrap_or((&clock, "0"));
     let [hours @ ..24, minutes @ ..60, seconds @ ..=60] = numbers(clock, ':', [2, 2, 2])? else {
         return None;
     };
@@ -137,13 +156,29 @@ mod tests {
             ("2027-12-31 11:29:59.9999-05:30", 1_830_272_399_999),
             ("9999-12-31T23:59:59Z", 253_402_300_799_000),
         ] {
-            assert_eq!(expiry(text), Some(ms), "{text}");
+            assert_eq!(expiry(text, Protocol::V4), Some(ms), "{text}");
+            assert_eq!(expiry(text, Protocol::V5), Some(ms), "{text}");
         }
         #[rustfmt::skip]
         let invalid = [
             "2027-02-29", "2100-02-29", "31.12.2027", "2027-13-01", "2027-00-10", "1969-12-31", "2027-12-31T18:00:00",
-            "2027-12-31T24:00:00Z", "2027-12-31T18:00Z", "2027-12-31T18:00:00.Z", "2027-12-31Z", "2027-12-3é",
+            "2027-12-31T24:00:00Z", "2027-12-31T18Z", "2027-12-31T18:00", "2027-12-31T18:00+1:00", "2027-12-31T18:00:00.Z", "2027-12-31Z", "2027-12-3é",
         ];
-        assert_eq!(invalid.map(expiry), invalid.map(|_| None));
+        for protocol in [Protocol::V4, Protocol::V5] {
+            assert_eq!(invalid.map(|it| expiry(it, protocol)), invalid.map(|_| None));
+        }
+    }
+
+    #[test]
+    fn protocol_5_takes_a_time_without_seconds_and_a_short_zone() {
+        for text in [
+            "2027-12-31T18:00+01:00",
+            "2027-12-31 17:00Z",
+            "2027-12-31T18:00:00+0100",
+            "2027-12-31 18:00:00+01",
+        ] {
+            assert_eq!(expiry(text, Protocol::V5), Some(1_830_272_400_000), "{text}");
+            assert_eq!(expiry(text, Protocol::V4), None, "{text}");
+        }
     }
 }

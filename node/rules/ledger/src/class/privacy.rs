@@ -66,7 +66,7 @@ impl SealedField {
     }
 
     /// The envelope that has the field, in the value of `root`. It may hold an object around the field.
-    pub(super) fn envelope<'v>(
+    fn envelope<'v>(
         &self,
         root: &str,
         mut value: &'v Value<'v>,
@@ -90,6 +90,15 @@ impl SealedField {
         let asset = if root == "metadata" { "" } else { "asset." };
         Err(Rule::ClassSealed.at(format_args!("{asset}{}", self.field), why))
     }
+}
+
+/// The envelopes of those of these fields that the value of `root` has.
+pub(super) fn envelopes<'s, 'v>(
+    fields: impl Iterator<Item = &'s SealedField>,
+    root: &str,
+    value: &'v Value<'v>,
+) -> Result<Vec<&'v Value<'v>>, Refusal> {
+    fields.filter_map(|it| it.envelope(root, value).transpose()).collect()
 }
 
 /// Checks the shape of an envelope. Only a reader can tell whether its slot opens.

@@ -1,4 +1,4 @@
-//! The members of a class that protocol 4 adds for registers. [`Class`] is released, and cannot gain a field.
+//! The members of a class that protocols 4 and 5 add for registers. [`Class`] is released, and cannot gain a field.
 
 use std::fmt;
 
@@ -6,9 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Class, Comparison, Decimals, UniqueField, is_short_path};
 use crate::{
+    erasure::Ground,
     field::Field,
     ids::PublicKey,
-    limits::{CONDITION_KEYS_MAX, UNIQUE_FIELDS_MAX},
+    limits::{CLASS_KEYS_MAX, CONDITION_KEYS_MAX, UNIQUE_FIELDS_MAX},
+    protocol::Protocol,
     refusal::Refusal,
 };
 
@@ -33,6 +35,9 @@ pub struct RegisterRules {
     /// Whether its assets are records, which their owners update. It never changes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub records: bool,
+    /// Who revises its records in place of their owners. Later versions change the keys, and keep the member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub editors: Option<Editors>,
     /// Whether each asset has exactly one share.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub one_share: bool,
@@ -66,6 +71,39 @@ pub struct Authority {
     /// The powers that an earlier version had, and this one lacks. They never return.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dropped: Vec<Power>,
+}
+
+/// The only keys that revise and delete the records of a class. They are those of the current version, for each record
+/// whose accepted version has editors.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Editors {
+    /// Each of these keys is an editor.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub keys: Vec<PublicKey>,
+    /// Whether each issuer is one too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub issuers: bool,
+}
+
+impl Editors {
+    /// Whether a key is an editor. `class` is the version that names these editors.
+    pub fn includes(&self, class: &Class, key: &PublicKey) -> bool {
+        self.keys.contains(key) || self.issuers && class.issuers.contains(key)
+    }
+
+    /// All editors, each once. `class` is the version that names them.
+    pub fn all(&self, class: &Class) -> Vec<PublicKey> {
+        let issuers = class.issuers.iter().filter(|it| self.issuers && !self.keys.contains(it));
+        self.keys.iter().chain(issuers).copied().collect()
+    }
+
+    fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        field.only(&["keys", "issuers"])?;
+        let keys = field.optional("keys", |it| it.list(CLASS_KEYS_MAX, |it| it.key()))?;
+        Ok(Self { keys: keys.unwrap_or_default(), issuers: field.flag("issuers")? })
+    }
 }
 
 /// What an authority may do.
@@ -116,6 +154,13 @@ impl Authority {
     /// How many of its keys must sign.
     pub fn needed(&self) -> usize {
         self.threshold.unwrap_or(self.keys.len())
+    }
+
+    /// Whether the same keys sign for both, with the same threshold.
+    pub fn has_signers_of(&self, other: &Self) -> bool {
+        self.needed() == other.needed()
+            && self.keys.len() == other.keys.len()
+            && self.keys.iter().all(|it| other.keys.contains(it))
     }
 
     /// Lists in `dropped` the powers that it loses against the authority of the version before.
@@ -179,13 +224,13 @@ impl RegisterRules {
     }
 
     /// Reads the term `register`.
-    pub(crate) fn read_repeated(field: Field<'_>) -> Result<Self, Refusal> {
+    pub(crate) fn read_repeated(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
         field.only(&REPEATED)?;
-        Self::read(field)
+        Self::read(field, rules)
     }
 
     /// Reads its members from an object that may have others.
-    pub(super) fn read(data: Field<'_>) -> Result<Self, Refusal> {
+    pub(super) fn read(data: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
         let path = |it: Field<'_>| {
             let text = Some(it.text()?).filter(|it| is_short_path(it));
             text.ok_or_else(|| it.must_be("the path of a field of the data, such as `size.carat`"))
@@ -196,9 +241,10 @@ impl RegisterRules {
                 data.optional("decimals", |it| it.integer(0..=Decimals::MAX.0))?.unwrap_or(0),
             ),
             records: data.flag("records")?,
+            editors: data.optional("editors", Editors::read)?,
             one_share: data.flag("one_share")?,
             custody: data.flag("custody")?,
-            compare: data.optional("compare", Comparison::read)?,
+            compare: data.optional("compare", |it| Comparison::read(it, rules))?,
             expires_field: data.optional("expires_field", path)?,
             conserved_field: data.optional("conserved_field", path)?,
         })
@@ -226,6 +272,14 @@ impl RegisterRules {
             let name = if class.reissuable { "reissuable" } else { "decimals" };
             let expected = "left out with `one_share`, `records`, `custody` or `conserved_field`, where an asset has one share";
             return Err(data.required(name)?.must_be(expected));
+        }
+        if self.editors.is_some() && !self.records {
+            return Err(data.required("editors")?.must_be("left out without `records`"));
+        }
+        if self.editors.is_some() && class.erasure.allows(Ground::Owner) {
+            let expected =
+                "without `owner` in a class with editors, where an owner changes no data";
+            return Err(data.required("erasure")?.must_be(expected));
         }
         if self.compare.is_some() && class.unique.is_empty() {
             return Err(data.required("compare")?.must_be("left out without unique fields"));

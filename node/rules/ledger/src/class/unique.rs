@@ -9,6 +9,7 @@ use crate::{
     field::Field,
     ids::OutputReference,
     json::{self, Strictness, Value},
+    protocol::Protocol,
     refusal::{Refusal, Rule},
     registry,
 };
@@ -20,7 +21,7 @@ const PARTS_MAX: usize = 8;
 const _: () =
     assert!(unicode_normalization::UNICODE_VERSION.0 >= 17 && char::UNICODE_VERSION.0 >= 17);
 
-/// How a class compares the values of its unique fields. In both ways `17` equals `"17"`.
+/// How a class compares the values of its unique fields. In every way `17` equals `"17"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -29,14 +30,26 @@ pub enum Comparison {
     Exact,
     /// Without regard to case, invisible characters, kinds and runs of white space, and compatibility forms.
     Looks,
+    /// As [`Looks`](Self::Looks), and without regard to the kinds of hyphens, quotes and slashes. From protocol 5 on.
+    Looks2,
+    /// As [`Looks2`](Self::Looks2), and without any white space. From protocol 5 on.
+    Compact,
 }
 
 impl Comparison {
-    pub(super) fn read(field: Field<'_>) -> Result<Self, Refusal> {
+    /// Whether only protocol 5 and later ones have it.
+    pub(crate) fn needs_protocol_5(self) -> bool {
+        matches!(self, Self::Looks2 | Self::Compact)
+    }
+
+    pub(super) fn read(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
         match field.value.as_str() {
             Some("exact") => Ok(Self::Exact),
             Some("looks") => Ok(Self::Looks),
-            Some(_) | None => Err(field.must_be("`exact` or `looks`")),
+            _ if !rules.has_living_registers() => Err(field.must_be("`exact` or `looks`")),
+            Some("looks2") => Ok(Self::Looks2),
+            Some("compact") => Ok(Self::Compact),
+            Some(_) | None => Err(field.must_be("`exact`, `looks`, `looks2` or `compact`")),
         }
     }
 
@@ -47,6 +60,8 @@ impl Comparison {
                 (!text.trim_ascii().is_empty()).then(|| text.to_string())
             }
             (Self::Looks, Value::String(text)) => looks(text),
+            (Self::Looks2, Value::String(text)) => looks2(text),
+            (Self::Compact, Value::String(text)) => Some(looks2(text)?.replace(' ', "")),
             _ => unique_form(value),
         }
     }
@@ -79,6 +94,34 @@ fn looks(text: &str) -> Option<String> {
         text.chars().filter(is_visible).nfkc().flat_map(char::to_lowercase).collect();
     let folded: String = lower.replace('ß', "ss").replace('ς', "σ").nfkc().collect();
     Some(Vec::from_iter(folded.split_whitespace()).join(" ")).filter(|it| !it.is_empty())
+}
+
+/// Does [`looks`], and replaces what word processors write for a hyphen, a quote or a slash. A double quote becomes two
+/// single ones, as NFKC makes two primes of a double prime.
+fn looks2(text: &str) -> Option<String> {
+    let mut plain = String::with_capacity(text.len());
+    // NFKC would turn the acute accent, which many type as an apostrophe, into a space with a mark.
+    for character in looks(&text.replace('\u{b4}', "'"))?.chars() {
+        match character {
+            '\u{2d7}'
+            | '\u{58a}'
+            | '\u{5be}'
+            | '\u{2010}'..='\u{2015}'
+            | '\u{2043}'
+            | '\u{2212}'
+            | '\u{2500}'
+            | '\u{2796}'
+            | '\u{2e3a}'
+            | '\u{2e3b}' => plain.push('-'),
+            '`' | '\u{2b9}' | '\u{2bb}' | '\u{2bc}' | '\u{2018}'..='\u{201b}' | '\u{2032}' => {
+                plain.push('\'');
+            }
+            '"' | '\u{2ba}' | '\u{201c}'..='\u{201f}' => plain.push_str("''"),
+            '\u{2044}' | '\u{2215}' => plain.push('/'),
+            other => plain.push(other),
+        }
+    }
+    Some(plain)
 }
 
 /// An element of a class's `unique`.
@@ -129,7 +172,7 @@ impl<'f> UniqueField<'f> {
             let Some(form) = value.and_then(|it| self.form_of_part(it)) else {
                 let why = match self.compare {
                     Some(_) if value.is_none() => "is required, because it is unique",
-                    Some(Comparison::Looks) => {
+                    Some(Comparison::Looks | Comparison::Looks2 | Comparison::Compact) => {
                         "must be an integer, or a string of Unicode 17 that is not blank, because it is unique"
                     }
                     Some(Comparison::Exact) | None => {
@@ -191,6 +234,29 @@ mod tests {
         assert_ne!(looks("24\""), looks("24"));
         assert_ne!(looks("a b"), looks("ab"));
         assert_eq!([looks("\u{200b} "), looks("a\u{378}")], [None, None]);
+    }
+
+    #[test]
+    fn later_comparisons_ignore_the_kinds_of_hyphens_and_quotes_and_then_spaces() {
+        use Comparison::{Compact, Looks, Looks2};
+        for (one, other, first) in [
+            ("R-1", "R\u{2011}1", Some(Looks2)),
+            ("R-1", "r\u{2013}1", Some(Looks2)),
+            ("R-1", "R\u{2212}1", Some(Looks2)),
+            ("R-1", "R\u{fe58}1", Some(Looks2)),
+            ("O'Neil", "O\u{2019}Neil", Some(Looks2)),
+            ("O'Neil", "O\u{b4}Neil", Some(Looks2)),
+            ("24\"", "24\u{2033}", Some(Looks2)),
+            ("1/2", "\u{bd}", Some(Looks2)),
+            ("KX19ABC", "kx19\u{a0}abc", Some(Compact)),
+            ("R-1", "R1", None),
+        ] {
+            let is_one = |it: &Comparison| {
+                it.form(&Value::String(one.into())) == it.form(&Value::String(other.into()))
+            };
+            assert_eq!([Looks, Looks2, Compact].into_iter().find(is_one), first, "{other}");
+        }
+        assert_eq!(Looks2.form(&Value::String("a\u{378}".into())), None);
     }
 
     /// A new version of Rust or of the library must not change a verdict.

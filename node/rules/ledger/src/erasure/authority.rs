@@ -1,11 +1,14 @@
 //! Who may erase by the rule of a class. The rule is that of the asset's own version, which its owners have
 //! accepted. The keys are those of the current version, so that a key can be replaced.
 
+use std::rc::Rc;
+
 use super::{Ground, Target};
 use crate::{
-    ids::PublicKey,
+    class::Class,
+    ids::{PublicKey, TransactionId},
     refusal::{Refusal, Rule},
-    registry::{self, Registry},
+    registry::{self, Kind, Registry},
     rules::{OutputState, SIGNERS, View},
 };
 
@@ -20,6 +23,23 @@ pub struct Request<'a> {
     pub before_ms: Option<u64>,
     /// The time of the block that decides it, in milliseconds since 1970.
     pub time_ms: u64,
+}
+
+impl Registry<'_> {
+    /// The version of a class whose rule decides whether the transactions of an asset, or a handover, are erased on this
+    /// ground. An acceptance leaves the period of retention, because validators note it when they store a block.
+    pub fn erasing_class(
+        &mut self,
+        view: &View,
+        asset: TransactionId,
+        ground: Ground,
+    ) -> Option<Rc<Class>> {
+        match self.kind(view, asset) {
+            Kind::Declaration => self.named_version(view, asset),
+            Kind::OfClass(_) if ground != Ground::Retention => self.accepted_class(view, asset),
+            Kind::OfClass(_) | Kind::Statement | Kind::Plain => self.class_of(view, asset),
+        }
+    }
 }
 
 impl Request<'_> {
@@ -38,7 +58,8 @@ impl Request<'_> {
         if ground == Ground::Election {
             return Ok(());
         }
-        let Some(own) = registry.class_of(view, asset).filter(|it| it.erasure.allows(ground))
+        let Some(own) =
+            registry.erasing_class(view, asset, ground).filter(|it| it.erasure.allows(ground))
         else {
             let why = format_args!(
                 "is `{ground}`, and asset {asset} has no class that allows that: an election can erase it"

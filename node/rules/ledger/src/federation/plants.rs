@@ -84,6 +84,16 @@ pub enum Plant {
     ChangedReadCounts,
     /// The parts of a split have more of a conserved field than their parents.
     SplitGains,
+    /// The editors of a record's own version still revise it.
+    DismissedEdits,
+    /// The editors of a class revise records whose owners have not accepted them.
+    EditorsOverOldRecords,
+    /// A revision of an earlier version has a field in clear that the current one seals.
+    LaterSealIgnored,
+    /// The administrators alone replace the authority.
+    AuthorityWithoutConsent,
+    /// A frozen key still creates assets of its class.
+    FrozenIssues,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

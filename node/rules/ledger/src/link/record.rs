@@ -127,7 +127,7 @@ impl Move {
             home: field.required("home")?.hash()?,
             lock: field.required("lock")?.hash()?,
             asset: field.required("asset")?.hash()?,
-            class: field.optional("class", read_class)?,
+            class: field.optional("class", ClassReference::read_version)?,
             amount: field.required("amount")?.digits(1..=AMOUNT_MAX)?,
             receiver: owner::read(field.required("receiver")?)?,
             refund: owner::read(field.required("refund")?)?,
@@ -171,7 +171,7 @@ impl MoveTerm {
             until: field.required("until")?.time()?,
             refund: owner::read(field.required("refund")?)?,
             home_asset: field.optional("home_asset", |it| it.hash())?,
-            class: field.optional("class", read_class)?,
+            class: field.optional("class", ClassReference::read_version)?,
             tally: field.optional("tally", Tally::read)?,
         };
         // A refund must be possible, so these are the checks of an output.
@@ -241,11 +241,6 @@ impl Payout {
             keeps_class: field.flag("keeps_class")?,
         }))
     }
-}
-
-fn read_class(field: Field<'_>) -> Result<ClassReference, Refusal> {
-    field.only(&["name", "version"])?;
-    ClassReference::read(field, None)
 }
 
 fn take_class(reader: &mut Reader<'_>) -> Result<Option<ClassReference>, DecodeError> {

@@ -128,7 +128,7 @@ impl Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RegisterRule {
-    /// The authority of the class has frozen the asset, an owner, or the receiver of new shares.
+    /// The authority of the class has frozen the asset, an owner, a signer, or the receiver of new shares.
     Frozen = 104,
     /// The asset has expired.
     AssetExpired = 105,
@@ -144,8 +144,10 @@ pub enum RegisterRule {
     ClassConserved = 110,
     /// Neither the custodian nor the owners have signed a handover.
     CustodySigner = 111,
-    /// A freeze, a handover or a claim does not have the next number.
+    /// A freeze, a handover, an acceptance or a claim does not have the next number.
     NumberTaken = 112,
+    /// No editor has signed for a record that has editors, or the record has none.
+    RecordEditor = 113,
 }
 
 impl RegisterRule {

@@ -1,6 +1,6 @@
 //! The rules for the authority of a class: freezes, what they stop, and the transfers that it signs in place of owners.
 
-use super::{Checker, OutputRow, SIGNERS, View, creation::unknown_class, spent};
+use super::{Checker, OutputRow, SIGNERS, View, creation::unknown_class, spent, versions::Version};
 use crate::{
     class::{Authority, Class, Power, RegisterRules},
     ids::{PublicKey, TransactionId},
@@ -22,14 +22,15 @@ impl Checker<'_, '_> {
         rules.authority.clone().filter(|it| it.may.contains(&power))
     }
 
-    /// The class of an asset, if the asset's own version grants a power.
+    /// The class of an asset, if its accepted version grants a power.
     fn granting_class(
         &mut self,
         view: &View,
         asset: TransactionId,
         power: Power,
     ) -> Option<String> {
-        let is_granted = self.registry.rules_of(view, asset).is_some_and(|it| it.grants(power));
+        let is_granted =
+            self.registry.accepted_rules(view, asset).is_some_and(|it| it.grants(power));
         let class = self.registry.class_of(view, asset)?;
         (is_granted || planted!(PowerOverOldAssets)).then(|| class.name.clone())
     }
@@ -51,9 +52,7 @@ impl Checker<'_, '_> {
             check_signers(&authority, transaction, at, &format!("inputs[{at}].owners_before"))?;
         }
         let (first, retired) = (rows[0], transaction.retired().map(|it| it.index));
-        let is_named =
-            from.len() == first.owners.len() && from.iter().all(|it| first.owners.contains(it));
-        if !is_named || rows.iter().any(|it| it.condition != first.condition) {
+        if !first.is_owned_by(from) || rows.iter().any(|it| it.condition != first.condition) {
             return Err(RegisterRule::AuthorityPower
                 .at(ACT, "must spend outputs of one owner, whose keys are `from`"));
         }
@@ -103,7 +102,20 @@ impl Checker<'_, '_> {
         self.check_next_number(view, transaction, FREEZE)
     }
 
-    /// Refuses if the asset, or one of these keys, is frozen within the class. `rules` are those of the asset's own version.
+    /// Refuses if one of the keys that act for a class is frozen. `current` is its current version.
+    pub(super) fn check_may_act<'k>(
+        &mut self,
+        view: &View,
+        current: &Version,
+        keys: impl Iterator<Item = &'k PublicKey>,
+    ) -> Result<(), Refusal> {
+        if !self.electorate.rules().has_living_registers() {
+            return Ok(());
+        }
+        self.check_not_frozen(view, (&current.class, &current.rules), None, keys)
+    }
+
+    /// Refuses if the asset, or one of these keys, is frozen within the class. `rules` are those of the asset's accepted version.
     pub(super) fn check_not_frozen<'k>(
         &mut self,
         view: &View,
@@ -143,14 +155,18 @@ impl Checker<'_, '_> {
     }
 }
 
+/// How many keys of an authority have signed an input.
+pub(super) fn count_signers(authority: &Authority, transaction: &Parsed, input: usize) -> usize {
+    authority.keys.iter().filter(|key| transaction.signers(input).any(|it| it == *key)).count()
+}
+
 fn check_signers(
     authority: &Authority,
     transaction: &Parsed,
     input: usize,
     field: &str,
 ) -> Result<(), Refusal> {
-    let given =
-        authority.keys.iter().filter(|key| transaction.signers(input).any(|it| it == *key)).count();
+    let given = count_signers(authority, transaction, input);
     let needed = authority.needed();
     if given < needed && !planted!(AnybodyIsAuthority) {
         let why = format_args!("has {given} of the keys of the authority: {needed} must sign");

@@ -2,7 +2,10 @@
 
 use std::rc::Rc;
 
-use super::{Checker, SIGNERS, View, registers};
+use super::{
+    Checker, SIGNERS, View,
+    versions::{Version, not_current},
+};
 use crate::{
     class::{Class, Schema},
     ids::{OutputReference, PublicKey, TransactionId},
@@ -136,6 +139,12 @@ impl Checker<'_, '_> {
                 let why = format_args!("has no issuer of the class `{}`", class.name);
                 return Err(Rule::ClassIssuer.at(SIGNERS, why));
             }
+            if let Some(rules) =
+                self.registry.rules_at(view, keys[0]).filter(|_| !planted!(FrozenIssues))
+            {
+                let current = Version { class: Rc::clone(&class), rules };
+                self.check_may_act(view, &current, transaction.signers(0))?;
+            }
             self.check_shard_of(view, &class, keys[0])?;
             return match reserved.terms.issue {
                 Some(asset) => self.check_issue(view, transaction, &class, asset),
@@ -182,10 +191,7 @@ impl Checker<'_, '_> {
         }
         Err(match self.registry.version(view, name) {
             0 => unknown_class("metadata.$cairn.class.name", name),
-            current => Rule::ClassVersion.at(
-                "metadata.$cairn.class.version",
-                format_args!("is {version}, and the current version of `{name}` is {current}"),
-            ),
+            current => not_current("metadata.$cairn.class.version", name, *version, current),
         })
     }
 
@@ -271,30 +277,27 @@ impl Checker<'_, '_> {
             }
             return Ok(());
         }
-        let old = self.registry.class(view, registry::class_key(name, current));
-        let old = old.ok_or_else(|| unknown_class("asset.data.name", name))?;
+        let old = self
+            .current_version(view, name)
+            .ok_or_else(|| unknown_class("asset.data.name", name))?;
         if new.version != current + 1 {
             let why = format_args!("must be {}, the next version of `{name}`", current + 1);
             return Err(Rule::ClassVersion.at("asset.data.version", why));
         }
-        self.check_not_closing(view, name)?;
-        let (given, needed) = (signed(transaction, &old.administrators), old.threshold);
-        if given < needed {
-            let why =
-                format_args!("has {given} of the administrators of `{name}`: {needed} must sign");
-            return Err(Rule::ClassAdministrator.at(SIGNERS, why));
+        // The votes that have closed a class stay, and must not keep its authority from replacing its keys.
+        if !(old.class.is_closed() && self.electorate.rules().has_living_registers()) {
+            self.check_not_closing(view, name)?;
         }
+        self.check_administrators(view, transaction, &old)?;
         // The values of earlier assets in another field were never recorded.
-        if new.unique != old.unique {
-            return Err(other_unique_fields("asset.data.unique", &old));
+        if new.unique != old.class.unique {
+            return Err(other_unique_fields("asset.data.unique", &old.class));
         }
         let chain = self.electorate.chain();
-        if new.home.or(chain) != old.home.or(chain) {
+        if new.home.or(chain) != old.class.home.or(chain) {
             return Err(Rule::ClassMismatch.at("asset.data.home", "must stay as in version 1"));
         }
-        let old =
-            self.registry.rules_at(view, registry::class_key(name, current)).unwrap_or_default();
-        registers::check_version(&old, transaction.declared_rules().unwrap_or(&old))
+        self.check_next_rules(transaction, &old)
     }
 
     fn check_number(&mut self, view: &View, policy: &Policy) -> Result<(), Refusal> {

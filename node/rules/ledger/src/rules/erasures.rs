@@ -2,7 +2,7 @@
 
 use super::{Checker, Reads, SIGNERS, View};
 use crate::{
-    erasure::{Erasure, Ground, Request},
+    erasure::{Erasure, Ground, Request, Target},
     ids::Hash,
     refusal::{Refusal, Rule},
     registry,
@@ -41,13 +41,40 @@ impl Checker<'_, '_> {
                 return Err(Rule::ErasureTarget.at("asset.data.targets", why));
             }
             request.check(self.registry, view, target)?;
-            // Otherwise a thief could erase what identifies the asset.
-            let rules = (ground == Ground::Owner).then(|| self.registry.rules_of(view, target.asset)).flatten();
-            match rules.and_then(|it| Some((self.registry.class_of(view, target.asset)?, it))) {
-                Some((class, rules)) => self.check_not_frozen(view, (&class, &rules), Some(target.asset), signers.iter()),
-                None => Ok(()),
-            }
+            self.check_target(view, &request, target)
         })
+    }
+
+    /// Checks what the rules of a register add to the rule of a class.
+    fn check_target(
+        &mut self,
+        view: &View,
+        request: &Request<'_>,
+        target: &Target,
+    ) -> Result<(), Refusal> {
+        let (asset, id, signers) = (target.asset, target.transaction, request.signers.iter());
+        match request.ground {
+            // Otherwise a thief could erase what identifies the asset.
+            Ground::Owner => self.accepted_version(view, asset).map_or(Ok(()), |own| {
+                self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), signers)
+            }),
+            _ if !self.electorate.rules().has_living_registers() => Ok(()),
+            Ground::Issuer | Ground::Administrator => {
+                let class = self.registry.erasing_class(view, asset, request.ground);
+                let current = class.and_then(|it| self.current_version(view, &it.name));
+                current.map_or(Ok(()), |it| self.check_may_act(view, &it, signers))
+            }
+            Ground::Retention
+                if self.registry.rules_of(view, asset).is_some_and(|it| it.records)
+                    && self.registry.is_present_revision(view, asset, id) =>
+            {
+                let why = format_args!(
+                    "has transaction {id}, the present revision of a record: it is kept until another replaces it"
+                );
+                Err(Rule::ErasureGround.at("asset.data.targets", why))
+            }
+            Ground::Retention | Ground::Election => Ok(()),
+        }
     }
 
     pub(super) fn check_erasure_vote(

@@ -2,11 +2,11 @@
 
 use super::{Checker, SIGNERS, View, creation::unknown_class};
 use crate::{
-    class::Class,
+    class::{Authority, Class},
     ids::ChainId,
     link::{Link, LinkState},
     motion::Motion,
-    refusal::{Refusal, Rule},
+    refusal::{Refusal, RegisterRule, Rule},
     registry,
     transaction::{Declaration, Parsed},
 };
@@ -16,7 +16,9 @@ const FIELD: &str = "metadata.$cairn.motion";
 /// The rules by which a vote is refused for its signer, and a declaration for its votes.
 fn rules_of(motion: &Motion) -> (Rule, Rule) {
     match motion {
-        Motion::CloseClass { .. } => (Rule::PolicyVoter, Rule::PolicyQuorum),
+        Motion::CloseClass { .. } | Motion::ReplaceAuthority { .. } => {
+            (Rule::PolicyVoter, Rule::PolicyQuorum)
+        }
         Motion::FreezeLink { .. } => (Rule::LinkVoter, Rule::LinkQuorum),
     }
 }
@@ -35,6 +37,20 @@ impl Checker<'_, '_> {
             Motion::CloseClass { name } => self.check_closing(view, transaction, name)?,
             Motion::FreezeLink { chain, number } => {
                 self.check_freezing(view, transaction, *chain, *number)?;
+            }
+            Motion::ReplaceAuthority { name, keys, threshold } => {
+                let elected = Authority {
+                    keys: keys.clone(),
+                    threshold: Some(*threshold),
+                    ..Authority::default()
+                };
+                self.check_replacing(view, transaction, name, &elected)?;
+                // Otherwise old votes could bring these keys back after the authority has replaced them.
+                if let Some(by) = self.registry.get(view, motion.result_key()) {
+                    let why =
+                        format_args!("was carried out in transaction {by}: choose other keys");
+                    return Err(Rule::ClassVersion.at(FIELD, why));
+                }
             }
         }
         if transaction.declaration().is_some() {
@@ -73,6 +89,31 @@ impl Checker<'_, '_> {
                 ),
             )),
         }
+    }
+
+    fn check_replacing(
+        &mut self,
+        view: &View,
+        sent: &Parsed,
+        name: &str,
+        elected: &Authority,
+    ) -> Result<(), Refusal> {
+        self.check_first_shard(view)?;
+        let current = self.current_version(view, name).ok_or_else(|| unknown_class(FIELD, name))?;
+        if current.authority().is_none() {
+            let why = format_args!("names the class `{name}`, which has no authority with a power");
+            return Err(RegisterRule::AuthorityPower.at(FIELD, why));
+        }
+        if sent.declaration().is_none()
+            || current.replaced_authority(sent).is_some_and(|it| it.has_signers_of(elected))
+        {
+            return Ok(());
+        }
+        let version = current.class.version + 1;
+        let why = format_args!(
+            "must be version {version} of `{name}`: the current one, with the elected keys and threshold in `authority`"
+        );
+        Err(Rule::ClassMismatch.at("asset.data", why))
     }
 
     fn check_freezing(

@@ -1,8 +1,13 @@
 //! The rules for records: the order of revisions, and unique values that follow the present state.
 
-use super::{Checker, View};
+use std::rc::Rc;
+
+use super::{
+    Checker, View,
+    versions::{Version, not_current},
+};
 use crate::{
-    class::{Class, RegisterRules},
+    class::Class,
     ids::{OutputReference, TransactionId},
     json::Value,
     refusal::{Refusal, RegisterRule, Rule},
@@ -19,35 +24,70 @@ pub(super) fn conflict() -> Refusal {
 }
 
 impl Checker<'_, '_> {
-    /// Checks a TRANSFER of an asset of this version. One without `revision` changes only the owner of a record.
+    /// Checks a TRANSFER of an asset whose accepted version is `own`. One without `revision` changes only the owner of a
+    /// record. Returns the version whose schemas it obeys.
     pub(super) fn check_revision(
         &mut self,
         view: &View,
         transaction: &Parsed,
-        (class, rules): (&Class, &RegisterRules),
-    ) -> Result<(), Refusal> {
+        own: &Version,
+    ) -> Result<Rc<Class>, Refusal> {
         let Some(RegisterTerms { revision: Some(revision), register, .. }) =
             transaction.register_terms()
         else {
-            if rules.records && transaction.retired().is_some() {
+            if own.rules.records && transaction.retired().is_some() {
                 let why = "is for a record, which is retired by deleting it: that needs `revision`";
                 return Err(Rule::ClassMismatch.at("metadata.$cairn.retire", why));
             }
-            return Ok(());
+            return Ok(Rc::clone(&own.class));
         };
-        if revision.class != class.reference() || *register != rules.repeated() {
+        let named = &revision.class;
+        if (&named.name, &named.unique) != (&own.class.name, &own.class.unique)
+            || *register != own.rules.repeated()
+        {
             return Err(other_class());
         }
+        let current = self.current_for_revision(view, transaction, named.version, own)?;
         if !self.is_last(view, Series::Revisions(transaction.asset()), revision.number - 1) {
             return Err(conflict());
         }
+        let class = Rc::clone(if named.version == current.version { &current } else { &own.class });
         if transaction.is_erased || transaction.retired().is_some() {
-            return Ok(());
+            return Ok(class);
         }
         let value = transaction.value();
         let document =
             value.get("metadata").and_then(|it| it.get(DOCUMENT)).unwrap_or(&Value::Null);
-        self.check_shape(class, "asset.data", document, class.data_schema.as_ref())
+        let is_earlier = class.version < current.version && !planted!(LaterSealIgnored);
+        let later = if is_earlier { current.sealed.as_slice() } else { &[] };
+        class.check_document(document, later, self.electorate.rules(), &mut self.registry.meter)?;
+        Ok(class)
+    }
+
+    /// Checks the version that a revision names, and returns the last one that counts for it: from protocol 5 on the
+    /// current one. Owners may keep their own, because a schema that nothing fits would be a power over their records.
+    fn current_for_revision(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        named: u32,
+        own: &Version,
+    ) -> Result<Rc<Class>, Refusal> {
+        let Class { name, version, .. } = &*own.class;
+        if !self.electorate.rules().has_living_registers() {
+            return if named == *version { Ok(Rc::clone(&own.class)) } else { Err(other_class()) };
+        }
+        let current =
+            self.current_version(view, name).map_or_else(|| Rc::clone(&own.class), |it| it.class);
+        let is_withdrawal = transaction.register_terms().is_some_and(|it| it.authority.is_some());
+        let may_keep = own.rules.editors.is_none() || is_withdrawal;
+        // Released clients name the version of the CREATE, also after an acceptance.
+        let first =
+            self.registry.class_of(view, transaction.asset()).map_or(*version, |it| it.version);
+        if named == current.version || may_keep && (first..=*version).contains(&named) {
+            return Ok(current);
+        }
+        Err(not_current(format_args!("{REVISION}.class.version"), name, named, current.version))
     }
 
     /// Checks what a revision, or the CREATE of a record, says about other records. `members` is its group.

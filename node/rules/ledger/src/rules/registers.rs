@@ -1,24 +1,24 @@
-//! The rules of registers for new assets, transfers, splits, handovers and versions. `authority` and `records` have the
-//! others.
+//! The rules of registers for new assets, transfers and splits. `authority`, `custody`, `editors`, `records` and
+//! `versions` have the others.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, rc::Rc};
 
-use super::{Checker, OutputRow, OutputState, Reads, SIGNERS, View, records, spent};
+use super::{Checker, OutputRow, Reads, View, editors, records, spent, versions};
 use crate::{
     class::{Class, Figures, RegisterRules},
     ids::{OutputReference, TransactionId},
     refusal::{Refusal, RegisterRule, Rule},
-    register::{Handover, Series},
-    terms::Subject,
+    register::{RegisterTerms, Series},
     transaction::{Parsed, Reserved},
 };
-
-const CUSTODY: &str = "metadata.$cairn.custody";
 
 /// Its own number is read with its id. From a later state it would conflict with itself.
 pub(super) fn reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
     if let Some((series, number)) = reserved.numbered(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
+    }
+    if reserved.register.as_ref().is_some_and(|it| it.revision.is_some()) {
+        reads.outputs.push(Series::Acceptances(transaction.asset()).key(1));
     }
     let owned_in = reserved.register.as_ref().and_then(|it| it.custody?.owned_in);
     reads.outputs.extend(owned_in.map(|transaction| OutputReference { transaction, index: 0 }));
@@ -79,6 +79,7 @@ impl Checker<'_, '_> {
             let why = format_args!("must be one share, by the rule of the class `{}`", class.name);
             return Err(RegisterRule::ClassShares.at("outputs", why));
         }
+        editors::check_no_escrow(transaction, rules)?;
         self.check_not_frozen(view, (class, rules), None, receivers(transaction))
     }
 
@@ -95,39 +96,38 @@ impl Checker<'_, '_> {
         self.check_not_expired(view, asset, &rules)
     }
 
-    /// Checks a TRANSFER of the outputs `rows`, beside its signatures.
+    /// Checks a TRANSFER of the outputs `rows`, beside its signatures. Returns the version of the class whose rules on
+    /// metadata it must obey, if the asset has the rules of a register.
     pub(super) fn check_registered_transfer(
         &mut self,
         view: &View,
         transaction: &Parsed,
         rows: &[&OutputRow],
-    ) -> Result<(), Refusal> {
+    ) -> Result<Option<Rc<Class>>, Refusal> {
         let (asset, terms) = (transaction.asset(), transaction.register_terms());
-        let rules = self.registry.rules_of(view, asset);
-        let Some((rules, class)) =
-            rules.and_then(|it| Some((it, self.registry.class_of(view, asset)?)))
-        else {
-            return if terms.is_some_and(|it| it.revision.is_some()) {
-                Err(records::other_class())
-            } else {
-                Ok(())
+        let Some(own) = self.accepted_version(view, asset) else {
+            return match terms {
+                Some(RegisterTerms { revision: Some(_), .. }) => Err(records::other_class()),
+                Some(RegisterTerms { accept: Some(_), .. }) => Err(versions::not_acceptable()),
+                Some(_) | None => Ok(None),
             };
         };
-        if terms.is_none_or(|it| it.authority.is_none()) && !self.is_refund(view, transaction, rows)
+        if terms.is_none_or(|it| it.former_owners().is_none())
+            && !self.is_refund(view, transaction, rows)
         {
             if !planted!(FrozenMoves) {
-                self.check_not_frozen(
-                    view,
-                    (&class, &rules),
-                    Some(asset),
-                    rows.iter().flat_map(|it| &it.owners),
-                )?;
+                let owners = rows.iter().flat_map(|it| &it.owners);
+                self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), owners)?;
             }
             if !keeps_owner(transaction, rows) && !planted!(ExpiredMoves) {
-                self.check_not_expired(view, asset, &rules)?;
+                self.check_not_expired(view, asset, &own.rules)?;
             }
+            self.check_owner_beside_editors(view, transaction, &own)?;
         }
-        self.check_revision(view, transaction, (&class, &rules))
+        if let Some(acceptance) = terms.and_then(|it| it.accept.as_ref()) {
+            self.check_acceptance(view, transaction, acceptance, &own)?;
+        }
+        self.check_revision(view, transaction, &own).map(Some)
     }
 
     fn check_not_expired(
@@ -224,41 +224,6 @@ impl Checker<'_, '_> {
         };
         parents.filter_map(with_field).collect()
     }
-
-    /// Checks a statement that names the next custodian of an asset.
-    pub(super) fn check_handover(
-        &mut self,
-        view: &View,
-        transaction: &Parsed,
-        handover: &Handover,
-    ) -> Result<(), Refusal> {
-        self.check_subject(view, transaction)?;
-        let Some(Subject::Asset(asset)) = transaction.terms().and_then(|it| it.about) else {
-            unreachable!("the parser has checked the subject")
-        };
-        if !self.registry.rules_of(view, asset).is_some_and(|it| it.custody) {
-            return Err(Rule::ClassMismatch.at(
-                CUSTODY,
-                "is only for an asset whose class had `custody` when it was created",
-            ));
-        }
-        self.check_next_number(view, transaction, CUSTODY)?;
-        let has_signed = |key: &_| transaction.signers(0).any(|it| it == key);
-        let is_entitled = match handover.owned_in {
-            Some(transaction) => matches!(
-                self.registry.state(view, OutputReference { transaction, index: 0 }),
-                Some(OutputState::Unspent(row)) if row.asset == asset && row.owners.iter().all(has_signed)
-            ),
-            None => {
-                let last =
-                    self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
-                last.and_then(|it| self.registry.custodian(view, it))
-                    .is_some_and(|it| has_signed(&it))
-            }
-        };
-        let why = "must have the present custodian, or with `owned_in` all present owners";
-        if is_entitled { Ok(()) } else { Err(RegisterRule::CustodySigner.at(SIGNERS, why)) }
-    }
 }
 
 /// Whether a TRANSFER only retires or merges shares of one owner.
@@ -272,33 +237,4 @@ fn keeps_owner(transaction: &Parsed, rows: &[&OutputRow]) -> bool {
             .zip(rows)
             .all(|(input, row)| input.fulfils == owner && row.condition == owner)
         && kept.all(|(_, it)| it.condition.fingerprint() == owner)
-}
-
-/// Checks the rules of a class's next version against those of the current one.
-pub(super) fn check_version(old: &RegisterRules, new: &RegisterRules) -> Result<(), Refusal> {
-    let fixed = [
-        ("decimals", old.decimals == new.decimals),
-        ("records", old.records == new.records),
-        ("compare", old.compare == new.compare),
-        ("conserved_field", old.conserved_field == new.conserved_field),
-    ];
-    if let Some((name, _)) = fixed.into_iter().find(|(_, stays)| !stays) {
-        return Err(
-            Rule::ClassMismatch.at(format_args!("asset.data.{name}"), "must stay as in version 1")
-        );
-    }
-    let (Some(former), given) = (&old.authority, new.authority.clone().unwrap_or_default()) else {
-        return Ok(());
-    };
-    let mut wanted = given.clone();
-    wanted.follow(former);
-    match wanted.dropped.iter().find(|it| !given.dropped.contains(it)) {
-        Some(power) => {
-            let why = format_args!(
-                "must list `{power}`: an earlier version had that power, and a dropped one never returns"
-            );
-            Err(Rule::ClassMismatch.at("asset.data.authority.dropped", why))
-        }
-        None => Ok(()),
-    }
 }

@@ -1,6 +1,7 @@
 //! The rules on terms, through the execution of blocks.
 
 mod classes;
+mod editors;
 mod erased_blocks;
 mod erasures;
 mod exchange;
@@ -8,6 +9,7 @@ mod exempt;
 mod motions;
 mod records;
 mod registers;
+mod signers;
 mod work;
 
 use std::sync::Arc;

@@ -7,6 +7,7 @@ use crate::{
     ids::{OutputReference, PublicKey},
     json::Strictness,
     refusal::{Refusal, Rule},
+    register::RegisterTerms,
     registry::{self, Kind, Lock},
     transaction::{Input, Parsed},
 };
@@ -47,9 +48,14 @@ impl Checker<'_, '_> {
         if inputs != outputs {
             return Err(Refusal::AmountMismatch { inputs, outputs });
         }
-        match of_register.and_then(|it| it.authority.as_ref()) {
-            Some(act) => self.check_act(view, transaction, act, &rows)?,
-            None => self.check_owners(view, transaction, &rows)?,
+        match of_register {
+            Some(RegisterTerms { authority: Some(act), .. }) => {
+                self.check_act(view, transaction, act, &rows)?
+            }
+            Some(RegisterTerms { edit: Some(edit), .. }) => {
+                self.check_edit(view, transaction, edit, &rows)?
+            }
+            Some(_) | None => self.check_owners(view, transaction, &rows)?,
         }
         if self.electorate.rules().has_terms() {
             self.check_kind(view, transaction, &rows)?;
@@ -117,11 +123,12 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         rows: &[&OutputRow],
     ) -> Result<(), Refusal> {
-        let kind = self.registry.kind(view, transaction.asset());
+        let mut kind = self.registry.kind(view, transaction.asset());
         if self.electorate.rules().has_registers()
             && (matches!(kind, Kind::OfClass(_)) || transaction.register_terms().is_some())
+            && let Some(obeyed) = self.check_registered_transfer(view, transaction, rows)?
         {
-            self.check_registered_transfer(view, transaction, rows)?;
+            kind = Kind::OfClass(obeyed);
         }
         let why = match kind {
             Kind::Plain => return Ok(()),

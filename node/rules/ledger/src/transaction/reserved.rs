@@ -41,6 +41,8 @@ pub(crate) struct Reserved {
     pub(crate) register: Option<Box<RegisterTerms>>,
     /// The encoded [`Figures`] of an asset.
     pub(crate) figures: Option<Hash>,
+    /// Whether its expiry has a form that only protocol 5 reads.
+    has_short_expiry: bool,
     pub(crate) declaration: Option<Box<Declaration>>,
     /// The rest of the class that it declares.
     pub(crate) declared_rules: Option<Box<RegisterRules>>,
@@ -158,7 +160,7 @@ impl Reserved {
             json::write_canonical(data, &mut read.data);
         }
         if let Some(data) = read.described(value, data)? {
-            read.add_values(data)?;
+            read.add_values(data, rules)?;
         }
         read.add_declaration(data, transaction, rules)?;
         read.add_entries(transaction);
@@ -211,7 +213,7 @@ impl Reserved {
         let class_keys =
             class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
         let kept_metadata = kept_metadata(reserved, idempotency_key);
-        let motion = field.optional("motion", Motion::read)?;
+        let motion = field.optional("motion", |it| Motion::read(it, rules))?;
         Ok(Self {
             terms,
             idempotency_key,
@@ -223,8 +225,16 @@ impl Reserved {
         })
     }
 
+    /// Whether it may have syntax that protocol 4 lacks. Only the parser of that protocol knows whether a class fits it.
+    pub(super) fn may_need_protocol_5(&self) -> bool {
+        self.has_classes()
+            || self.has_short_expiry
+            || self.register.as_deref().is_some_and(RegisterTerms::needs_protocol_5)
+            || matches!(self.motion, Some(Motion::ReplaceAuthority { .. }))
+    }
+
     /// Whether it declares, states or delivers a class.
-    pub(super) fn has_classes(&self) -> bool {
+    fn has_classes(&self) -> bool {
         self.notices.iter().any(|it| matches!(it, Notice::Class(_)))
             || matches!(self.declaration.as_deref(), Some(Declaration::Delivery(it)) if it.has_classes())
     }
@@ -262,7 +272,7 @@ impl Reserved {
     }
 
     /// Adds what the registry keeps of an asset's data.
-    fn add_values(&mut self, data: &Value<'_>) -> Result<(), Refusal> {
+    fn add_values(&mut self, data: &Value<'_>, protocol: Protocol) -> Result<(), Refusal> {
         let Some(class) = self.class() else { return Ok(()) };
         let rules = self.register.as_ref().and_then(|it| it.register.as_ref());
         let key = |name: &String| {
@@ -270,7 +280,9 @@ impl Reserved {
             Ok(field.form(data)?.map_or(register::ABSENT, |form| field.key(&class.name, &form)))
         };
         let keys = class.unique.iter().map(key).collect::<Result<_, Refusal>>()?;
-        let figures = rules.map_or(Ok(None), |it| Figures::of(it, data))?;
+        let figures_by = |protocol| rules.map_or(Ok(None), |it| Figures::of(it, data, protocol));
+        let figures = figures_by(protocol)?;
+        self.has_short_expiry = figures.is_some() && figures_by(Protocol::V4).is_err();
         (self.unique_keys, self.figures) = (keys, figures.map(Figures::encode));
         Ok(())
     }
@@ -295,6 +307,7 @@ impl Reserved {
             Declares::Class => {
                 let (class, register) = Class::parse_by(&self.data, rules)?;
                 check_keys(register.authority.iter().flat_map(|it| &it.keys))?;
+                check_keys(register.editors.iter().flat_map(|it| &it.keys))?;
                 self.declared_rules = Some(Box::new(register));
                 check_keys(class.administrators.iter().chain(&class.issuers))?;
                 check_keys(class.sealed.iter().flat_map(|it| &it.readers))?;

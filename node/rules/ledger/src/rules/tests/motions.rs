@@ -1,13 +1,9 @@
 //! The form of motions, and closing a class. `node/tests/sim/moves/motions.rs` has the races, and links.
 
-use super::*;
+use super::{registers::chain_4, *};
 use crate::{motion::Motion, refusal::RecordedRefusal};
 
 const MEMBER: u8 = 129;
-
-fn chain_4() -> ChainId {
-    founders_of(4, &[1; 4]).0.chain()
-}
 
 fn class(version: u32, keys: &[PublicKey]) -> Value {
     json!({"name": "fake", "version": version, "administrators": keys, "issuers": keys, "salted": true})

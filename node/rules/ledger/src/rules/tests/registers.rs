@@ -4,6 +4,7 @@ use super::*;
 use crate::{
     class::Class,
     erasure::{Mark, erased_form},
+    federation::Federation,
     ids::Height,
     limits::ERASED_EXCESS_MAX,
     protocol::Protocol,
@@ -18,18 +19,30 @@ pub(super) fn merged(mut base: Value, more: Value) -> Value {
     base
 }
 
-/// Metadata with these terms, for a chain of protocol 4.
-pub(super) fn terms(more: Value) -> Value {
-    json!({"$cairn": merged(json!({"chain": founders_of(4, &[1; 4]).0.chain()}), more)})
+/// The chain of these tests. It begins with protocol 4.
+pub(super) fn chain_4() -> ChainId {
+    founders_of(4, &[1; 4]).0.chain()
 }
 
-fn make(signer: u8, data: Value, metadata: Value, outputs: &[Share]) -> Prepared {
+/// That chain after its upgrade to protocol 5.
+pub(super) fn upgraded() -> Ledger {
+    let genesis = founders_of(4, &[1; 4]).0;
+    let record = Federation::founded(&genesis).upgraded_to(Protocol::V5);
+    Ledger::of(Electorate::new(genesis.set(), Some(record.into())))
+}
+
+/// Metadata with these terms, for that chain.
+pub(super) fn terms(more: Value) -> Value {
+    json!({"$cairn": merged(json!({"chain": chain_4()}), more)})
+}
+
+pub(super) fn make(signer: u8, data: Value, metadata: Value, outputs: &[Share]) -> Prepared {
     build::prepare_create(&data.to_string(), &metadata.to_string(), outputs, &[public(signer)])
         .unwrap()
 }
 
 /// A version of the class `a`.
-pub(super) struct Version(Value);
+pub(super) struct Version(pub(super) Value);
 
 impl Version {
     pub(super) fn new(version: u32, more: Value) -> Self {
@@ -79,11 +92,16 @@ pub(super) fn pay(
         .unwrap()
 }
 
-fn send(signer: u8, input: (&[u8], &[u8], u32), more: Value, outputs: &[Share]) -> Vec<u8> {
+pub(super) fn send(
+    signer: u8,
+    input: (&[u8], &[u8], u32),
+    more: Value,
+    outputs: &[Share],
+) -> Vec<u8> {
     signed(pay(signer, input, terms(more), outputs), &[signer])
 }
 
-fn act(
+pub(super) fn act(
     signer: u8,
     (name, owner): (&str, u8),
     input: (&[u8], &[u8], u32),
@@ -94,11 +112,11 @@ fn act(
     signed(pay(signer, input, merged(own, json!({"reason": "lost key"})), outputs), &[signer])
 }
 
-fn state(signer: u8, data: Value, more: Value) -> Vec<u8> {
+pub(super) fn state(signer: u8, data: Value, more: Value) -> Vec<u8> {
     signed(make(signer, data, terms(more), &[to(signer, 1)]), &[signer])
 }
 
-fn freeze(signer: u8, about: &Value, number: u32) -> Vec<u8> {
+pub(super) fn freeze(signer: u8, about: &Value, number: u32) -> Vec<u8> {
     let freeze = json!({"class": "a", "number": number, "frozen": number % 2 == 1});
     state(signer, json!({"reason": "stolen"}), json!({"about": about, "freeze": freeze}))
 }
@@ -110,8 +128,19 @@ pub(super) fn group_of(members: &[Prepared], signers: &[u8]) -> Vec<Vec<u8>> {
 /// Executes it in one block and in a block for each step, and checks that each erased form leaves the same entries.
 #[track_caller]
 pub(super) fn expect_steps(steps: &[&[(&Vec<u8>, &str)]]) -> Ledger {
-    expect(&mut ledger(4), &steps.concat());
-    let mut ledger = ledger(4);
+    expect_steps_on(|| ledger(4), steps)
+}
+
+/// The same with a block for each transaction, after an upgrade to protocol 5.
+#[track_caller]
+pub(super) fn expect_upgraded(story: &[(&Vec<u8>, &str)]) -> Ledger {
+    expect_steps_on(upgraded, &Vec::from_iter(story.chunks(1)))
+}
+
+#[track_caller]
+pub(super) fn expect_steps_on(new: fn() -> Ledger, steps: &[&[(&Vec<u8>, &str)]]) -> Ledger {
+    expect(&mut new(), &steps.concat());
+    let mut ledger = new();
     steps.iter().for_each(|step| expect(&mut ledger, step));
     let mark =
         Mark { erasure: TransactionId([7; 32]), height: Height(u64::MAX), time_ms: u64::MAX };

@@ -9,7 +9,7 @@ use crate::{
     refusal::{Refusal, SchemaFault},
     register::{
         DOCUMENT, REASON, RegisterTerms, Series, custodian_key, deletion_key, figures_key,
-        holding_key, record_key,
+        holding_key, named_version_key, record_key,
     },
     registry::{self, Entry},
     terms::{ClassReference, Subject, Terms},
@@ -35,6 +35,9 @@ pub(super) fn check_terms(
             ("authority", &["chain"], &["group", "escrow", "move"]),
             ("freeze", &["chain", "about"], &["class", "group", "motion", "custody"]),
             ("custody", &["chain", "about"], &["class", "motion"]),
+            ("custody_class", &["custody"], &[]),
+            ("edit", &["revision"], &["authority", "escrow"]),
+            ("accept", &["chain"], &["revision", "authority", "escrow", "retire", "move"]),
         ],
     )?;
     let unique = class_of(terms, Some(own)).map_or(&[][..], |it| &it.unique);
@@ -73,6 +76,9 @@ pub(super) fn check_terms(
         }
         Some(_) if !transaction.inputs.iter().enumerate().all(all_sign) => {
             "has `authority`, so `owners_before` must be the keys that sign"
+        }
+        None if own.edit.is_some() && !transaction.inputs.iter().enumerate().all(all_sign) => {
+            "has `edit`, so `owners_before` must be the keys that sign"
         }
         Some(_) | None => return Ok(()),
     };
@@ -132,6 +138,9 @@ impl Reserved {
     /// The series in which it takes a number, beside those of its claims.
     pub(crate) fn numbered(&self, transaction: &Parsed) -> Option<(Series<'_>, u32)> {
         let own = self.register.as_deref()?;
+        if let Some(it) = &own.accept {
+            return Some((Series::Acceptances(transaction.asset), it.number));
+        }
         match (&own.freeze, own.custody, self.terms.about) {
             (Some(it), _, Some(subject)) => Some((Series::Freezes(&it.class, subject), it.number)),
             (_, Some(it), Some(Subject::Asset(asset))) => {
@@ -147,6 +156,9 @@ impl Reserved {
         entries.extend(self.figures.map(|it| (figures_key(id), TransactionId(it.0))));
         entries.extend(self.numbered(transaction).map(|(series, number)| (series.key(number), id)));
         entries.extend(own.custody.map(|it| (custodian_key(id), TransactionId(it.custodian.0))));
+        let accepted = own.accept.as_ref().map(|it| registry::class_key(&it.class, it.version));
+        let named = accepted.or_else(|| own.custody_class.as_ref().map(ClassReference::key));
+        entries.extend(named.map(|key| (named_version_key(id), key.transaction)));
         if own.revision_number().is_some() {
             entries.extend(self.claims().map(|(_, value, _)| (holding_key(id, value), id)));
         }

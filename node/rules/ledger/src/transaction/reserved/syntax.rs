@@ -9,7 +9,10 @@ use crate::{
     link::{MoveTerm, Payout},
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
-    register::{RegisterTerms, TERMS_OF_CREATE, TERMS_OF_TRANSFER},
+    register::{
+        LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RegisterTerms, TERMS_OF_CREATE,
+        TERMS_OF_TRANSFER,
+    },
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
     transaction::{Operation, Output, Parsed},
 };
@@ -38,11 +41,16 @@ pub(super) fn terms(
         true if transaction.operation == Operation::Transfer => &TERMS_OF_TRANSFER,
         true | false => &[],
     };
-    reserved.only_of(&[names, motion, of_registers])?;
+    let later: &[&str] = match rules.has_living_registers() {
+        true if is_create => &LATER_TERMS_OF_CREATE,
+        true if transaction.operation == Operation::Transfer => &LATER_TERMS_OF_TRANSFER,
+        true | false => &[],
+    };
+    reserved.only_of(&[names, motion, of_registers, later])?;
     if reserved.members()?.next().is_none() {
         return Err(reserved.fault(SchemaFault::Missing, "is empty: leave it out"));
     }
-    let register = RegisterTerms::read(reserved)?;
+    let register = RegisterTerms::read(reserved, rules)?;
     let compare = register.as_ref().and_then(|it| it.register.as_ref()?.compare);
     let outputs = transaction.outputs();
     let parents =
