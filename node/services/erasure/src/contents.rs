@@ -36,12 +36,13 @@ impl<'a> Contents<'a> {
         self.asset.id
     }
 
-    /// Its asset, if that may have a class and the transaction has anything to erase.
-    pub(crate) fn asset_with_data(&self) -> Option<TransactionId> {
+    /// Its asset, if that may have a class, and the transaction has anything to erase or replaces a revision.
+    pub(crate) fn expiring_asset(&self) -> Option<TransactionId> {
         let terms = self.metadata.map(|_| self.terms())?;
         let issued = terms.get("issue").and_then(|it| serde_json::from_str(it.get()).ok());
-        let asset = self.asset.id.or(issued).or(self.id.filter(|_| terms.contains_key("class")));
-        asset.filter(|_| !self.fields().is_empty())
+        let names_class = terms.contains_key("class") || terms.contains_key("custody_class");
+        let asset = self.asset.id.or(issued).or(self.id.filter(|_| names_class));
+        asset.filter(|_| terms.contains_key("revision") || !self.fields().is_empty())
     }
 
     /// The paths of the fields that go.

@@ -8,7 +8,12 @@
 use std::collections::BTreeMap;
 
 use cairn_base::planted::is_planted;
-use cairn_ledger::{ids::Height, registry::Registry, rules::View};
+use cairn_ledger::{
+    erasure::{Ground, Target},
+    ids::Height,
+    registry::Registry,
+    rules::View,
+};
 use cairn_store::StoreError;
 use serde::{Deserialize, Serialize};
 
@@ -104,8 +109,13 @@ impl Eraser {
             }
         };
         let Some(all) = all else { return Ok(None) };
-        let open = self.uncovered_of(&all)?.into_iter().map(|it| (it.asset, it.transaction));
-        Ok(Some(Expiring { transactions: open.collect(), ..all }))
+        let mut transactions = Vec::new();
+        for &(asset, id) in &all.transactions {
+            if !self.open_targets(height, period, all.time_ms, Target::new(asset, id))?.is_empty() {
+                transactions.push((asset, id));
+            }
+        }
+        Ok(Some(Expiring { transactions, ..all }))
     }
 
     /// Adds a peer's page to the saved lists, as far as it is about the blocks after `after` and up to `to`, which are pruned here.
@@ -165,7 +175,7 @@ impl Eraser {
         let view = View::default();
         let has_period = |registry: &mut Registry<'_>, asset| {
             registry
-                .class_of(&view, asset)
+                .erasing_class(&view, asset, Ground::Retention)
                 .is_some_and(|it| it.erasure.retention_seconds == Some(period))
         };
         Registry::with(

@@ -217,10 +217,11 @@ impl Planner<'_> {
         registry: &mut Registry<'_>,
     ) -> Result<Result<Ground, String>, StoreError> {
         let (view, time_ms) = (View::default(), self.eraser.query.tip().next_time(unix_ms()));
-        let Some(class) = registry.class_of(&view, target.asset) else {
+        let Some(class) = registry.erasing_class(&view, target.asset, Ground::Issuer) else {
             return Ok(Err("its asset has no class".to_owned()));
         };
-        let period = class.erasure.retention_seconds;
+        let retaining = registry.erasing_class(&view, target.asset, Ground::Retention);
+        let period = retaining.and_then(|it| it.erasure.retention_seconds);
         let allowed = class.erasure.by.iter().copied().chain(period.map(|_| Ground::Retention));
         let mut reasons = Vec::new();
         for ground in self.ground.map_or_else(|| allowed.collect(), |it| vec![it]) {
@@ -231,7 +232,11 @@ impl Planner<'_> {
             let before_ms = (ground == Ground::Retention).then_some(block_ms + 1);
             let request = Request { ground, signers: self.signers, before_ms, time_ms };
             if request.check(registry, &view, &target).is_err() {
-                reasons.push(match class.erasure.allows(ground) {
+                let is_allowed = match ground == Ground::Retention {
+                    true => period.is_some(),
+                    false => class.erasure.allows(ground),
+                };
+                reasons.push(match is_allowed {
                     true => obstacle(ground).to_owned(),
                     false => {
                         format!("the class `{}` does not allow the ground `{ground}`", class.name)
@@ -239,7 +244,13 @@ impl Planner<'_> {
                 });
                 continue;
             }
-            if ground == Ground::Owner && self.is_frozen(&class.name, target.asset)? {
+            if ground == Ground::Retention
+                && registry.is_present_revision(&view, target.asset, target.transaction)
+            {
+                reasons.push("it is the present revision of a record, whose period of retention has not begun".to_owned());
+                continue;
+            }
+            if self.is_frozen(&class.name, target.asset, ground, registry)? {
                 reasons
                     .push("the authority of its class has frozen the asset or a signer".to_owned());
                 continue;
@@ -255,14 +266,29 @@ impl Planner<'_> {
         Ok(Err(reasons.join("; ")))
     }
 
-    /// Whether a freeze stops the signers from erasing as the owners of an asset.
-    fn is_frozen(&self, class: &str, asset: TransactionId) -> Result<bool, StoreError> {
+    /// Whether a freeze stops the signers from erasing an asset's data on a ground.
+    fn is_frozen(
+        &self,
+        class: &str,
+        asset: TransactionId,
+        ground: Ground,
+        registry: &mut Registry<'_>,
+    ) -> Result<bool, StoreError> {
         let query = &self.eraser.query;
-        if !query.rules_of_asset(asset)?.grants(Power::Freeze) {
+        let can_stop = match ground {
+            Ground::Owner => registry
+                .accepted_rules(&View::default(), asset)
+                .is_some_and(|it| it.grants(Power::Freeze)),
+            Ground::Issuer | Ground::Administrator => {
+                query.history().rules().has_living_registers()
+            }
+            Ground::Retention | Ground::Election => false,
+        };
+        if !can_stop {
             return Ok(false);
         }
-        for subject in self.signers.iter().copied().map(Subject::Key).chain([Subject::Asset(asset)])
-        {
+        let owned = (ground == Ground::Owner).then_some(Subject::Asset(asset));
+        for subject in self.signers.iter().copied().map(Subject::Key).chain(owned) {
             if query.freezes(class, subject, self.as_of)?.frozen {
                 return Ok(true);
             }

@@ -2,6 +2,9 @@
 //!
 //! Anybody may sign such an erasure. Validators use the key whose seed is the chain's id, and cut time into
 //! the same steps, so two that act at once send the same transaction.
+//!
+//! The period of a record's revision begins when the next one replaces it. So the notes have each transaction under its
+//! own block, and a noted revision stands for the one before it.
 
 use std::{
     sync::{Arc, LazyLock},
@@ -13,13 +16,17 @@ use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Erasure, Ground, Target},
-    ids::Height,
+    ids::{Height, TransactionId},
+    register::{Series, deletion_key},
     registry::Registry,
     rules::View,
     signature::SigningKey,
     transaction::parse_stored,
 };
-use cairn_query::carried::class_versions;
+use cairn_query::{
+    carried::class_versions,
+    registers::{entry_of, last_of},
+};
 use cairn_store::StoreError;
 use memchr::memmem::Finder;
 
@@ -243,7 +250,7 @@ impl Eraser {
         if is_pruned || height <= self.store.dropped_to().min(self.kept_to(period)) {
             match self.kept_file(height, period)?.get(&height.0) {
                 Some(kept) if kept.time_ms >= before_ms => return Ok(None),
-                Some(kept) => return self.committed_in(height, self.uncovered_of(kept)?).map(Some),
+                Some(kept) => return self.uncovered_of(height, period, kept).map(Some),
                 None if is_pruned => return Ok(Some(Vec::new())),
                 None => {}
             }
@@ -251,37 +258,76 @@ impl Eraser {
         if self.query.time_of(height)? >= before_ms {
             return Ok(None);
         }
-        self.uncovered_of(&self.expiring_at(height, period)?).map(Some)
+        self.uncovered_of(height, period, &self.expiring_at(height, period)?).map(Some)
     }
 
-    /// The targets that this chain has committed in a block. A kept file may be of an abandoned branch.
-    fn committed_in(
+    fn uncovered_of(
         &self,
         height: Height,
-        targets: Vec<Target>,
+        period: u64,
+        expiring: &Expiring,
     ) -> Result<Vec<Target>, StoreError> {
-        let mut found = Vec::new();
-        for target in targets {
-            let place = self.query.committed_at(&target.transaction, height)?;
-            if place.is_some_and(|it| it.height == height) {
-                found.push(target);
-            }
-        }
-        Ok(found)
-    }
-
-    pub(crate) fn uncovered_of(&self, expiring: &Expiring) -> Result<Vec<Target>, StoreError> {
         let mut open = Vec::new();
         for &(asset, id) in &expiring.transactions {
-            if !self.catalog.covers(&Erasable::Committed {
-                id,
-                asset,
-                time_ms: expiring.time_ms,
-            })? {
+            open.extend(self.open_targets(
+                height,
+                period,
+                expiring.time_ms,
+                Target::new(asset, id),
+            )?);
+        }
+        Ok(open)
+    }
+
+    /// What expires one period after a noted transaction of the block with this height and time, and no committed erasure
+    /// covers.
+    pub(crate) fn open_targets(
+        &self,
+        height: Height,
+        period: u64,
+        time_ms: u64,
+        noted: Target,
+    ) -> Result<Vec<Target>, StoreError> {
+        // A kept file may be of an abandoned branch.
+        let place = self.query.committed_at(&noted.transaction, height)?;
+        let Some(place) = place.filter(|it| it.height == height) else { return Ok(Vec::new()) };
+        let (asset, mut open) = (noted.asset, Vec::new());
+        let revision = last_of(&*self.store, Series::Revisions(asset), place)?;
+        let expiring = match revision.filter(|it| it.id == noted.transaction) {
+            Some(revision) => self.expiring_with(asset, revision.number, period)?,
+            None => vec![noted.transaction],
+        };
+        for id in expiring {
+            if !self.catalog.covers(&Erasable::Committed { id, asset, time_ms })? {
                 open.push(Target::new(asset, id));
             }
         }
         Ok(open)
+    }
+
+    /// The revisions whose period begins with one revision of a record: the one that it replaces, and a deletion itself.
+    fn expiring_with(
+        &self,
+        record: TransactionId,
+        number: u32,
+        period: u64,
+    ) -> Result<Vec<TransactionId>, StoreError> {
+        let entry = |number| entry_of(&*self.store, Series::Revisions(record), number);
+        let deletion = Registry::with(
+            |reads| self.store.view(reads),
+            |registry| registry.get(&View::default(), deletion_key(record)),
+        )?;
+        let own = entry(number)?.map(|it| it.id);
+        // An earlier release did not note a deletion without data. Nothing else would erase the revision before it.
+        let is_last_noted = match entry(number + 1)?.filter(|it| Some(it.id) == deletion) {
+            Some(next) => {
+                let height = next.place.height;
+                self.expiring_after(period, Height(height.0 - 1))? != Some(height)
+            }
+            None => own == deletion,
+        };
+        let replaced = entry(number - 1)?.map(|it| it.id);
+        Ok(replaced.into_iter().chain(own.filter(|_| is_last_noted)).collect())
     }
 
     pub(crate) fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
@@ -303,8 +349,9 @@ impl Eraser {
             |registry| {
                 let found = committed(block).filter_map(|(index, bytes)| {
                     let contents = Contents::of(bytes);
-                    let asset = contents.asset_with_data()?;
-                    let period = registry.class_of(&view, asset)?.erasure.retention_seconds?;
+                    let asset = contents.expiring_asset()?;
+                    let class = registry.erasing_class(&view, asset, Ground::Retention)?;
+                    let period = class.erasure.retention_seconds?;
                     Some((period, index, Target::new(asset, contents.id?)))
                 });
                 found.collect()
