@@ -74,13 +74,14 @@ impl Missing {
             Rule::LinkQuorum,
             Rule::NoticeFalse,
         ];
-        const OF_REGISTERS: [RegisterRule; 6] = [
+        const OF_REGISTERS: [RegisterRule; 7] = [
             RegisterRule::Frozen,
             RegisterRule::AuthoritySigner,
             RegisterRule::AuthorityPower,
             RegisterRule::RevisionConflict,
             RegisterRule::CustodySigner,
             RegisterRule::NumberTaken,
+            RegisterRule::RecordEditor,
         ];
         match refusal {
             _ if OF_REGISTERS.iter().any(|it| *it as u16 == refusal.number()) => Some(Self::Entry),

@@ -31,13 +31,19 @@ impl Prerequisite {
         makers.map(Self::Transaction).chain(Self::class_of(transaction))
     }
 
-    /// The version of a class that a CREATE names, or the version before the one that it declares.
+    /// The version of a class that a CREATE, a revision or an acceptance names, or the version before the one that it
+    /// declares.
     pub fn class_of(transaction: &Parsed) -> Option<Self> {
         if let Some(Declaration::Class(class)) = transaction.declaration() {
             let previous = || Self::Class(class_key(&class.name, class.version - 1));
             return (class.version > 1).then(previous);
         }
-        let class = transaction.terms()?.class.as_ref()?;
+        let of_register = transaction.register_terms();
+        if let Some(accepted) = of_register.and_then(|it| it.accept.as_ref()) {
+            return Some(Self::Class(class_key(&accepted.class, accepted.version)));
+        }
+        let of_revision = of_register.and_then(|it| Some(&it.revision.as_ref()?.class));
+        let class = transaction.terms()?.class.as_ref().or(of_revision)?;
         Some(Self::Class(class_key(&class.name, class.version)))
     }
 

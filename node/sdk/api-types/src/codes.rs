@@ -476,6 +476,9 @@ codes! {
         PolicyVoter = "POLICY_VOTER", 400,
             "The signer of a vote for a policy or for closing a class is no member, or has voted for it",
             "Vote once, with the member key of a validator";
+        RecordEditor = "RECORD_EDITOR", 400,
+            "A record has editors and none of them has signed, or an editor does more than revise a record that has editors",
+            "Sign with the key of a current editor, after the owner has accepted a version of the class with editors";
         RevisionConflict = "REVISION_CONFLICT", 409,
             "A record has changed since it was read",
             "Read it again, and make the change to its present revision";

@@ -18,9 +18,20 @@ pub struct Standing {
     /// The version of the class with which it was created, as the term `class` has it; null without a class.
     #[schema(value_type = Option<Object>)]
     pub class: Option<ClassReference>,
-    /// The rules of a register in that version, such as `decimals` and `records`. docs/reference/registers.md has them.
+    /// The later version of the class that the owners of a record have accepted last; left out if there is none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub accepted_version: u32,
+    /// The number of those acceptances; left out if there is none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub acceptances: u32,
+    /// The rules of a register in the accepted version, or else in `class`, such as `decimals` and `records`.
+    /// docs/reference/registers.md has them.
     #[schema(value_type = Object)]
     pub rules: RegisterRules,
+    /// The keys that may revise the record now; left out if its owners do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<schema::PublicKey>>, nullable = false)]
+    pub editors: Option<Vec<PublicKey>>,
     /// The present `keys` and `threshold` of the authority, and in `may` its powers over this asset; null if it has none.
     #[schema(value_type = Option<Object>)]
     pub authority: Option<Authority>,
@@ -51,6 +62,11 @@ impl Standing {
     pub fn is_expired(&self, now_ms: u64) -> bool {
         self.expires_ms.is_some_and(|it| it <= now_ms)
     }
+}
+
+/// Validators of different releases must give the same answer to a certified read.
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 /// What a reader must know before relying on an asset. A member that does not apply is left out.

@@ -29,7 +29,7 @@ pub fn terms_in(metadata: Option<&Value<'_>>) -> Terms {
 /// The same for the terms of registers.
 pub fn register_terms_in(metadata: Option<&Value<'_>>) -> RegisterTerms {
     let has_any = |it: &&Value<'_>| {
-        ["register", "authority", "freeze", "custody"].iter().any(|name| it.get(name).is_some())
+        it.as_object().unwrap_or_default().iter().any(|(name, _)| RegisterTerms::has_name(name))
     };
     let reserved = metadata.and_then(|it| it.get("$cairn")).filter(has_any);
     reserved.and_then(|it| serde_json::from_slice(&text_of(it)).ok()).unwrap_or_default()

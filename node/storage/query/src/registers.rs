@@ -4,7 +4,7 @@ use cairn_api_types::registers::{Freezes, Standing};
 use cairn_ledger::{
     block::Place,
     class::{Authority, Power, RegisterRules},
-    ids::{Height, OutputReference, TransactionId},
+    ids::{Height, OutputReference, PublicKey, TransactionId},
     register::{Series, deletion_key, holding_key},
     registry::{Registry, class_key},
     rules::View,
@@ -114,6 +114,16 @@ impl Query {
             .unwrap_or_default())
     }
 
+    /// The editors in the version of a class that was current at `as_of`.
+    fn editors(&self, class: &str, as_of: Height) -> Result<Vec<PublicKey>, StoreError> {
+        let key = class_key(class, self.class_version_at(class, as_of)?);
+        let editors = self.in_registry(|registry, view| {
+            let (class, rules) = (registry.class(view, key)?, registry.rules_at(view, key)?);
+            Some(rules.editors.as_ref()?.all(&class))
+        })?;
+        Ok(editors.unwrap_or_default())
+    }
+
     /// The freezes of a subject within a class. None is in force once the class has dropped that power.
     pub fn freezes(
         &self,
@@ -137,7 +147,21 @@ impl Query {
         standing.class = self.in_registry(|registry, view| {
             registry.class_of(view, asset).map(|it| it.reference())
         })?;
-        let (Some(class), rules) = (&standing.class, &standing.rules) else { return Ok(standing) };
+        let Some(class) = &standing.class else { return Ok(standing) };
+        if standing.rules.records
+            && let Some(last) = self.last_numbered(Series::Acceptances(asset), as_of)?
+        {
+            let accepted = self.in_registry(|registry, view| {
+                registry.named_version(view, last.id).map(|it| it.version)
+            })?;
+            standing.acceptances = last.number;
+            standing.accepted_version = accepted.unwrap_or(class.version);
+            standing.rules = self.rules_of_class(&class.name, standing.accepted_version)?;
+        }
+        let rules = &standing.rules;
+        if rules.editors.is_some() {
+            standing.editors = Some(self.editors(&class.name, as_of)?);
+        }
         if rules.authority.is_some() {
             let mut authority = self.authority(&class.name, as_of)?;
             authority.may.retain(|it| rules.grants(*it));
