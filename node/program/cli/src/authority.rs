@@ -260,7 +260,7 @@ fn note_not_stopped(
         FreezeTarget::Key(class, key) => {
             let Client(client) = ledgers.first()?;
             let is_issuer = client.current_class(class).map_err(failure)?.issuers.contains(key);
-            if is_issuer && client.status().map_err(failure)?.protocol < 5 {
+            if is_issuer && !client.has_living_registers().map_err(failure)? {
                 note!(
                     "warning: this key is an issuer, and can still issue to other keys: cairn class update {class} --remove-issuer {key} ends that"
                 );

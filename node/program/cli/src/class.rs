@@ -4,6 +4,7 @@ pub(crate) mod close;
 mod definition;
 mod privacy;
 mod register;
+mod replace;
 mod schemas;
 
 use std::thread;
@@ -33,10 +34,12 @@ use crate::{
 pub(super) enum Command {
     /// Declare a class; repeating the command adds nothing
     Create(Create),
-    /// Declare the next version of a class; its assets keep the schemas of their version
+    /// Declare the next version of a class; a record takes its schemas with its next revision, and other assets keep theirs
     Update(Update),
     /// Vote to close a class for ever, with the member key of a validator; it needs protocol 4
     Close(close::Close),
+    /// Vote for new keys of an authority whose own are lost or stolen, with the member key of a validator
+    ReplaceAuthority(replace::ReplaceAuthority),
     /// Show the issuers, administrators and schemas of a class, and who has declared them
     Show {
         /// The name of the class
@@ -60,6 +63,9 @@ pub(super) struct Create {
     /// A key that may create and issue assets of the class; repeat it for each [default: the signers]
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     issuer: Vec<PublicKey>,
+    /// With --records: a key that updates and deletes the records, in place of their owners; repeat it for each
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',', requires = "records")]
+    editor: Vec<PublicKey>,
     #[command(flatten)]
     fixed: register::FixedFlags,
     /// With --unique and shards: the shard that creates all its assets, for ever [default: the first]
@@ -77,6 +83,12 @@ pub(super) struct Update {
     /// Remove an issuer; the assets that it has created stay valid
     #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
     remove_issuer: Vec<PublicKey>,
+    /// Add a key that updates and deletes the records, in place of their owners
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    add_editor: Vec<PublicKey>,
+    /// Remove an editor; the revisions that it has written stay valid
+    #[arg(long, value_name = "KEY", value_parser = names::key, value_delimiter = ',')]
+    remove_editor: Vec<PublicKey>,
     #[command(flatten)]
     version: Version,
 }
@@ -124,6 +136,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Create(arguments) => create(arguments, context),
         Command::Update(arguments) => update(arguments, context),
         Command::Close(arguments) => close::run(arguments, context),
+        Command::ReplaceAuthority(arguments) => replace::run(arguments, context),
         Command::Show { name, at_version, connection } => {
             show(&Ledgers::reading(connection, context)?.first()?, name, *at_version)
         }
@@ -144,7 +157,7 @@ fn is_closed(class: &ClassDefinition) -> bool {
 }
 
 fn create(
-    Create { issuer, fixed, home, version }: &Create,
+    Create { issuer, editor, fixed, home, version }: &Create,
     context: &Context,
 ) -> Result<Printed, Failure> {
     let client = Ledgers::open(&version.connection, context)?.first()?;
@@ -174,8 +187,15 @@ fn create(
         schemas::lists(class.data_schema.as_deref(), field)
             || has_literally(&client, &class.name, field)
     };
-    let rules = version.register.applied_to(fixed.rules(is_name))?;
-    let printed = version.declare(&client, &Definition { class: class.clone(), rules }, &keys)?;
+    let mut rules = version.register.applied_to(fixed.rules(is_name))?;
+    register::change_editors(&mut rules, editor, &[]);
+    let printed = version.declare(
+        &client,
+        &Definition { class: class.clone(), rules: rules.clone() },
+        &keys,
+    )?;
+    let is_living = client.library().has_living_registers().unwrap_or(true);
+    register::note_retention(&class, &rules, is_living);
     if !version.signing.is_printed()
         && client.library().current_class(&class.name).is_ok_and(|it| it.is_closed())
     {
@@ -193,15 +213,17 @@ fn has_literally(Client(client): &Client, name: &str, field: &str) -> bool {
 }
 
 fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
-    let Update { add_issuer, remove_issuer, version } = arguments;
-    if let Some(key) = add_issuer.iter().find(|key| remove_issuer.contains(key)) {
+    let Update { add_issuer, remove_issuer, add_editor, remove_editor, version } = arguments;
+    let as_issuer = add_issuer.iter().find(|key| remove_issuer.contains(key));
+    if let Some(key) = as_issuer.or(add_editor.iter().find(|key| remove_editor.contains(key))) {
         return Err(Failure::general(format!("{} is both added and removed", names::shown(key))));
     }
     let client = Ledgers::open(&version.connection, context)?.first()?;
     let keys = version.signing.own_keys(context)?;
     let (current, declaration) =
         client.library().class_to_change(&version.name).map_err(failure)?;
-    if is_closed(&current) {
+    let is_living = client.library().has_living_registers().map_err(failure)?;
+    if is_closed(&current) && !(is_living && version.register.names_authority()) {
         return Err(Failure::general(format!("the class `{}` is closed for ever", current.name)));
     }
     for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
@@ -213,10 +235,13 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     class.issuers.retain(|key| !remove_issuer.contains(key));
     class.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
     let mut next = Definition { class, rules: version.register.applied_to(rules.clone())? };
+    register::change_editors(&mut next.rules, add_editor, remove_editor);
+    register::note_remaining_editors(&next, remove_issuer, remove_editor);
     if next.to_json() != current.to_json_with(&rules) {
         next.class.version += 1;
         note!("{}", Printed::fields(&described(&next), Json::Null).table);
-        register::note_changes(&rules, &next.rules);
+        register::note_changes(&Definition { class: current, rules }, &next, is_living);
+        register::note_retention(&next.class, &next.rules, is_living);
         return version.declare(&client, &next, &keys);
     }
     let unchanged = format!("these flags change nothing in version {}", current.version);

@@ -1,20 +1,21 @@
 //! `cairn record`: reads, updates and deletes records. `cairn asset create` makes them.
 
-use cairn_base::exit::Failure;
-use cairn_client::{Error, Query, TermsError, TransactionId, Update};
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_client::{Error, Query, TermsError, TransactionId, Update, api::registers::Standing};
 use cairn_tables::json::Json;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
     asset::{Caveats, cells, json_text, sent_as, stops},
-    console::print::{Printed, Rows, cell, clip},
+    class,
+    console::print::{Printed, Row, Rows, cell, clip},
     context::{
         Context,
         client::{Client, failure, repeatable_failure, text},
         dates::{self, Moment},
         ledgers::Ledgers,
-        names::AssetName,
+        names::{self, AssetName},
         pages,
         profile::Connection,
         scales::has_registers,
@@ -46,6 +47,8 @@ pub(super) enum Command {
     },
     /// Delete a record; its history stays, and its unique values are free again
     Delete(Change),
+    /// As the owner, put records under the editors, the authority and the rule of erasure that their class has now
+    Accept(Accept),
     /// Show the revisions of a record, oldest first
     History {
         /// The record: its id, or CLASS/VALUE of a unique field
@@ -74,8 +77,22 @@ pub(super) struct Change {
     /// Metadata of this revision: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
+    /// Obey the schemas of the record's own version of its class, and not those of the current one
+    #[arg(long)]
+    keep_version: bool,
     #[command(flatten)]
     sealed: SealFlags,
+    #[command(flatten)]
+    signing: Cosigning,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Accept {
+    /// The records: each an id, or CLASS/VALUE of a unique field
+    #[arg(value_name = "RECORD", required = true)]
+    records: Vec<AssetName>,
     #[command(flatten)]
     signing: Cosigning,
     #[command(flatten)]
@@ -92,6 +109,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             write(change, Some(json_text("--data", data)?), context)
         }
         Command::Delete(change) => write(change, None, context),
+        Command::Accept(arguments) => accept(arguments, context),
         Command::History { record, since, until, connection } => {
             let (client, id) = at_home(&Ledgers::reading(connection, context)?, record)?;
             history(&client, &id, (*since, *until), context)
@@ -145,7 +163,7 @@ fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Pri
 
 /// Without `data` it deletes the record.
 fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Printed, Failure> {
-    let Change { record, revision, metadata, sealed, signing, connection } = change;
+    let Change { record, revision, metadata, keep_version, sealed, signing, connection } = change;
     let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
     let ((client, id), is_deletion) = (at_home(&ledgers, record)?, data.is_none());
     if client.library().resolve_for_change(&record.0).map_err(failure)? != id {
@@ -165,6 +183,7 @@ fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Pri
     let update = data
         .map_or_else(|| Update::deletion(id, *revision), |data| Update::new(id, *revision, data));
     let update = update.metadata(json_text("--metadata", metadata)?).seals(sealed.seals()?);
+    let update = if *keep_version { update.keep_version() } else { update };
     if signing.is_printed() {
         let prepared = client.library().prepare_update(&update, &signing.all_keys(&keys));
         return signing::printed(prepared.map_err(failure)?, &keys);
@@ -176,6 +195,64 @@ fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Pri
     let mut subject = vec![("record_id", json!(id)), ("revision", json!(revision + 1))];
     subject.extend(is_deletion.then_some(("deleted", json!(true))));
     Ok(sent_as(&sent, &subject))
+}
+
+fn accept(
+    Accept { records, signing, connection }: &Accept,
+    context: &Context,
+) -> Result<Printed, Failure> {
+    let ledgers = Ledgers::open(connection, context)?;
+    let keys = signing.own_keys(context)?;
+    if signing.is_printed() {
+        let [record] = &records[..] else {
+            return Err(Failure::new(ExitCode::Usage, "a printed transaction is for one record"));
+        };
+        let (client, id) = at_home(&ledgers, record)?;
+        let prepared = client.library().prepare_acceptance(&id, &signing.all_keys(&keys));
+        let nothing =
+            || Failure::general("it has the current version, so there is nothing to sign");
+        return signing::printed(prepared.map_err(failure)?.ok_or_else(nothing)?, &keys);
+    }
+    let mut rows = Rows::new(context.output, &["record", "outcome", "version", "powers over it"]);
+    for record in records {
+        let (Client(client), id) = at_home(&ledgers, record)?;
+        let sent = client.accept_rules(&id, &Vec::from_iter(&keys)).map_err(repeatable_failure)?;
+        let standing = client.standing(&id).map_err(failure)?;
+        let outcome = if sent.is_some() { "committed" } else { "unchanged" };
+        let version = standing.accepted_version;
+        let cells = vec![
+            id.to_string(),
+            outcome.to_owned(),
+            version.to_string(),
+            powers(&client, &standing)?,
+        ];
+        let json = json!({
+            "record_id": id, "outcome": outcome, "version": version,
+            "transaction_id": sent.map(|it| it.id), "standing": standing,
+        });
+        // A reader that has gone must not leave the other records out.
+        let _ = rows.print(vec![Row::line(cells, &json)])?;
+    }
+    Ok(Printed::nothing())
+}
+
+/// Who can act on a record beside its owner.
+fn powers(client: &cairn_client::Client, standing: &Standing) -> Result<String, Failure> {
+    let mut all = Vec::new();
+    all.extend(standing.editors.as_ref().map(|it| format!("editors: {}", names::all_short(it))));
+    all.extend(
+        standing
+            .authority
+            .as_ref()
+            .map(|it| format!("{} may {}", names::all_short(&it.keys), class::powers(&it.may))),
+    );
+    if let Some(class) = &standing.class {
+        let found =
+            client.class_version(&class.name, standing.accepted_version).map_err(failure)?;
+        let by = found.and_then(|it| it.parse().ok()).map(|it| it.erasure.by).unwrap_or_default();
+        all.extend(by.iter().map(|who| format!("erasable by {who}")));
+    }
+    Ok(if all.is_empty() { "-".to_owned() } else { all.join("; ") })
 }
 
 fn history(

@@ -6,7 +6,7 @@ mod schemas;
 
 use cairn_api_types::ClassVersion;
 use cairn_ledger::{
-    class::{Class, RegisterRules},
+    class::{Class, Comparison, RegisterRules},
     erasure::Ground,
     ids::ChainId,
     protocol::Protocol,
@@ -117,6 +117,7 @@ impl ClassDefinition {
             make_set(&mut authority.keys);
             make_set(&mut authority.may);
         }
+        rules.editors.iter_mut().for_each(|editors| make_set(&mut editors.keys));
         match serde_json::to_string(&rules).expect("all names are texts") {
             _ if rules.is_empty() => own,
             more => format!("{},{}", &own[..own.len() - 1], &more[1..]),
@@ -131,7 +132,8 @@ impl Client {
         self.declare_register(class, &self.rules_before(&class.name, class.version)?, keys)
     }
 
-    /// The same with these rules of a register. They need protocol 4.
+    /// The same with these rules of a register. They need protocol 4. From protocol 5 on, a version that changes the keys
+    /// of the authority, or drops a power, also needs those of the present authority among `keys`.
     pub fn declare_register(
         &self,
         class: &ClassDefinition,
@@ -241,6 +243,7 @@ impl Client {
         rules: &RegisterRules,
         signers: &[PublicKey],
     ) -> Result<Prepared> {
+        let rules = &self.rules_to_declare(&class.name, rules)?;
         let (data, mut signers) = (class.to_json_with(rules), signers.to_vec());
         Class::parse(data.as_bytes()).map_err(Error::refused)?;
         if let Err(error) = class.check_fields(None, rules) {
@@ -260,7 +263,14 @@ impl Client {
             return Err(PaymentError::NoKey.into());
         }
         if class.version > 1 {
-            check_administrators(self.current_class(&class.name)?, &signers)?;
+            let current = self.current_class(&class.name)?;
+            // The ledger checks that the authority of a closed class changes only its own keys.
+            let is_by_authority = current.administrators.is_empty()
+                && rules.authority.is_some()
+                && self.has_living_registers()?;
+            if !is_by_authority {
+                check_administrators(current, &signers)?;
+            }
             self.expect_version(&class.name);
         }
         let terms = Terms { declares: Some(Declares::Class), ..Terms::default() };
@@ -268,6 +278,22 @@ impl Client {
         let metadata = self.with_terms("null", &terms)?;
         Ok(build::prepare_create(&data, &metadata, &output, &signers)
             .map_err(PaymentError::Build)?)
+    }
+
+    /// The rules as this chain takes them. `looks` means the newest way to compare by looks, unless the class has it.
+    fn rules_to_declare(&self, name: &str, given: &RegisterRules) -> Result<RegisterRules> {
+        let mut rules = given.clone();
+        let is_new = matches!(rules.compare, Some(Comparison::Looks2 | Comparison::Compact));
+        if is_new || rules.editors.is_some() {
+            self.chain_for_living_registers()?;
+        }
+        if rules.compare == Some(Comparison::Looks) && self.has_living_registers()? {
+            let known = self.current_if_absent(|| self.class(name))?;
+            if known.and_then(|it| it.register_rules().ok()?.compare) != rules.compare {
+                rules.compare = Some(Comparison::Looks2);
+            }
+        }
+        Ok(rules)
     }
 
     /// The current version of a class, from the bytes of its declaration.

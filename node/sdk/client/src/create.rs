@@ -18,7 +18,7 @@ use crate::{
     SigningKey, TermsError, TransactionId, Transient, Wait,
     idempotency::{Earlier, key_of, random_key, random_name},
     outbox::{Content, Template},
-    sealing::Salting,
+    sealing::{Salting, Versions},
     sending::{checked_metadata, has_members},
 };
 
@@ -337,7 +337,7 @@ impl<'a> Creation<'a> {
             Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
             None => client.protection_of(
                 (Some(&asset.data), &metadata),
-                class.as_slice(),
+                class.clone().map(Versions::only).as_ref(),
                 &asset.seals,
             )?,
         };

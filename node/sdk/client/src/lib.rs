@@ -53,7 +53,7 @@ mod unspent;
 pub use cairn_api_types::{self as api, ErrorCode, Event, EventId, Page};
 pub use cairn_ledger::{
     self as ledger,
-    class::{Authority, Comparison, Decimals, Power, RegisterRules},
+    class::{Authority, Comparison, Decimals, Editors, Power, RegisterRules},
     condition::Condition,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     signature::SigningKey,

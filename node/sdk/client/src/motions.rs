@@ -1,4 +1,4 @@
-//! A member's part in closing a class or freezing a link, from protocol 4 on.
+//! A member's part in closing a class, freezing a link, or replacing the keys of an authority.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,10 @@ use cairn_ledger::{
 };
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::{Client, Error, Fault, PaymentError, Query, Result, TermsError, ballot::Ballot};
+use crate::{
+    Authority, Client, Error, Fault, PaymentError, PublicKey, Query, Result, TermsError,
+    ballot::Ballot, classes::make_set,
+};
 
 impl Client {
     /// Which members have voted to close a class.
@@ -47,7 +50,83 @@ impl Client {
         self.vote_for(&MotionBallot { motion, version: &version }, member, is_done)
     }
 
-    /// The same to freeze a link. It returns no votes if the link is frozen or closed.
+    /// Which members have voted for these keys of a class's authority. `None` if it has them. Without a threshold all sign.
+    ///
+    /// # Errors
+    /// [`TermsError::NoLivingRegisters`] before protocol 5, and [`TermsError::NoAuthority`].
+    pub fn authority_votes(
+        &self,
+        class: &str,
+        keys: &[PublicKey],
+        threshold: Option<usize>,
+    ) -> Result<Option<MotionVotes>> {
+        let wanted = self.new_authority(class, keys, threshold)?;
+        if self.has_authority(class, &wanted)? {
+            return Ok(None);
+        }
+        self.motion_votes(&replacement(class, &wanted)).map(Some)
+    }
+
+    /// Votes with a member key for those keys, and replaces the present ones if the votes are a quorum. Returns the
+    /// votes, unless the authority has these keys now. After an error, call it again.
+    pub fn vote_to_replace_authority(
+        &self,
+        class: &str,
+        keys: &[PublicKey],
+        threshold: Option<usize>,
+        member: &dyn Sign,
+    ) -> Result<Option<MotionVotes>> {
+        let wanted = self.new_authority(class, keys, threshold)?;
+        let version = || {
+            self.next_version(class, |fields| {
+                let present = fields.get("authority").map_or("{}", |it| it.get());
+                let mut authority: Fields = serde_json::from_str(present)?;
+                authority.insert("keys".into(), to_raw_value(&wanted.keys)?);
+                authority.insert("threshold".into(), to_raw_value(&wanted.needed())?);
+                fields.insert("authority".into(), to_raw_value(&authority)?);
+                Ok(())
+            })
+        };
+        let ballot = MotionBallot { motion: replacement(class, &wanted), version: &version };
+        let open = self.vote_for(&ballot, member, || self.has_authority(class, &wanted))?;
+        if open.is_none() && !self.has_authority(class, &wanted)? {
+            let why = "the members have voted for these keys before, and a motion is carried out once: choose other keys";
+            return Err(TermsError::ClassField("authority".to_owned(), why.to_owned()).into());
+        }
+        Ok(open)
+    }
+
+    fn new_authority(
+        &self,
+        class: &str,
+        keys: &[PublicKey],
+        threshold: Option<usize>,
+    ) -> Result<Authority> {
+        self.chain_for_living_registers()?;
+        self.current_height()?;
+        let mut wanted = self.authority_of(class)?;
+        wanted.keys = keys.to_vec();
+        make_set(&mut wanted.keys);
+        wanted.threshold = threshold;
+        if !(1..=wanted.keys.len()).contains(&wanted.needed()) {
+            let why = format!("it must be from 1 to the number of keys, {}", wanted.keys.len());
+            return Err(TermsError::ClassField("authority.threshold".to_owned(), why).into());
+        }
+        Ok(wanted)
+    }
+
+    fn authority_of(&self, class: &str) -> Result<Authority> {
+        let rules = self.register_rules(class, self.current_class(class)?.version)?;
+        Ok(rules.authority.ok_or_else(|| TermsError::NoAuthority(class.to_owned()))?)
+    }
+
+    fn has_authority(&self, class: &str, wanted: &Authority) -> Result<bool> {
+        let mut present = self.authority_of(class)?;
+        make_set(&mut present.keys);
+        Ok(present.keys == wanted.keys && present.needed() == wanted.needed())
+    }
+
+    /// The same as [`Client::vote_to_close_class`] to freeze a link. It returns no votes if the link is frozen or closed.
     pub fn vote_to_freeze_link(
         &self,
         name: &str,
@@ -94,6 +173,11 @@ impl Client {
         let query = match motion {
             Motion::CloseClass { name } => Query::new().parameter("close_class", name),
             Motion::FreezeLink { chain, .. } => Query::new().parameter("freeze_link", chain),
+            Motion::ReplaceAuthority { name, keys, threshold, .. } => {
+                let keys = Vec::from_iter(keys.iter().map(PublicKey::to_string)).join(",");
+                let query = Query::new().parameter("replace_authority", name);
+                query.parameter("keys", keys).parameter("threshold", threshold)
+            }
             _ => Query::new(),
         };
         let votes: MotionVotes = self.read_object(PATH, query)?;
@@ -108,23 +192,41 @@ impl Client {
         }
     }
 
-    /// The rules compare it with the current version, so its other fields keep their text.
     fn last_version(&self, name: &str) -> Result<String> {
+        self.next_version(name, |fields| {
+            fields.remove("threshold");
+            for keys in ["issuers", "administrators"] {
+                fields.insert(keys.into(), RawValue::from_string("[]".into())?);
+            }
+            Ok(())
+        })
+    }
+
+    /// The rules compare it with the current version, so its other fields keep their text.
+    fn next_version(
+        &self,
+        name: &str,
+        change: impl Fn(&mut Fields) -> serde_json::Result<()>,
+    ) -> Result<String> {
         let (version, text) = self.agreed("the class", |client| {
             let class = client.class(name)?.ok_or_else(|| TermsError::UnknownClass(name.into()))?;
             Ok((class.version, class.definition.get().to_owned()))
         })?;
         let changed = || {
-            let mut fields: BTreeMap<String, Box<RawValue>> = serde_json::from_str(&text)?;
-            fields.remove("threshold");
+            let mut fields: Fields = serde_json::from_str(&text)?;
             fields.insert("version".into(), to_raw_value(&version.saturating_add(1))?);
-            for keys in ["issuers", "administrators"] {
-                fields.insert(keys.into(), RawValue::from_string("[]".into())?);
-            }
+            change(&mut fields)?;
             serde_json::to_string(&fields)
         };
         changed().map_err(|error| Error::invalid(self.url(), Fault::Json(error)))
     }
+}
+
+/// The members of a JSON object, as text.
+type Fields = BTreeMap<String, Box<RawValue>>;
+
+fn replacement(class: &str, wanted: &Authority) -> Motion {
+    Motion::replace_authority(class, wanted.keys.clone(), wanted.needed())
 }
 
 const PATH: &str = "/api/v2/motion-votes";

@@ -1,6 +1,7 @@
 //! Reads and updates records. [`Client::create`] makes them, like any asset of a class.
 
 mod transaction;
+mod versions;
 
 use std::fmt::Display;
 
@@ -10,23 +11,25 @@ use cairn_api_types::{
 };
 use cairn_base::clock;
 use cairn_ledger::{
-    class::{Class, UniqueField},
+    class::UniqueField,
     json::Value,
-    refusal::{RegisterRule, Rule},
-    register::{DOCUMENT, RegisterTerms, Revision, Unchanged},
+    refusal::RegisterRule,
+    register::{DOCUMENT, Edit, RegisterTerms, Revision, Unchanged},
     terms::{ClassReference, Terms, add_salt},
-    transaction::build,
+    transaction::build::{self, Spend},
 };
 use cairn_seal::{SealError, is_envelope};
 use serde_json::value::RawValue;
 
 pub use self::transaction::RecordTransaction;
 use crate::{
-    Client, Condition, Error, Height, Pages, PaymentError, Prepared, PublicKey, Query,
-    RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId, Transient,
-    Unspent,
+    Client, Condition, Error, ErrorCode, Fault, Height, Pages, PaymentError, Prepared, PublicKey,
+    Query, RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId,
+    Transient, Unspent,
     http::BodyKind,
     moves::public_keys,
+    output_condition,
+    sealing::Versions,
     sending::{checked_metadata, has_members, is_overtaken},
     terms::{text_of, value_of},
     transfer::output_of,
@@ -43,13 +46,17 @@ pub struct Update {
     pub(crate) metadata: String,
     seals: Seals,
     unchanged: Vec<Unchanged>,
+    keeps_version: bool,
 }
 
 /// The revision that an update replaces.
 struct Replaced {
-    class: Class,
+    versions: Versions,
     rules: RegisterRules,
-    owned: Unspent,
+    /// The output of the record.
+    held: Unspent,
+    /// The key that signs in place of the owner.
+    editor: Option<PublicKey>,
     /// Its data, if that was read already.
     data: Option<String>,
 }
@@ -63,12 +70,26 @@ impl Update {
     /// Deletes a record whose last revision has this number. Its history stays, and its unique values are free again.
     pub fn deletion(record: TransactionId, revision: u32) -> Self {
         let (metadata, seals) = ("null".to_owned(), Seals::default());
-        Self { record, replaces: revision, data: None, metadata, seals, unchanged: Vec::new() }
+        Self {
+            record,
+            replaces: revision,
+            data: None,
+            metadata,
+            seals,
+            unchanged: Vec::new(),
+            keeps_version: false,
+        }
     }
 
     /// The metadata of the transaction: a JSON object without the member `document`.
     pub fn metadata(self, metadata: impl Display) -> Self {
         Self { metadata: metadata.to_string(), ..self }
+    }
+
+    /// Keeps the schemas of the record's own version of its class. From protocol 5 on, a revision otherwise takes those of
+    /// the current version. The fields that the current version seals are sealed either way.
+    pub fn keep_version(self) -> Self {
+        Self { keeps_version: true, ..self }
     }
 
     /// Seals fields of the data or the metadata: see [`Seals::field`].
@@ -125,8 +146,8 @@ impl Client {
         }
     }
 
-    /// Signs and sends the next revision of a record, with the keys of its owner. Each call makes a new transaction, so of
-    /// two equal updates one fails.
+    /// Signs and sends the next revision of a record, with the keys of its owner, or with that of an editor if it has
+    /// any. Each call makes a new transaction, so of two equal updates one fails.
     ///
     /// # Errors
     /// The code `REVISION_CONFLICT` if the revision that it replaces is not the last one.
@@ -135,7 +156,7 @@ impl Client {
         // A validator that lags only gets this attempt refused, so it does not wait for the current height.
         match self.prepare_usual_update(update, &owners) {
             Ok(Some(prepared)) => match self.send_until_decided(prepared, keys) {
-                Err(error) if is_overtaken(&error) => {}
+                Err(error) if is_outdated(&error) => {}
                 outcome => return outcome,
             },
             Err(error) if is_down(&error) => return Err(error),
@@ -144,7 +165,7 @@ impl Client {
         let attempt = || self.send_until_decided(self.prepare_update(update, &owners)?, keys);
         match attempt() {
             // A rival has spent the output. The next attempt finds its revision, or only another owner.
-            Err(error) if is_overtaken(&error) => attempt(),
+            Err(error) if is_outdated(&error) => attempt(),
             outcome => outcome,
         }
     }
@@ -166,15 +187,23 @@ impl Client {
             );
             return Err(Error::refused(RegisterRule::RevisionConflict.at("revision", why)));
         }
-        let owned = owned.ok_or(if standing.deleted {
-            TermsError::Deleted(*record)
-        } else {
-            TermsError::NotOwner(*record)
-        })?;
-        self.next_revision(update, Replaced { class, rules: standing.rules, owned, data: None })
+        if standing.deleted {
+            return Err(TermsError::Deleted(*record).into());
+        }
+        let editor = standing.editors.as_ref().map(|it| editor_among(owners, it)).transpose()?;
+        let held = match (owned, editor) {
+            (Some(owned), _) => Some(owned),
+            (None, Some(_)) => self.only_output(record)?,
+            (None, None) => None,
+        };
+        let held = held.ok_or(TermsError::NotOwner(*record))?;
+        let versions = self.versions_for(update, class, Some(&standing))?;
+        let versions = versions.expect("the standing is given");
+        let rules = standing.rules;
+        self.next_revision(update, Replaced { versions, rules, held, editor, data: None })
     }
 
-    /// The same by two reads. `None` unless the owners replace the last revision, and that can be read.
+    /// The same by three reads. `None` unless the owners replace the last revision, and that can be read.
     fn prepare_usual_update(
         &self,
         update: &Update,
@@ -187,27 +216,31 @@ impl Client {
         let last: Record = answer.json()?;
         let data = last.data.filter(|_| last.revision == update.replaces);
         let Some(data) = data.map(|it| it.get().to_owned()) else { return Ok(None) };
-        let Some(owned) = self.owned_share(id, owners)? else { return Ok(None) };
+        let Some(held) = self.owned_share(id, owners)? else { return Ok(None) };
         let Some(class) = self.confirmed_class_of_asset(id)? else { return Ok(None) };
-        let rules = self.listed_rules(&class)?;
-        self.next_revision(update, Replaced { class, rules, owned, data: Some(data) }).map(Some)
+        let Some(versions) = self.versions_for(update, class, None)? else { return Ok(None) };
+        let rules = self.listed_rules(versions.later.as_ref().unwrap_or(&versions.named))?;
+        let replaced = Replaced { versions, rules, held, editor: None, data: Some(data) };
+        self.next_revision(update, replaced).map(Some)
     }
 
     fn next_revision(&self, update: &Update, replaced: Replaced) -> Result<Prepared> {
         let Update { record, replaces, data, seals, unchanged, .. } = update;
-        let Replaced { class, rules, owned, data: earlier } = replaced;
+        let Replaced { versions, rules, held, editor, data: earlier } = replaced;
         let chain = Some(self.chain_for_terms()?);
         let given = checked_metadata(&update.metadata)?;
-        let has_content = data.is_some() || given != "null";
-        let later = if has_content { self.later_version(&class)? } else { None };
-        let versions = Vec::from_iter([class].into_iter().chain(later));
-        if let ([own, later], Some(data)) = (&versions[..], data) {
-            check_kept_schema(own, later, data)?;
-        }
         let protection =
-            self.protection_of((data.as_deref(), given), &versions, seals)?.of_revision();
-        let class = versions[0].reference();
+            self.protection_of((data.as_deref(), given), Some(&versions), seals)?.of_revision();
+        let class = versions.named.reference();
         let mut own = RegisterTerms::default();
+        let output = [Share { amount: 1, condition: held.spend.condition.clone() }];
+        let spend = match editor {
+            Some(editor) => {
+                own.edit = Some(Edit::new(held.spend.owners));
+                Spend::of(editor, held.spend.output)
+            }
+            None => held.spend,
+        };
         if let Some(data) = data {
             // A record that was read and edited still has the envelopes of its last revision.
             if let Some(path) = envelope_path(&value_of("data", data)?) {
@@ -225,9 +258,8 @@ impl Client {
         let terms = Terms { chain, retire: data.is_none().then_some(0), ..Terms::default() };
         let metadata =
             own.add_to(&self.with_terms(&with_document(given, data.as_deref())?, &terms)?);
-        let output = [Share { amount: 1, condition: owned.spend.condition.clone() }];
         let metadata = metadata.and_then(|it| add_salt(&it, clock::random()));
-        let draft = metadata.and_then(|it| build::prepare(*record, &it, &[owned.spend], &output));
+        let draft = metadata.and_then(|it| build::prepare(*record, &it, &[spend], &output));
         let prepared = protection.apply(draft.map_err(PaymentError::Build)?, None)?;
         let earlier = match earlier {
             None if data.is_some() => self.replaced_data(update)?,
@@ -269,6 +301,18 @@ impl Client {
         output_of(&self.transaction(&at.transaction)?, at.index, *record).map(Some)
     }
 
+    /// The unspent output of an asset with one share, whoever owns it. The ledger compares it with what is signed.
+    pub(crate) fn only_output(&self, asset: &TransactionId) -> Result<Option<Unspent>> {
+        let query = Query::new().asset(asset).spent(false).page_size(1);
+        let Some(listed) = self.outputs(query).items().next().transpose()? else { return Ok(None) };
+        let invalid = || Error::invalid(self.url(), Fault::InvalidOutput);
+        let condition = output_condition(&listed).ok_or_else(invalid)?;
+        let owners = listed.public_keys.iter().map(|it| it.parse().map_err(|_| invalid()));
+        let owners = owners.collect::<Result<_>>()?;
+        let spend = Spend { output: listed.output.into(), condition, owners };
+        Ok(Some(Unspent { asset: *asset, amount: 1, spend }))
+    }
+
     /// The term `claims` for this data. Only its unique fields are sent, because others may have to be sealed.
     pub fn claims(
         &self,
@@ -308,20 +352,16 @@ impl Client {
     }
 }
 
-/// Names the cause if only the current version of the class takes this data.
-fn check_kept_schema(own: &Class, current: &Class, data: &str) -> Result<()> {
-    let data = value_of("data", data)?;
-    let check = |class: &Class| {
-        class.data_schema.as_ref().map_or(Ok(()), |schema| schema.check(&data, "asset.data"))
-    };
-    let (Err(refusal), Ok(())) = (check(own), check(current)) else { return Ok(()) };
-    let why = format_args!(
-        "fits version {} of the class, but this revision keeps version {}, and taking a later one needs protocol 5: {}",
-        current.version,
-        own.version,
-        refusal.detail()
-    );
-    Err(Error::refused(Rule::ClassSchema.at("asset.data", why)))
+/// Whether the record or its class has changed since a revision was prepared.
+fn is_outdated(error: &Error) -> bool {
+    is_overtaken(error) || error.code() == Some(&ErrorCode::ClassVersion)
+}
+
+/// The first of the keys that is an editor.
+fn editor_among(keys: &[PublicKey], editors: &[PublicKey]) -> Result<PublicKey> {
+    let why = "has editors, and none of these keys is one now: only they update or delete it";
+    let found = keys.iter().find(|it| editors.contains(it)).copied();
+    found.ok_or_else(|| Error::refused(RegisterRule::RecordEditor.at("record", why)))
 }
 
 /// Fails if a revision has a field in clear that is sealed in `earlier`, the data of the revision with this number.
@@ -453,7 +493,7 @@ mod tests {
         let behind = [(503, r#"{"status":503,"code":"HEIGHT_NOT_REACHED"}"#); 2];
         assert!(read(&[&behind, &pruned]).unwrap_err().is_transient());
         let error = read(&[&[uncertified; 2]]).unwrap_err();
-        assert_eq!(error.code(), Some(&crate::ErrorCode::NotCertified));
+        assert_eq!(error.code(), Some(&ErrorCode::NotCertified));
     }
 
     #[test]

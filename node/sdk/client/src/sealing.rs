@@ -51,6 +51,32 @@ pub struct Protection {
     named: Audiences,
 }
 
+/// The versions of a class that apply to a write.
+pub(crate) struct Versions {
+    /// The one by whose schemas the ledger checks it.
+    pub(crate) named: Class,
+    /// The current one, if that is later. The write seals what either demands.
+    pub(crate) later: Option<Class>,
+    /// Whether the schemas of `named` take the envelopes that `later` demands.
+    pub(crate) takes_later_seals: bool,
+}
+
+impl Versions {
+    pub(crate) fn only(named: Class) -> Self {
+        Self { named, later: None, takes_later_seals: false }
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Class> {
+        [&self.named].into_iter().chain(&self.later)
+    }
+
+    /// Whether the ledger lets an envelope at this path pass the schemas.
+    fn exempts(&self, path: &str) -> bool {
+        let later = self.later.as_ref().filter(|_| self.takes_later_seals);
+        is_demanded(path, &self.named) || later.is_some_and(|it| is_demanded(path, it))
+    }
+}
+
 /// Whether a write gets salt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Salting {
@@ -204,21 +230,22 @@ impl Client {
         class: Option<&Class>,
         seals: &Seals,
     ) -> Result<Protection> {
-        let found = self.find_protection(contents, class.cloned().as_slice(), seals);
-        found.inspect(|it| it.warn_if_unknown(self))
+        self.find_protection(contents, class.as_slice(), seals)
+            .inspect(|it| it.warn_if_unknown(self))
     }
 
-    /// The same for one write. `versions` begins with the one by which the ledger checks it, and a later one adds its
-    /// demands. It checks sealed values by the schemas, which validators cannot do.
+    /// The same for one write. It checks sealed values by the schemas, which validators cannot do.
     pub(crate) fn protection_of(
         &self,
         (data, metadata): (Option<&str>, &str),
-        versions: &[Class],
+        versions: Option<&Versions>,
         seals: &Seals,
     ) -> Result<Protection> {
         let content = [free_form(data.unwrap_or("null"), metadata)];
-        let protection = self.find_protection(&content, versions, seals)?;
-        if let Some(class) = versions.first().filter(|_| !protection.fields.is_empty()) {
+        let classes = Vec::from_iter(versions.into_iter().flat_map(Versions::all));
+        let protection = self.find_protection(&content, &classes, seals)?;
+        if let Some(versions) = versions.filter(|_| !protection.fields.is_empty()) {
+            let class = &versions.named;
             let parts = [
                 ("asset.data", &class.data_schema, data),
                 ("metadata", &class.metadata_schema, Some(metadata)),
@@ -230,7 +257,7 @@ impl Client {
                     members.retain(|(name, _)| name != "$cairn");
                     let value = Value::Object(members);
                     schema.check(&value, name).map_err(Error::refused)?;
-                    for path in protection.fields.keys().filter(|it| !is_demanded(it, class)) {
+                    for path in protection.fields.keys().filter(|it| !versions.exempts(it)) {
                         let sealed = with_envelope(&value, name, path);
                         if sealed.is_some_and(|it| schema.check(&it, name).is_err()) {
                             return Err(unsealable(path, versions));
@@ -252,14 +279,26 @@ impl Client {
     ) -> Result<Protection> {
         let asks = has_data(&free_form("null", metadata)) && self.may_have_classes()?;
         let class = if asks { self.confirmed_class_of_asset(asset)? } else { None };
-        let later = class.as_ref().map(|it| self.recent_later_version(it)).transpose()?.flatten();
-        self.protection_of((None, metadata), &Vec::from_iter(class.into_iter().chain(later)), seals)
+        let versions = class.map(|it| self.versions_of_asset(asset, it)).transpose()?;
+        self.protection_of((None, metadata), versions.as_ref(), seals)
+    }
+
+    fn versions_of_asset(&self, asset: &TransactionId, first: Class) -> Result<Versions> {
+        let Some(current) = self.recent_later_version(&first)? else {
+            return Ok(Versions::only(first));
+        };
+        let named = match self.listed_rules(&current)?.records {
+            true => self.accepted_class(asset, first, &self.standing(asset)?)?,
+            false => first,
+        };
+        let later = Some(current).filter(|it| it.version > named.version);
+        Ok(Versions { named, later, takes_later_seals: false })
     }
 
     fn find_protection(
         &self,
         contents: &[Vec<u8>],
-        versions: &[Class],
+        versions: &[&Class],
         seals: &Seals,
     ) -> Result<Protection> {
         let named = seals.paths_in(contents)?;
@@ -377,10 +416,10 @@ fn with_envelope<'a>(value: &Value<'a>, root: &str, path: &str) -> Option<Value<
     Some(whole)
 }
 
-/// The refusal of an envelope that the schema of the first version does not take.
-fn unsealable(path: &str, versions: &[Class]) -> Error {
-    let own = versions[0].version;
-    let why = match versions.iter().find(|it| is_demanded(path, it)) {
+/// The refusal of an envelope that the schema of the named version does not take.
+fn unsealable(path: &str, versions: &Versions) -> Error {
+    let own = versions.named.version;
+    let why = match versions.later.as_ref().filter(|it| is_demanded(path, it)) {
         Some(Class { version, .. }) => format!(
             "is sealed by version {version} of the class, but this asset keeps the schema of version {own}, which takes no sealed value there: leave the field out"
         ),

@@ -4,14 +4,15 @@ use cairn_api_types::registers::{AssetState, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     ids::ChainId,
+    refusal::{RegisterRule, Rule},
     register::{Handover, RegisterTerms},
-    terms::{Terms, add_salt},
+    terms::{ClassReference, Terms, add_salt},
     transaction::build,
 };
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
-    Client, Condition, Decimals, Height, PaymentError, Power, Prepared, PublicKey, Query, Result,
+    Client, Condition, Decimals, Error, Height, PaymentError, Power, Prepared, PublicKey, Result,
     Sent, Share, SigningKey, Subject, TermsError, TransactionId, classes::make_set,
     moves::public_keys, sending::has_members,
 };
@@ -69,6 +70,23 @@ impl Client {
             self.current_height()?;
             let rules = self.status()?.rules();
             rules.has_registers().then_some(()).ok_or(TermsError::NoRegisters(rules))?;
+        }
+        self.chain_for_terms()
+    }
+
+    /// Whether the chain is known to have protocol 5. What protocol 4 takes stays valid, so an outdated answer is safe.
+    pub fn has_living_registers(&self) -> Result<bool> {
+        Ok(self.status_with_protocol()?.rules().has_living_registers())
+    }
+
+    pub(crate) fn chain_for_living_registers(&self) -> Result<ChainId> {
+        if !self.has_living_registers()? {
+            self.current_height()?;
+            let rules = self.status()?.rules();
+            rules
+                .has_living_registers()
+                .then_some(())
+                .ok_or(TermsError::NoLivingRegisters(rules))?;
         }
         self.chain_for_terms()
     }
@@ -165,19 +183,38 @@ impl Client {
         {
             return Ok(None);
         }
-        let mut owned_in = None;
-        if standing.custodian.is_none_or(|it| !signers.contains(&it)) {
-            let query = Query::new().owner(&signers[0]).asset(asset).spent(false);
-            owned_in =
-                self.outputs(query).items().next().transpose()?.map(|it| it.output.transaction_id);
-        }
+        self.check_not_frozen(&standing, &signers)?;
+        let Some(held) = self.only_output(asset)? else {
+            let why = "is withdrawn or retired, and gets no other custodian";
+            return Err(Error::refused(Rule::OutputRetired.at("asset", why)));
+        };
+        let is_living = self.has_living_registers()?;
+        // In protocol 4, `owned_in` says that the owners sign.
+        let is_by_owners = standing.custodian.is_none_or(|it| !signers.contains(&it));
+        let owned_in = (is_living || is_by_owners).then_some(held.spend.output.transaction);
         let mut terms = RegisterTerms::default();
         terms.custody = Some(Handover { number: standing.handovers + 1, custodian, owned_in });
+        let class = standing.class.filter(|_| is_living);
+        terms.custody_class = class.map(|it| ClassReference { unique: Vec::new(), ..it });
         self.sign_and_send(
             self.numbered_statement(Subject::Asset(*asset), &terms, data, &signers)?,
             keys,
         )
         .map(Some)
+    }
+
+    /// Validators refuse that only from protocol 5 on.
+    fn check_not_frozen(&self, standing: &Standing, signers: &[PublicKey]) -> Result<()> {
+        let may_freeze =
+            standing.authority.as_ref().is_some_and(|it| it.may.contains(&Power::Freeze));
+        let Some(class) = standing.class.as_ref().filter(|_| may_freeze) else { return Ok(()) };
+        for key in signers {
+            if self.freezes(&class.name, Subject::Key(*key))?.frozen {
+                let why = format_args!("is {key}, which the authority has frozen");
+                return Err(Error::refused(RegisterRule::Frozen.at("signer", why)));
+            }
+        }
+        Ok(())
     }
 
     /// A freeze or a handover, which all of `signers` sign. It has salt, so that its data can be erased.

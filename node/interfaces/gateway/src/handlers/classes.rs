@@ -31,8 +31,14 @@ pub(crate) fn declare(call: &Call<'_>) -> Answer {
     };
     let class = definition(call, ClassDefinition { version, ..before })?;
     let rules = rules(call, call.client.rules_before(name, version)?)?;
-    let sent = call.write_once(&[(Write::Class(&class, &rules), &*administrator)], "");
-    let sent = only(sent.map_err(|error| in_declaration(error.into(), version))?);
+    let sent = if call.body.has("cosigner") {
+        // The ledger commits a version once, so a repetition needs no idempotency key.
+        let cosigner = call.signer(&call.body, "cosigner")?;
+        call.client.declare_register(&class, &rules, &[&administrator, &cosigner])
+    } else {
+        call.write_once(&[(Write::Class(&class, &rules), &*administrator)], "").map(only)
+    };
+    let sent = sent.map_err(|error| in_declaration(error.into(), version))?;
     Ok(Reply { sent: vec![sent], ..Reply::of(Object::default().committed(&sent)) })
 }
 
@@ -67,7 +73,16 @@ fn rules(call: &Call<'_>, mut rules: RegisterRules) -> Result<RegisterRules, Rej
     rules.records = body.boolean("records").unwrap_or(rules.records);
     rules.expires_field = body.text("expires_field").map(str::to_owned).or(rules.expires_field);
     if let Some(word) = body.text("compare") {
-        rules.compare = Some(if word == "exact" { Comparison::Exact } else { Comparison::Looks });
+        rules.compare = Some(match word {
+            "exact" => Comparison::Exact,
+            "compact" => Comparison::Compact,
+            _ => Comparison::Looks,
+        });
+    }
+    if let Some(given) = body.object("editors") {
+        let editors = rules.editors.get_or_insert_default();
+        editors.keys = call.parties(&given, ["accounts", "addresses"]);
+        editors.issuers = given.boolean("issuers").unwrap_or(editors.issuers);
     }
     if let Some(given) = body.object("authority") {
         let authority = rules.authority.get_or_insert_default();
@@ -89,6 +104,7 @@ fn in_declaration(rejection: Rejection, version: u32) -> Rejection {
     let field = rejection.0.field.clone().unwrap_or_default();
     match field.strip_prefix("data.") {
         Some(own) => rejection.in_field(own),
+        None if rejection.0.code == ErrorCode::AuthoritySigner => rejection.in_field("cosigner"),
         None if field == "class" => {
             rejection.in_field(if version > 2 { "version" } else { "name" })
         }

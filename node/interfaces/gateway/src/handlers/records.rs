@@ -29,6 +29,8 @@ pub(crate) fn update(call: &Call<'_>) -> Answer {
     let replaced = replaced_revision(call)?;
     let update = Update::new(call.parameters.id("id")?, replaced, data(&call.body));
     let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
+    let keeps_version = call.body.boolean("keep_version") == Some(true);
+    let update = if keeps_version { update.keep_version() } else { update };
     send(call, &update, replaced, &*call.signer(&call.body, "owner")?)
 }
 
@@ -36,6 +38,16 @@ pub(crate) fn delete(call: &Call<'_>) -> Answer {
     let replaced = replaced_revision(call)?;
     let deletion = Update::deletion(call.parameters.id("id")?, replaced);
     send(call, &deletion, replaced, &*call.signer(&call.parameters, "owner")?)
+}
+
+/// A repetition changes nothing, so `Idempotency-Key` adds nothing.
+pub(crate) fn accept(call: &Call<'_>) -> Answer {
+    let id = call.parameters.id("id")?;
+    let owner = call.signer(&call.body, "owner")?;
+    let sent = Vec::from_iter(call.client.accept_rules(&id, &[&owner])?);
+    let answer = Object::default().json("version", &call.client.standing(&id)?.accepted_version);
+    let answer = sent.iter().fold(answer, Object::committed);
+    Ok(Reply { sent, ..Reply::of(answer) })
 }
 
 fn send(call: &Call<'_>, update: &Update, replaced: u32, owner: &SigningKey) -> Answer {

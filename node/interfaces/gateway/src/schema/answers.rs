@@ -45,6 +45,13 @@ pub(crate) const ACCOUNT: Schema = Schema { name: "Account", fields: &[
     required("public_key", Text, "The same as the ledger writes it"),
 ]};
 
+#[rustfmt::skip]
+pub(crate) const ACCEPTED: Schema = Schema { name: "Accepted", fields: &[
+    required("version",        NUMBER, "The version of its class whose powers apply to the record"),
+    optional("transaction_id", Id,     "Left out if they applied already"),
+    optional("height",         NUMBER, "The block that has committed it"),
+]};
+
 pub(crate) const READER_KEY: Schema =
     Schema { name: "ReaderKeyPublished", fields: &[TRANSACTION_ID] };
 

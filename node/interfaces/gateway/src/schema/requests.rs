@@ -36,7 +36,11 @@ const AUTHORITY: Field =
 const REASON: Field = required("reason", Text, "The reason, which is published");
 const TAKEN_FROM: Field = optional("from", Name(Holder), "The account that loses the shares");
 const TAKEN_FROM_ADDRESS: Field = optional("from_address", Address(Holder), "In place of `from`");
-const OWNER: Field = required("owner", Name(Signer), "The account that owns the record");
+const OWNER: Field = required(
+    "owner",
+    Name(Signer),
+    "The account that owns the record. If the record has editors, one of them changes it",
+);
 
 #[rustfmt::skip]
 const SEAL: Schema = Schema { name: "Seal", fields: &[
@@ -54,6 +58,13 @@ const CLASS_AUTHORITY: Schema = Schema { name: "Authority", fields: &[
 ]};
 
 #[rustfmt::skip]
+const EDITORS: Schema = Schema { name: "Editors", fields: &[
+    optional("accounts",  NAMES,     "The accounts that are editors"),
+    optional("addresses", ADDRESSES, "Other parties that are"),
+    optional("issuers",   Boolean,   "Whether each issuer is one too"),
+]};
+
+#[rustfmt::skip]
 pub(crate) const CLASS: Schema = Schema { name: "ClassRequest", fields: &[
     required("name",             ClassName,    "The name of the class"),
     required("administrator",    Name(Signer), "The account that signs this version and the next"),
@@ -64,8 +75,10 @@ pub(crate) const CLASS: Schema = Schema { name: "ClassRequest", fields: &[
     optional("reissuable",       Boolean,      "Whether more of an asset can be issued"),
     optional("decimals",         Integer(18),  "The decimal places of amounts. They never change"),
     optional("records",          Boolean,      "Whether its assets are records. It never changes"),
+    optional("editors",          Object(&EDITORS), "Who updates and deletes the records, in place of their owners. It replaces the earlier list"),
+    optional("cosigner",         Name(Signer), "The present authority, if this version replaces it or drops a power"),
     optional("unique",           List(&Text),  "Fields of the data in which no two assets have the same value"),
-    optional("compare",          Word("Comparison", &["exact", "looks"]), "How unique values are compared"),
+    optional("compare",          Word("Comparison", &["exact", "looks", "compact"]), "How unique values are compared"),
     optional("expires_field",    Text,         "The field of the data that says when an asset expires"),
     optional("data_schema",      FreeForm,     "A JSON Schema for the data"),
     optional("metadata_schema",  FreeForm,     "A JSON Schema for the metadata"),
@@ -148,8 +161,14 @@ pub(crate) const RECORD: Schema = Schema {
     ],
 };
 
-pub(crate) const UPDATE: Schema =
-    Schema { name: "UpdateRequest", fields: &[OWNER, DATA, METADATA, SEAL_FIELDS] };
+#[rustfmt::skip]
+pub(crate) const UPDATE: Schema = Schema { name: "UpdateRequest", fields: &[
+    OWNER, DATA,
+    optional("keep_version", Boolean, "Obey the schemas of the record's own version of its class, and not the current ones"),
+    METADATA, SEAL_FIELDS,
+]};
+
+pub(crate) const ACCEPTANCE: Schema = Schema { name: "AcceptanceRequest", fields: &[OWNER] };
 
 #[rustfmt::skip]
 pub(crate) const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[

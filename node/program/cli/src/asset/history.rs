@@ -133,9 +133,10 @@ fn receiver(output: &Json) -> String {
 
 /// Whether an output goes back to the owners of all inputs, while another one does not.
 fn is_change(transaction: &Json, output: &Json) -> bool {
-    // The inputs of an authority list its own keys.
+    // The inputs of an authority or an editor list its own keys.
+    let terms = &transaction["metadata"]["$cairn"];
     let taken_from =
-        Some(&transaction["metadata"]["$cairn"]["authority"]["from"]).filter(|it| !it.is_null());
+        ["authority", "edit"].map(|it| &terms[it]["from"]).into_iter().find(|it| !it.is_null());
     let goes_back = |output: &Json| {
         let is_owner = |input: &Json| {
             let owners = taken_from.unwrap_or(&input["owners_before"]);
@@ -156,6 +157,8 @@ fn notes(transaction: &Json, output: &Json, link_name: LinkName<'_>) -> Vec<Stri
     let act = Deed::of(transaction).filter(|_| !is_change).map(|it| it.described(names::all_short));
     let is_act = act.is_some();
     notes.extend(is_change.then(|| "change".to_owned()).or(act));
+    let accepted = terms["accept"]["version"].as_u64();
+    notes.extend(accepted.map(|it| format!("the owner accepts version {it} of the class")));
     let ledger = |chain: &str| link_name(chain).unwrap_or_else(|| format!("chain {chain:.8}"));
     notes.extend(output["moved_to"].as_str().map(|chain| format!("on {}", ledger(chain))));
     let is_moved = terms["move"].is_null() || !output["moved_to"].is_null();

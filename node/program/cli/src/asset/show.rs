@@ -102,6 +102,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 fn register_rows(caveats: &Caveats) -> Fields {
     let standing = &caveats.standing;
     let mut rows = Vec::from_iter(caveats.authority().map(|it| ("authority", it)));
+    rows.extend(standing.editors.as_ref().map(|keys| {
+        ("editors", if keys.is_empty() { "nobody".to_owned() } else { names::all_shown(keys) })
+    }));
     if standing.rules.custody {
         let none = || "none has been named".to_owned();
         rows.push(("custodian", standing.custodian.as_ref().map_or_else(none, names::shown)));

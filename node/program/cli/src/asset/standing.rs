@@ -210,7 +210,7 @@ impl FrozenOwners {
 
 /// The administrators of a class, on a chain where they need no consent of its authority.
 fn replacers(client: &Client, class: &str) -> Result<Vec<PublicKey>, Failure> {
-    if client.library().status().map_err(failure)?.protocol >= 5 {
+    if client.library().has_living_registers().map_err(failure)? {
         return Ok(Vec::new());
     }
     let current = client.library().class(class).map_err(failure)?.and_then(|it| it.parse().ok());

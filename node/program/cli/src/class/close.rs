@@ -38,7 +38,15 @@ pub(super) fn run(arguments: &Close, context: &Context) -> Result<Printed, Failu
     let client = Ledgers::open(connection, context)?.first()?;
     let client = client.library();
     let votes = client.closing_votes(name).map_err(failure)?;
-    let open = if client.current_class(name).map_err(failure)?.is_closed() {
+    let class = client.current_class(name).map_err(failure)?;
+    if client.listed_rules(&class).map_err(failure)?.authority.is_some()
+        && !client.has_living_registers().map_err(failure)?
+    {
+        note!(
+            "warning: before protocol 5, nobody can replace the keys of a closed class's authority, also if they are stolen"
+        );
+    }
+    let open = if class.is_closed() {
         None
     } else if *dry_run {
         Some(votes)
@@ -48,7 +56,7 @@ pub(super) fn run(arguments: &Close, context: &Context) -> Result<Printed, Failu
     } else {
         return Err(Failure::new(
             ExitCode::Usage,
-            "a closed class never gets another asset or version, and its issuers and administrators can no longer erase. Its assets can still be transferred, and an authority keeps its powers. Add --yes to vote for that",
+            "a closed class never gets another asset or other rules, and its issuers and administrators can no longer erase. Its assets can still be transferred, and an authority keeps its powers. Add --yes to vote for that",
         ));
     };
     if let (None, Some(shards)) = (&open, client.shards()) {

@@ -1,10 +1,13 @@
 //! The rules of a register in flags and in words.
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Authority, Comparison, Decimals, Power, PublicKey, RegisterRules};
+use cairn_client::{
+    Authority, ClassDefinition, Comparison, Decimals, Power, PublicKey, RegisterRules,
+};
 use cairn_tables::json::Json;
 use clap::{ArgGroup, Args};
 
+use super::Definition;
 use crate::context::names;
 
 /// The rules that only a first version can set.
@@ -18,13 +21,13 @@ pub(super) struct FixedFlags {
     /// Like --unique, for a field that an asset may lack
     #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
     unique_optional: Vec<String>,
-    /// How unique values are compared: exact, or by their looks, so that values that look alike count as equal; without this flag, upper and lower case count as equal
-    #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks"], requires = "unique_fields")]
+    /// How unique values are compared: exact; by their looks, so that values that look alike count as equal; or compact, which also ignores all spaces; without this flag, upper and lower case count as equal
+    #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks", "compact"], requires = "unique_fields")]
     compare: Option<String>,
     /// Number of decimal places of amounts; it can never change
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(..=i64::from(Decimals::MAX.0)))]
     decimals: Option<u8>,
-    /// Make the assets records, whose data their owners change with cairn record update
+    /// Make the assets records, whose data their owners or editors change with cairn record update
     #[arg(long)]
     records: bool,
     /// A numeric field, such as carat, whose total a split cannot increase
@@ -46,6 +49,9 @@ pub(super) struct RegisterFlags {
     /// for a new authority: all three]
     #[arg(long, value_name = "POWER", value_delimiter = ',', ignore_case = true, value_parser = ["freeze", "reassign", "withdraw", "nothing"])]
     authority_may: Vec<String>,
+    /// Make each issuer an editor: only editors update and delete the records, whoever owns them
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    issuers_edit: Option<bool>,
     /// The field of the data with the day or the time at which an asset expires
     #[arg(long, value_name = "PATH")]
     expires_field: Option<String>,
@@ -78,6 +84,7 @@ impl FixedFlags {
         let mut rules = RegisterRules::default();
         rules.compare = match &self.compare {
             Some(how) if how.eq_ignore_ascii_case("exact") => Some(Comparison::Exact),
+            Some(how) if how.eq_ignore_ascii_case("compact") => Some(Comparison::Compact),
             Some(_) => Some(Comparison::Looks),
             None => needs_comparison.then_some(Comparison::Looks),
         };
@@ -95,7 +102,15 @@ impl RegisterFlags {
             self.expires_field.clone().or(rules.expires_field).filter(|_| !self.no_expiry);
         rules.one_share = self.one_share.unwrap_or(rules.one_share);
         rules.custody = self.custody.unwrap_or(rules.custody);
+        if let Some(issuers) = self.issuers_edit.filter(|it| *it || rules.editors.is_some()) {
+            rules.editors.get_or_insert_default().issuers = issuers;
+        }
         Ok(rules)
+    }
+
+    /// Whether the flags say which keys sign for the authority.
+    pub(super) fn names_authority(&self) -> bool {
+        !self.authority.is_empty() || self.authority_threshold.is_some()
     }
 
     fn authority_after(&self, former: Option<&Authority>) -> Result<Option<Authority>, Failure> {
@@ -138,10 +153,67 @@ fn field(text: &str) -> Result<String, &'static str> {
     if text.contains(',') { Err(why) } else { Ok(text.trim().to_owned()) }
 }
 
-/// Says to which assets the changes of a next version apply.
-pub(super) fn note_changes(current: &RegisterRules, next: &RegisterRules) {
+/// A class that has had editors keeps the rule, also without any key.
+pub(super) fn change_editors(
+    rules: &mut RegisterRules,
+    added: &[PublicKey],
+    removed: &[PublicKey],
+) {
+    if !added.is_empty() {
+        rules.editors.get_or_insert_default().keys.extend(added);
+    }
+    if let Some(editors) = &mut rules.editors {
+        editors.keys.retain(|key| !removed.contains(key));
+        editors.keys.sort_unstable();
+        editors.keys.dedup();
+    }
+}
+
+/// Warns about each removed key that can still change records.
+pub(super) fn note_remaining_editors(
+    Definition { class, rules }: &Definition,
+    issuers: &[PublicKey],
+    editors: &[PublicKey],
+) {
+    for key in issuers.iter().chain(editors).filter(|_| rules.records) {
+        let why = match &rules.editors {
+            None => "the records that it owns, because the class has no editors",
+            Some(it) if it.keys.contains(key) => "records, until --remove-editor names it",
+            Some(it) if it.issuers && class.issuers.contains(key) => {
+                "records, until --remove-issuer names it"
+            }
+            Some(_) => continue,
+        };
+        note!("warning: {} can still update and delete {why}", names::shown(key));
+    }
+}
+
+/// Before protocol 5, retention does not spare the present data of a record.
+pub(super) fn note_retention(class: &ClassDefinition, rules: &RegisterRules, is_living: bool) {
+    let has_retention = class.erasure.as_ref().is_some_and(|it| it.retention_seconds.is_some());
+    if has_retention && rules.records && !is_living {
+        note!(
+            "warning: after the retention period, anybody may erase the present data of a record too. Protocol 5 prevents that"
+        );
+    }
+}
+
+/// Says to which assets the changes of a next version apply. `is_living` is true from protocol 5 on.
+pub(super) fn note_changes(current: &Definition, next: &Definition, is_living: bool) {
+    let can_accept = is_living && next.rules.records;
+    let erasers = |it: &Definition| it.class.erasure.clone().unwrap_or_default().by;
+    let has_new_eraser = erasers(next).iter().any(|it| !erasers(current).contains(it));
+    let (current, next) = (&current.rules, &next.rules);
+    let has_new_power = Power::ALL.into_iter().any(|it| next.grants(it) && !current.grants(it));
+    let has_first_editors = next.editors.is_some() && current.editors.is_none();
+    if can_accept && (has_new_eraser || has_new_power || has_first_editors) {
+        note!(
+            "the new powers apply to an existing record once its owner has run cairn record accept"
+        );
+    }
     for power in Power::ALL {
         match (current.grants(power), next.grants(power)) {
+            (false, true) if can_accept => {}
             (false, true) => note!(
                 "the power to {power} applies only to new assets: no existing asset ever gets one"
             ),
@@ -165,9 +237,12 @@ pub(super) fn note_changes(current: &RegisterRules, next: &RegisterRules) {
 pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
     let compare = rules.compare.map(|how| match how {
         Comparison::Exact => "character by character",
+        Comparison::Compact => "by their looks, without regard to case, invisible characters, kinds of hyphens and quotes, and all spaces",
+        Comparison::Looks2 => "by their looks, without regard to case, invisible characters, kinds of hyphens and quotes, and the kind or number of spaces (`A B` and `AB` differ)",
         _ => "by their looks, without regard to case, invisible characters and the kind or number of spaces (`A B` and `AB` differ)",
     });
     let (decimals, text) = (rules.decimals, str::to_owned);
+    let writers = if rules.editors.is_some() { "only its editors" } else { "their owners" };
     let single = [
         ("unique values", compare.map(|how| format!("are compared {how}"))),
         (
@@ -175,13 +250,17 @@ pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
             (!decimals.is_zero())
                 .then(|| format!("{}: amounts are in steps of {}", decimals.0, decimals.text(1))),
         ),
-        ("records", rules.records.then(|| text("yes: their owners update the data"))),
+        ("records", rules.records.then(|| format!("yes: {writers} update the data"))),
         ("shares", rules.has_one_share().then(|| text("exactly one"))),
         ("custody", rules.custody.then(|| text("yes: an asset can have a custodian"))),
         ("expires field", rules.expires_field.clone()),
         ("conserved field", rules.conserved_field.clone()),
     ];
     let mut fields = Vec::from_iter(single.into_iter().filter_map(|(name, it)| Some((name, it?))));
+    if let Some(editors) = &rules.editors {
+        fields.extend(editors.issuers.then(|| ("editor", text("each issuer"))));
+        fields.extend(editors.keys.iter().map(|key| ("editor", names::shown(key))));
+    }
     if let Some(authority @ Authority { keys, may, dropped, .. }) = &rules.authority {
         fields.extend(keys.iter().map(|key| ("authority", names::shown(key))));
         let when = format!(", when {} of its {} keys sign", authority.needed(), keys.len());
@@ -199,6 +278,7 @@ pub(super) fn summary(definition: &Json) -> String {
     let all = [
         (Power::ALL.into_iter().any(|it| rules.grants(it)), "authority"),
         (rules.records, "records"),
+        (rules.editors.is_some(), "editors"),
         (!rules.decimals.is_zero(), &decimals),
         (rules.one_share, "one share"),
         (rules.custody, "custody"),

@@ -97,6 +97,14 @@ pub(super) fn of_register(transaction: &Json) -> Vec<(&'static str, String)> {
     let mut fields =
         Vec::from_iter(Deed::of(transaction).map(|it| ("action", it.described(names::all_shown))));
     fields.extend(acts::reason(transaction).map(|it| ("its reason", it)));
+    fields.extend(terms.edit.as_ref().map(|it| {
+        ("as editor", format!("of a record that stays with {}", names::all_shown(&it.from)))
+    }));
+    fields.extend(terms.accept.as_ref().map(|it| {
+        let (class, version) = (&it.class, it.version);
+        let powers = "whose editors, authority and rule of erasure then apply to this record";
+        ("accepts", format!("version {version} of the class {class}, {powers}"))
+    }));
     fields.extend(terms.unchanged.iter().map(|it| {
         ("only if", format!("record {} is still at revision {}", it.record, it.revision))
     }));

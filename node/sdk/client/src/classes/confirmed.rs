@@ -64,9 +64,6 @@ impl Client {
 
     /// The current version of a class, if that is later than this one.
     pub(crate) fn later_version(&self, own: &Class) -> Result<Option<Class>> {
-        if own.administrators.is_empty() {
-            return Ok(None);
-        }
         let name = &own.name;
         let found = self.listed_class(name, None)?;
         let listed = self.parsed_class(Some(found))?.expect("the class was found");
@@ -78,6 +75,10 @@ impl Client {
 
     /// The same as it was at most [`LISTED_FOR`] ago.
     pub(crate) fn recent_later_version(&self, own: &Class) -> Result<Option<Class>> {
+        // Only the keys of its authority can change in a class without administrators.
+        if own.administrators.is_empty() {
+            return Ok(None);
+        }
         let known = self.confirmed_classes();
         let recent = known.listed.get(&own.name).filter(|it| it.1.elapsed() < LISTED_FOR);
         let recent = recent.map(|(version, _)| *version);
@@ -126,7 +127,12 @@ impl Client {
     }
 
     /// The confirmed rules of a version that an asset has.
-    fn version_of(&self, asset: &TransactionId, name: &str, version: u32) -> Result<Class> {
+    pub(crate) fn version_of(
+        &self,
+        asset: &TransactionId,
+        name: &str,
+        version: u32,
+    ) -> Result<Class> {
         if self.compares_nodes() {
             return self.agreed_version(name, version);
         }

@@ -23,6 +23,14 @@ pub enum TermsError {
         "this needs protocol 4, and this chain has protocol {0}: its members can upgrade it; nothing was sent"
     )]
     NoRegisters(Protocol),
+    /// The chain has this protocol, in which a record keeps its rules, and a class has no editors.
+    #[error(
+        "this needs protocol 5, and this chain has protocol {0}: its members can upgrade it; nothing was sent"
+    )]
+    NoLivingRegisters(Protocol),
+    /// The class of this name has no authority.
+    #[error("the class `{0}` has no authority")]
+    NoAuthority(String),
     /// The asset is no record.
     #[error("asset {0} is no record: its class was not created with `records`")]
     NoRecord(TransactionId),

@@ -11,12 +11,12 @@ use cairn_ledger::{
 };
 use serde_json::value::RawValue;
 
-use super::Update;
+use super::{Update, is_outdated};
 use crate::{
     Client, Create, Error, Fault, Height, PaymentError, Query, Result, Sent, SigningKey,
     TermsError, TransactionId, Wait,
     moves::public_keys,
-    sending::{is_overtaken, until_decided},
+    sending::until_decided,
     terms::{text_of, value_of},
 };
 
@@ -143,7 +143,7 @@ impl Client {
             };
             let result = work(&mut transaction)?;
             match transaction.commit(keys) {
-                Err(error) if is_overtaken(&error) => {
+                Err(error) if is_outdated(&error) => {
                     let longest_ms = 20 * attempt as u64;
                     std::thread::sleep(Duration::from_millis(
                         u64::from_le_bytes(clock::random()) % longest_ms,

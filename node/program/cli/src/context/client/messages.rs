@@ -114,7 +114,10 @@ fn payment(error: &PaymentError) -> String {
             "{error}. cairn tx prepare, with an --owner for each, makes a transaction that each signs alone"
         ),
         PaymentError::OwnersAmbiguous { alone, .. } => format!("{error}: {}", spend_flags(alone)),
-        PaymentError::Invalid(_, code @ ErrorCode::RevisionConflict) => {
+        PaymentError::Invalid(
+            _,
+            code @ (ErrorCode::RevisionConflict | ErrorCode::RecordEditor),
+        ) => {
             format!("{error}{}", remedy(code))
         }
         _ => error.to_string(),
@@ -160,6 +163,7 @@ fn remedy(code: &ErrorCode) -> &'static str {
         ErrorCode::AuthoritySigner => {
             "; cairn class show lists its keys. Give a --key for each, or a --cosigner who signs later with cairn tx sign"
         }
+        ErrorCode::RecordEditor => "; cairn asset show lists the editors of a record",
         ErrorCode::AuthorityPower => "; cairn authority show prints its powers",
         ErrorCode::RevisionConflict => {
             "; cairn record get prints the last revision, and nothing was changed"
@@ -182,6 +186,10 @@ fn terms(error: &TermsError) -> String {
         TermsError::NoRegisters(protocol) => format!(
             "this needs protocol 4, and this chain has protocol {protocol}; nothing was sent. Its members can \
              upgrade it: cairn federation upgrade. To try it out: cairn dev --data-dir NEW_DIR"
+        ),
+        TermsError::NoLivingRegisters(protocol) => format!(
+            "this needs protocol 5, and this chain has protocol {protocol}; nothing was sent. Its members can \
+             upgrade it: cairn federation upgrade --protocol 5"
         ),
         TermsError::NoRecord(id) => format!(
             "asset {id} is no record, because its class was not created with --records: cairn asset show prints it"
