@@ -11,12 +11,12 @@ UNCOVERED_OPERATIONS = {
     # These lists pass through to API v2 unchanged, without the library's checks.
     *("statements", "assets", "search"),
 }
-UNCOVERED_FIELDS = {"file", "merge_metadata", "erasure", "custody", "conserved_field", "as_of"}
+UNCOVERED_FIELDS = {"file", "merge_metadata", "erasure", "custody", "conserved_field", "as_of", "idempotent"}
 
 
 def is_covered(step: Step) -> bool:
     """Whether the gateway has a route for a step."""
-    has_asset_name = "do" in step and re.match(r"\$name\b", step.get("asset", ""))
+    has_asset_name = "do" in step and re.match(r"\$name\b", step.get("asset", step.get("id", "")))
     return (
         step.get("do") not in UNCOVERED_OPERATIONS
         and not step.keys() & UNCOVERED_FIELDS

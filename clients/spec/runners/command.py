@@ -19,11 +19,15 @@ COMMANDS = {
     "escrow": "escrow create {asset} {amount}",
     "claim": "escrow claim {id}",
     "refund": "escrow refund {id}",
+    "cancel": "escrow cancel {id}",
+    "reverse": "asset reverse {id}",
     "move": "asset move {asset} {amount}",
     "split": "asset split {asset}:{retire}",
     "offer": "swap offer",
     "accept": "swap accept -",
     "declare": "class create {name}",
+    "redeclare": "class update {name}",
+    "accept_rules": "record accept {id}",
     "attest": "attest {subject} {about}",
     "revoke": "attest revoke {id}",
     "freeze": "authority freeze",
@@ -50,6 +54,9 @@ COMMANDS = {
 FLAGS = {
     "by": "key",
     "issuer": "key",
+    "cosigner": "key",
+    "add_editors": "add-editor",
+    "remove_editors": "remove-editor",
     "key": "idempotency-key",
     "file": "attach",
     "parts": "part",
@@ -84,6 +91,8 @@ def in_terms_of_flags(step: Step) -> Step:
         step["at"] = step.pop("until")
     if authority := step.get("authority"):
         step |= {"authority": authority["keys"], "authority_may": authority["may"]}
+    if editors := step.pop("editors", None):
+        step |= {"editor": editors.get("keys", []), "issuers_edit": editors.get("issuers", False)}
     step["erasable_by"] = step.pop("erasure", {}).get("by", [])
     return step | {"seal": [f"{field}={reader}" for field, reader in step.get("seal", {}).items()]}
 
@@ -135,8 +144,8 @@ def perform(step: Step, connection: str) -> Step:
     line = [sys.argv[1], *(it.format(**step) for it in COMMANDS[do].split()), connection, "--output=json"]
     for name, values in step.items():
         for it in values if isinstance(values, list) else [values]:
-            if name == "records":
-                line.append("--records")
+            if name in ("records", "idempotent", "keep_version"):
+                line.append(f"--{name.replace('_', '-')}")
             elif f"{{{name}}}" not in COMMANDS[do]:
                 line.append(
                     f"--{FLAGS.get(name, name).replace('_', '-')}={it if isinstance(it, str) else json.dumps(it)}"
@@ -169,6 +178,8 @@ def result(do: str, rows: list[Step]) -> Step:
             return {"value": rows[0]["in_force"]}
         case "freeze" | "unfreeze" | "reassign" | "withdraw":
             return {"value": len(rows[0]["transactions"])}
+        case "accept_rules":
+            return {"value": int(rows[0]["outcome"] == "committed")}
         case "hand_over":
             return {"value": int("transaction_id" in rows[0])}
         case "record":

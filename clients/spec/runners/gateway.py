@@ -42,6 +42,7 @@ class Gateway:
     def admit(self, steps: list[Step]) -> None:
         """Makes sure that it runs, and has the signers of these steps."""
         accounts = self.accounts | {account(it): key_file(it) for it in steps if "by" in it}
+        accounts |= {account({"by": it["cosigner"]}): it["cosigner"] for it in steps if "cosigner" in it}
         if accounts == self.accounts and self.process:
             return
         self.stop()
@@ -142,13 +143,27 @@ def transfer(gateway: Gateway, step: Step) -> Step:
 
 
 def declare(gateway: Gateway, step: Step) -> Step:
-    body = {name: it for name, it in step.items() if name not in ("do", "by", "seal", "issuers")}
+    own = ("do", "by", "seal", "issuers", "add_editors", "remove_editors")
+    body = {name: it for name, it in step.items() if name not in own}
     body |= {"administrator": account(step), "issuer_addresses": step.get("issuers"), "sealed": seals(step)}
     if "authority" in step:
         body["authority"] = {"address": step["authority"]["keys"][0], "may": step["authority"]["may"]}
+    if "editors" in step:
+        body["editors"] = {"addresses": step["editors"].get("keys"), "issuers": step["editors"].get("issuers")}
+    if "cosigner" in step:
+        body["cosigner"] = account({"by": step["cosigner"]})
     if step.get("records"):
         gateway.record_classes.add(step["name"])
     return gateway.post("classes", step, body)
+
+
+def redeclare(gateway: Gateway, step: Step) -> Step:
+    height = gateway.call("GET", "/api/v2/status?current=true")["height"]
+    current = gateway.call("GET", f"/api/v2/classes/{step['name']}?min_height={height}")
+    if "add_editors" in step or "remove_editors" in step:
+        editors = current["definition"].get("editors", {}).get("keys", []) + step.get("add_editors", [])
+        step["editors"] = {"keys": [it for it in editors if it not in step.get("remove_editors", [])]}
+    return declare(gateway, step | {"version": current["version"] + 1})
 
 
 def act(gateway: Gateway, step: Step) -> Step:
@@ -191,17 +206,26 @@ def perform(gateway: Gateway, step: Step) -> Step:
             return ids(transfer(gateway, step))
         case "declare":
             return ids(declare(gateway, step))
+        case "redeclare":
+            return ids(redeclare(gateway, step))
+        case "reverse":
+            return ids(gateway.post("reversals", step, {"transaction_id": step["id"], "by": account(step)}))
+        case "accept_rules":
+            accepted = gateway.post(f"records/{step['id']}/accept", step, {"owner": account(step)})
+            return {"value": int("transaction_id" in accepted)}
         case "attest":
             about = "about_asset" if re.fullmatch("[0-9a-f]{64}", step["about"]) else "about_address"
             body = {"issuer": account(step), about: step["about"], "data": step["data"]}
             return ids(gateway.post("attestations", step, body | notes(step)))
-        case "claim" | "refund":
+        case "claim" | "refund" | "cancel":
             end = "capture" if step["do"] == "claim" else "cancel"
-            return ids(gateway.post(f"holds/{step['id']}/{end}", step, {"by": account(step)}))
+            part = {"amount": str(step["amount"])} if "amount" in step else {}
+            return ids(gateway.post(f"holds/{step['id']}/{end}", step, {"by": account(step)} | part))
         case "freeze" | "unfreeze" | "reassign" | "withdraw":
             return {"value": int("transaction_id" in act(gateway, step))}
         case "update_record":
-            return ids(gateway.call("PUT", record, {"owner": account(step), "data": step["data"]}, revision))
+            body = {"owner": account(step), "data": step["data"], "keep_version": step.get("keep_version")}
+            return ids(gateway.call("PUT", record, body, revision))
         case "delete_record":
             return ids(gateway.call("DELETE", f"{record}?owner={account(step)}", None, revision))
         case "record":

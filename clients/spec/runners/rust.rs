@@ -5,9 +5,9 @@ use std::{io, path::Path, thread};
 use anyhow::{Context, Result, bail};
 use cairn_client::{
     AttachedBy, AuthorityAct, ClassDefinition, Client, Condition, Create, Error, FreezeTarget,
-    Group, Height, Move, PublicKey, Query, ReaderKeys, RegisterRules, Seals, Searched, Sent,
-    ShardList, Shards, SigningKey, Split, Subject, Swap, TransactionId, Transfer, Trust, Update,
-    Wait,
+    Group, Height, Move, PublicKey, Query, ReaderKeys, RegisterRules, Reversal, Seals, Searched,
+    Sent, ShardList, Shards, SigningKey, Split, Subject, Swap, TransactionId, Transfer, Trust,
+    Update, Wait,
     api::{TransactionStatus, erasures::PlanRequest},
     attachment,
     digest::Digest,
@@ -154,7 +154,13 @@ impl Ledger {
     }
 
     fn change_records(&self, step: &Value, key: &SigningKey) -> Result<Value> {
-        let (client, record) = (self.having(&step["id"])?, id(&step["id"])?);
+        let name = text(&step["id"]).parse()?;
+        let found = self
+            .shards
+            .as_ref()
+            .map_or_else(|| self.client.resolve(&name), |all| all.resolve(&name))?;
+        let client = self.having(&json!(found))?;
+        let record = client.resolve_for_change(&name)?;
         let revision = number(&step["revision"]).try_into()?;
         let update = match text(&step["do"]) {
             "update_record" => Update::new(record, revision, &step["data"]),
@@ -169,6 +175,7 @@ impl Ledger {
                 return Ok(ids(&sent));
             }
         };
+        let update = if step["keep_version"] == true { update.keep_version() } else { update };
         Ok(ids(&[client.update_record(&update, &[key])?]))
     }
 
@@ -283,15 +290,27 @@ impl Ledger {
                     .or_else(|_| public(&step["about"]).map(Subject::Key))?;
                 ids(&[self.having(&step["about"])?.attest(about, &create(step)?, key)?])
             }
+            "redeclare" => ids(&[redeclare(client, step, key)?]),
+            "accept_rules" => {
+                json!({ "value": client.accept_rules(&subject()?, &[key])?.iter().len() })
+            }
+            "reverse" => {
+                let reversal = Reversal::of(subject()?);
+                let reversal =
+                    public(&step["owner"]).into_iter().fold(reversal, Reversal::receiver);
+                ids(&[client.reverse(&reversal, &[key])?])
+            }
             "revoke" => ids(&[client.revoke(&subject()?, &[key])?]),
-            end @ ("claim" | "refund") => {
+            end @ ("claim" | "refund" | "cancel") => {
                 let escrow = client.escrowed_for(&subject()?, &key.public())?[0];
-                let signed = if end == "claim" {
-                    escrow.claim("null", key)
-                } else {
-                    escrow.refund("null", key)
+                let draft = match (end, step["amount"].as_u64()) {
+                    ("claim", Some(amount)) => escrow.partial_claim_draft(amount, "null"),
+                    ("claim", None) => escrow.claim_draft("null"),
+                    ("cancel", _) => escrow.cancel_draft(&key.public(), "null"),
+                    _ => escrow.refund_draft("null"),
                 };
-                ids(&[client.send(&signed?, Wait::Committed)?])
+                let signed = client.sign_escrow_end(&draft, &Seals::default(), key)?;
+                ids(&[client.send(&signed.bytes, Wait::Committed)?])
             }
             "publish" => client.publish_reader_key(key, reader_file).map(|_| json!({}))?,
             "open" => {
@@ -413,7 +432,33 @@ fn create(step: &Value) -> Result<Create> {
     if let Some(file) = step["file"].as_str() {
         it = it.attach(attachment(file.as_ref())?);
     }
+    let it = if step["idempotent"] == true { it.deterministic() } else { it };
     Ok(step["key"].as_str().into_iter().fold(it, Create::idempotency_key))
+}
+
+/// Declares the next version of a class, with the changes of a step.
+fn redeclare(client: &Client, step: &Value, key: &SigningKey) -> Result<Sent> {
+    let (mut class, _) = client.class_to_change(text(&step["name"]))?;
+    class.version += 1;
+    let mut rules = client.rules_before(&class.name, class.version)?;
+    let given = definition(step, key)?;
+    class.data_schema = given.data_schema.or(class.data_schema);
+    class.metadata_schema = given.metadata_schema.or(class.metadata_schema);
+    class.erasure = given.erasure.or(class.erasure);
+    class.sealed.extend(given.sealed);
+    if step["authority"].is_object() {
+        rules.authority = serde_json::from_value(step["authority"].clone())?;
+    }
+    for editor in list(&step["add_editors"]) {
+        rules.editors.get_or_insert_default().keys.push(public(editor)?);
+    }
+    for editor in list(&step["remove_editors"]) {
+        let editor = public(editor)?;
+        rules.editors.get_or_insert_default().keys.retain(|it| *it != editor);
+    }
+    let cosigner = step["cosigner"].as_str().map(keys::load).transpose()?;
+    let signers = Vec::from_iter([key].into_iter().chain(&cosigner));
+    Ok(client.declare_register(&class, &rules, &signers)?)
 }
 
 fn definition(step: &Value, key: &SigningKey) -> Result<ClassDefinition> {

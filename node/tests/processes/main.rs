@@ -39,6 +39,7 @@ mod idle;
 mod joining;
 mod library;
 mod links;
+mod living_registers;
 mod long_outage;
 mod lost_data;
 mod lost_log;

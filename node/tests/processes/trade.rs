@@ -70,6 +70,22 @@ impl Market {
         printed
     }
 
+    /// What a command that succeeds says on stderr and stdout, with one space between the words.
+    pub(super) fn says(&self, line: &str) -> String {
+        let done = self.shell.run(&words(line));
+        let said = String::from_utf8([done.stderr, done.stdout].concat()).unwrap();
+        assert!(done.status.success(), "{line}: {said}");
+        Vec::from_iter(said.split_whitespace()).join(" ")
+    }
+
+    pub(super) fn member_key(&self) -> String {
+        self.federation.nodes[0].directory.join("member.key").display().to_string()
+    }
+
+    pub(super) fn genesis(&self) -> String {
+        self.federation.scratch.0.join("genesis.json").display().to_string()
+    }
+
     /// Runs a command twice. The second run must report the block of the first.
     pub(super) fn twice(&self, line: &str) -> Value {
         let (first, mut again) = (self.run(line), self.run(line));

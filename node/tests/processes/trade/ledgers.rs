@@ -298,3 +298,37 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
         assert_eq!(ledgers.as_member(0, "link reopen s1 --unchanged")["link"]["state"], "open");
     }
 }
+
+#[test]
+fn a_move_names_its_unit_and_a_freeze_misses_no_shard() {
+    let ledgers = Ledgers::start_with(5, "trade-units", 3);
+    let (market, south) = (&ledgers.market, ledgers.url(1));
+    ledgers.link(0, 1, "--no-cap");
+    ledgers.link(1, 0, "--no-cap");
+    market.run("class create eur --decimals 2");
+    let made = market.run("asset create --class eur --data {} --amount 100");
+    let id = text(&made, "asset_id");
+    assert!(
+        market.says("asset move eur 12.50 --to-ledger s1 --to b").contains("shows this as 1250")
+    );
+    assert!(market.says("link show s1 --asset eur").contains("went out 12.50"));
+    for view in ["balance --owner b", &format!("asset show {id}")] {
+        let said = market.says(&format!("{view} --url {south}"));
+        assert!(said.contains("lack their decimal point"), "{view}: {said}");
+    }
+    let back =
+        market.says(&format!("asset move {id} 12 --to-ledger s0 --to c --key b --url {south}"));
+    assert!(back.contains("that is 0.12"), "{back}");
+
+    market.run("class create bond --authority c");
+    market.run("asset create --class bond --data {} --amount 5");
+    market.run("authority freeze --asset bond --reason audit --key c");
+    ledgers.link(0, 2, "--as-shard");
+    for act in [
+        "unfreeze --asset bond",
+        "freeze --class bond --owner a",
+        "withdraw --asset bond --owner a",
+    ] {
+        market.refuses(&format!("authority {act} --reason audit --key c"), "would miss: s2");
+    }
+}

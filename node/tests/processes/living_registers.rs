@@ -1,0 +1,231 @@
+//! Registers that change, and writes that do what was meant or fail, with the command.
+
+use serde_json::json;
+
+use super::{
+    commands::text,
+    trade::{Market, words},
+};
+
+const CLOSED: &str = r#"{"properties":{"vin":{}},"additionalProperties":false}"#;
+const WITH_IBAN: &str =
+    r#"{"properties":{"vin":{},"iban":{"type":"string"}},"additionalProperties":false}"#;
+
+#[test]
+fn a_record_takes_a_new_column_and_its_seal() {
+    let market = Market::open(5, "living-columns");
+    market.run("reader publish");
+    market.run(&format!("class create car --records --unique vin --schema {CLOSED}"));
+    market.run(r#"asset create --class car --data {"vin":"V1"}"#);
+    market.run(&format!("class update car --schema {WITH_IBAN} --seal iban --for a"));
+    let update = r#"record update car/V1 --revision 1 --data {"vin":"V1","iban":"DE89"}"#;
+    market.refuses(&format!("{update} --keep-version"), "is not allowed by the schema");
+    market.run(update);
+    assert_eq!(market.run("record get car/V1")["data"]["iban"]["sealed"], "cairn/1");
+    assert_eq!(market.run("open car/V1 --field iban")["fields"][0]["value"], "DE89");
+}
+
+#[test]
+fn protocol_4_seals_what_a_later_version_demands_or_refuses() {
+    let market = Market::open(4, "living-older");
+    market.run("reader publish");
+    let schemas = [("open", "{}"), ("typed", WITH_IBAN), ("closed", CLOSED)];
+    for (class, schema) in schemas {
+        market.run(&format!("class create {class} --records --schema {schema}"));
+        market.run(&format!(r#"asset create --class {class} --data {{"vin":"V1"}}"#));
+        market.run(&format!(
+            "class update {class} --schema {WITH_IBAN} --seal data.iban --seal metadata.note --for a"
+        ));
+    }
+    let update = |class| format!(r#"record update {class} --revision 1 --data {{"iban":"DE89"}}"#);
+    market.run(&update("open"));
+    assert_eq!(market.run("record get open")["data"]["iban"]["sealed"], "cairn/1");
+    market.refuses(&update("typed"), "is sealed by version 2");
+    market.refuses(&update("closed"), "needs protocol 5");
+    let sale = market.run(r#"asset transfer --asset typed --to b --metadata {"note":"secret"}"#);
+    let raw = market.says(&format!("tx show --raw {}", text(&sale, "transaction_id")));
+    assert!(raw.contains("cairn/1") && !raw.contains("secret"), "{raw}");
+    market.refuses("class update open --add-editor b", "upgrade --protocol 5");
+    market.refuses("record accept open", "upgrade --protocol 5");
+
+    market.run("class create bond --reissuable --authority c");
+    market.run("asset create --class bond --data {}");
+    assert!(market.says("asset show bond").contains("replaced without it by a"));
+    let freeze = market.says("authority freeze --class bond --owner a --reason stolen --key c");
+    assert!(freeze.contains("can still issue"), "{freeze}");
+}
+
+#[test]
+fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
+    let market = Market::open(5, "living-editors");
+    market.run("class create car --records --unique vin --issuer a,b");
+    market.run(r#"asset create --class car --data {"vin":"OLD"} --key b"#);
+    assert!(market.says("class update car --add-editor b,c").contains("cairn record accept"));
+    market.run(r#"asset create --class car --data {"vin":"NEW"} --key b"#);
+    let update = |vin: &str, revision: u32, key: &str| {
+        format!(
+            r#"record update car/{vin} --revision {revision} --data {{"vin":"{vin}","km":{revision}}} --key {key}"#
+        )
+    };
+    market.run(&update("NEW", 1, "c"));
+    assert!(market.says("asset show car/NEW").contains("issued by b data written by c"));
+    market.refuses(&update("OLD", 1, "c"), "do not own");
+    market.refuses("record accept car/OLD --key c", "do not own");
+    for outcome in ["committed", "unchanged"] {
+        assert_eq!(market.run("record accept car/OLD --key b")["outcome"], outcome);
+    }
+    market.run(&update("OLD", 1, "c"));
+    assert_eq!(market.holdings("car/OLD"), [0, 1, 0]);
+
+    assert!(market.says("class update car --remove-issuer b").contains("until --remove-editor"));
+    market.run("class update car --remove-editor b");
+    market.refuses(&update("NEW", 2, "b"), "has editors");
+    market.refuses("record delete car/NEW --revision 2 --key b", "has editors");
+    market.run("record delete car/NEW --revision 2 --key c");
+}
+
+#[test]
+fn an_authority_consents_to_its_replacement_or_the_members_vote() {
+    let market = Market::open(5, "living-authority");
+    market.run("class create bond --authority c");
+    market.refuses("class update bond --authority a", "AUTHORITY_SIGNER");
+    market.run("class update bond --authority b --key a --key c");
+    market.run(&format!("class close bond --yes --key {}", market.member_key()));
+    market.refuses("class update bond --add-issuer b --key b", "closed for ever");
+    market.run("class update bond --authority c --key b");
+    let vote =
+        format!("class replace-authority bond --authority a,b --key {}", market.member_key());
+    assert_eq!(market.run(&format!("{vote} --dry-run"))["votes"]["power"], 0);
+    for _ in 0..2 {
+        assert_eq!(market.run(&format!("{vote} --yes"))["in_force"], true);
+    }
+    assert!(market.says("class show bond").contains("when 2 of its 2 keys sign"));
+    market.run("class update bond --authority c --authority-threshold 1 --key a --key b");
+    market.refuses(&format!("{vote} --yes"), "carried out once");
+}
+
+#[test]
+fn no_write_revives_erased_data_hits_another_record_or_drops_an_event() {
+    let market = Market::open(5, "living-writes");
+    market
+        .run("class create v --records --unique vin --unique-optional plate --erasable-by issuer");
+    let create = r#"asset create --class v --idempotent --data {"vin":"K4","name":"secret"}"#;
+    let first = market.run(create);
+    let id = text(&first, "asset_id");
+    market.run(&format!("erase --asset {id} --yes"));
+    market.run(&format!("record delete {id} --revision 1"));
+    assert_eq!(market.run(create)["asset_id"], id);
+    assert!(market.list("record list").is_empty());
+
+    market.run(r#"asset create --class v --data {"vin":"V1","plate":"P1"}"#);
+    market.run(r#"record update v/P1 --revision 1 --data {"vin":"V1","plate":"P2"}"#);
+    let second = market.run(r#"asset create --class v --data {"vin":"V2","plate":"P1"}"#);
+    market.run(r#"asset create --class v --data {"vin":"P2x"}"#);
+    for name in ["v/P1", "v/plate=p1"] {
+        market.refuses(&format!("record delete {name} --revision 1"), text(&second, "asset_id"));
+    }
+    // The value was a plate, and is a VIN now.
+    market.run(r#"record update v/V1 --revision 2 --data {"vin":"V1"}"#);
+    market.run(r#"record update v/P2x --revision 1 --data {"vin":"P2"}"#);
+    market.refuses("record delete v/P2 --revision 2", "another record has had the name");
+    market.run("record delete v/V2 --revision 1");
+
+    for result in ["passed", "failed", "passed", "failed", "passed"] {
+        let attested = market.twice(&format!(r#"attest asset v/V1 --data {{"test":"{result}"}}"#));
+        assert_eq!(attested["resubmitted"], false);
+    }
+    let all = market.list("attest list --asset v/V1");
+    assert_eq!((all.len(), &all[4]["data"]), (5, &json!({"test": "passed"})));
+}
+
+#[test]
+fn a_payment_is_reversed_once_and_a_hold_is_taken_in_part_or_cancelled() {
+    let market = Market::open(5, "living-payments");
+    market.run("class create eur --decimals 2 --authority c");
+    market.run("asset create --class eur --data {} --amount 100");
+    let id_of = |line: &str| text(&market.run(line), "transaction_id").to_owned();
+    for (signer, other) in [("b", "c"), ("c", "b")] {
+        let payment = id_of("asset transfer --asset eur --to b:12.50");
+        market.refuses(&format!("escrow refund {payment}"), "cairn asset reverse");
+        market.refuses(&format!("asset reverse {payment}"), "has to sign");
+        let reversal = market.twice(&format!("asset reverse {payment} --key {signer}"));
+        let reversal = text(&reversal, "transaction_id");
+        assert_eq!(id_of(&format!("asset reverse {payment} --key {other}")), reversal);
+        let shown = &market.run(&format!("tx show {reversal}"))["transaction"]["metadata"];
+        assert!(shown.to_string().contains(&payment), "{shown}");
+        assert_eq!(market.holdings("eur"), [10_000, 0, 0]);
+    }
+
+    let hold = "escrow create eur 30 --to b --deadline 1h";
+    let (taken, cancelled) = (id_of(hold), id_of(hold));
+    market.refuses(&format!("escrow claim {taken} --amount 31 --key b"), "has only 30.00");
+    let claim = id_of(&format!("escrow claim {taken} --amount .5 --key b"));
+    let early = market.shell.fails(1, &words(&format!("escrow cancel {cancelled}")));
+    assert!(early.contains("ESCROW_LOCKED") && !early.contains("since 1970"), "{early}");
+    market.twice(&format!("escrow cancel {cancelled} --key b"));
+    assert_eq!(market.holdings("eur"), [9950, 50, 0]);
+    market.run(&format!("asset reverse {claim} --key b"));
+    assert_eq!(market.holdings("eur"), [10_000, 0, 0]);
+
+    let escrow = id_of(hold);
+    market.run("authority freeze --class eur --owner a --reason lost --key c");
+    assert!(market.says("escrow list --owner b").contains("nothing: frozen"));
+    assert!(market.says("asset list").contains("(OWNER FROZEN) eur"));
+    let done = market.run("authority reassign --asset eur --owner a --to b --reason lost --key c");
+    assert_eq!(done["left"], json!([format!("{escrow}:0")]));
+}
+
+#[test]
+fn whatever_shows_an_asset_says_that_it_is_stopped_and_names_the_unit() {
+    let market = Market::open(5, "living-states");
+    let trust = format!("--trust {}", market.genesis());
+    market.write("cert.pdf", "certificate");
+    market.run("class create cert --unique n --decimals 2 --authority c");
+    let made = market.run(r#"asset create --class cert --data {"n":"gold"} --attach cert.pdf"#);
+    let id = text(&made, "asset_id");
+    market.save("first.txt", "digest");
+    market.save("prepared.json", "tx prepare --owner a --asset cert --to b:0.50");
+    assert!(market.says("tx sign prepared.json").contains("lack their decimal point"));
+    market.save("receipt.json", &format!("tx receipt {id}"));
+    let offline = market.says(&format!("verify receipt receipt.json {trust}"));
+    assert!(offline.contains("lack their decimal point") && offline.contains("later withdrawal"));
+
+    let views = [
+        format!("verify file cert.pdf {trust}"),
+        format!("tx show {id}"),
+        "asset show cert".to_owned(),
+        "asset history cert".to_owned(),
+        "asset holders cert".to_owned(),
+        "asset supply cert".to_owned(),
+        "attest list --asset cert".to_owned(),
+        "query assets --class cert".to_owned(),
+        "query text assets gold".to_owned(),
+    ];
+    let all_say = |word: &str, further: &[&str]| {
+        for line in views.iter().map(String::as_str).chain(further.iter().copied()) {
+            let said = market.says(line);
+            assert!(said.to_lowercase().contains(word), "{line}: {said}");
+        }
+    };
+    market.run("authority freeze --asset cert --reason audit --key c");
+    all_say("frozen", &["asset list", "query outputs --asset cert"]);
+    market.run("authority withdraw --asset cert --owner a --reason forged --key c");
+    all_say("withdrawn", &[]);
+    assert!(market.says(&views[0]).contains(r#"with the reason "forged""#));
+
+    market.run("class create stone --unique n --authority c");
+    market.run(r#"asset create --class stone --data {"n":1}"#);
+    market.run(r#"asset split stone/1 --part {"n":2} --part {"n":3}"#);
+    market.run(r#"asset split stone/2 --part {"n":4}"#);
+    let freeze = market.run("authority freeze --asset stone/1 --reason stolen --key c");
+    assert_eq!(freeze["parts"].as_array().unwrap().len(), 3);
+    assert!(market.says("asset show stone/4").contains("PARENT FROZEN"));
+
+    let first = std::fs::read_to_string(market.shell.home.join("first.txt")).unwrap();
+    let second = market.save("second.txt", "digest");
+    market.write("both.txt", &format!("{first}{second}"));
+    assert_eq!(market.run(&format!("verify digest both.txt {trust}"))["digests"], 2);
+    let (start, _) = first.rsplit_once(':').unwrap();
+    market.write("both.txt", &format!("{start}:{}\n{second}", "0".repeat(64)));
+    market.refuses(&format!("verify digest both.txt {trust}"), "this concerns");
+}
