@@ -219,7 +219,7 @@ fn accept(
         let sent = client.accept_rules(&id, &Vec::from_iter(&keys)).map_err(repeatable_failure)?;
         let standing = client.standing(&id).map_err(failure)?;
         let outcome = if sent.is_some() { "committed" } else { "unchanged" };
-        let version = standing.accepted_version;
+        let version = standing.version_of_powers();
         let cells = vec![
             id.to_string(),
             outcome.to_owned(),
@@ -248,7 +248,7 @@ fn powers(client: &cairn_client::Client, standing: &Standing) -> Result<String, 
     );
     if let Some(class) = &standing.class {
         let found =
-            client.class_version(&class.name, standing.accepted_version).map_err(failure)?;
+            client.class_version(&class.name, standing.version_of_powers()).map_err(failure)?;
         let by = found.and_then(|it| it.parse().ok()).map(|it| it.erasure.by).unwrap_or_default();
         all.extend(by.iter().map(|who| format!("erasable by {who}")));
     }

@@ -58,6 +58,11 @@ pub struct Standing {
 }
 
 impl Standing {
+    /// The version of the class that gives the powers over the asset; 0 without a class.
+    pub fn version_of_powers(&self) -> u32 {
+        self.class.as_ref().map_or(0, |it| it.version).max(self.accepted_version)
+    }
+
     /// Whether the asset is expired at a time, in Unix milliseconds.
     pub fn is_expired(&self, now_ms: u64) -> bool {
         self.expires_ms.is_some_and(|it| it <= now_ms)

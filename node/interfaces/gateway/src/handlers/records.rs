@@ -45,7 +45,7 @@ pub(crate) fn accept(call: &Call<'_>) -> Answer {
     let id = call.parameters.id("id")?;
     let owner = call.signer(&call.body, "owner")?;
     let sent = Vec::from_iter(call.client.accept_rules(&id, &[&owner])?);
-    let answer = Object::default().json("version", &call.client.standing(&id)?.accepted_version);
+    let answer = Object::default().json("version", &call.client.standing(&id)?.version_of_powers());
     let answer = sent.iter().fold(answer, Object::committed);
     Ok(Reply { sent, ..Reply::of(answer) })
 }

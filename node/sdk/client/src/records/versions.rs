@@ -3,6 +3,7 @@
 use cairn_api_types::registers::Standing;
 use cairn_ledger::{
     class::Class,
+    json::Value,
     refusal::Rule,
     register::{Acceptance, RegisterTerms},
     terms::Terms,
@@ -11,8 +12,8 @@ use cairn_ledger::{
 
 use super::Update;
 use crate::{
-    Client, Error, PaymentError, Prepared, PublicKey, Result, Sent, Share, SigningKey, TermsError,
-    TransactionId, moves::public_keys, sealing::Versions, terms::value_of,
+    Client, Error, PaymentError, Prepared, PublicKey, Result, Seals, Sent, Share, SigningKey,
+    TermsError, TransactionId, moves::public_keys, sealing::Versions, terms::value_of,
 };
 
 impl Client {
@@ -48,12 +49,18 @@ impl Client {
         let owned = self.owned_share(record, owners)?.ok_or(TermsError::NotOwner(*record))?;
         let mut own = RegisterTerms::default();
         own.accept = Some(Acceptance::new(current.name, current.version, standing.acceptances + 1));
-        let metadata = self.with_terms("null", &Terms { chain, ..Terms::default() })?;
+        let schema = self.accepted_class(record, first, &standing)?.metadata_schema;
+        let given = match schema.is_none_or(|it| it.check(&Value::Null, "metadata").is_ok()) {
+            true => "null".to_owned(),
+            false => self.blank_metadata(record, &Seals::default())?.0,
+        };
+        let protection = self.protection_for(record, &given, &Seals::default())?;
+        let metadata = self.with_terms(&given, &Terms { chain, ..Terms::default() })?;
         let output = [Share { amount: 1, condition: owned.spend.condition.clone() }];
         let draft = own
             .add_to(&metadata)
             .and_then(|it| build::prepare(*record, &it, &[owned.spend], &output));
-        Ok(Some(draft.map_err(PaymentError::Build)?))
+        protection.apply(draft.map_err(PaymentError::Build)?, None).map(Some)
     }
 
     /// The versions for a revision of a record that was created under `first`. `None` if that depends on a standing
