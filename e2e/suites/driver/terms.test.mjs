@@ -130,7 +130,7 @@ test('the command and the page say who gave what to whom', withCommand, async ()
     [receiptOf(sent.escrow), `in escrow +30 from ${A} for ${B} until .*, then for ${A}`],
     [receiptOf(sent.claim), `kept +30 by ${B}`],
     [receiptOf(sent.statement), `statement +by ${B} about asset ${sent.asset.id}.*\nattached`],
-    [receiptOf(sent.delivery), `given +60 from ${A} to ${B}\nchange +40 back to ${A}\ngroup +one of 2`],
+    [receiptOf(sent.delivery), `given +60 from ${A} to ${B}\nchange +40 back to ${A}\nunit +these amounts lack their decimal point.*\ngroup +one of 2`],
     [receiptOf({ id: retired.transaction_id }), 'retired +9 by some or all of'],
     [withoutData(sent.retire), 'committed\nterms +left out.*\ndata'],
     [certified(late), 'expired at 1970-01-01T00:00:01Z: this chain never committed it'],
