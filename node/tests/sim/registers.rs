@@ -1,5 +1,6 @@
 //! The seeds with registers on two shards: authority, records, expiry, conserved fields, custody and unique values,
-//! together with swaps, escrow, moves, erasure and restarts. The ledgers are those of `moves`.
+//! together with swaps, escrow, moves, erasure and restarts. The ledgers are those of `moves`. Protocol 5 adds
+//! editors, acceptances, later seals and the consent of the authority.
 //!
 //! `clients` choose each `deed` from a stale state, and some of them lie. `model` is a second implementation of the
 //! rules of the `classes`, which judges every outcome. `world` decides the blocks, and has the invariants.
@@ -17,24 +18,29 @@ pub(crate) use world::run;
 /// The first of these seeds.
 pub(crate) const REGISTERS: u64 = 5_000_000;
 
-const SEEDS: u64 = 12;
+/// The first seed with protocol 5. Those before it have protocol 4.
+const OF_PROTOCOL_5: u64 = REGISTERS + 12;
+
+const SEEDS: u64 = 18;
 
 /// What the runs must contain, apart from refusals.
 const EVENTS: &str = "version asset record part issue transfer retirement escrow escrow-claimed
     escrow-refunded stopped-refund expired-retirement swap update guarded-update deletion value-taken-again
     values-exchanged freeze thaw early-freeze reassignment withdrawal stopped-act handover handover-by-custodian
-    lock arrival return move-refunded erased erased-refusal restart";
+    lock arrival return move-refunded erased erased-refusal restart edit editor-deletion acceptance
+    later-version kept-version";
 
 /// The codes that the runs must contain.
 const REFUSALS: &str = "FROZEN ASSET_EXPIRED AUTHORITY_SIGNER AUTHORITY_POWER REVISION_CONFLICT
     CLASS_SHARES CLASS_CONSERVED CUSTODY_SIGNER NUMBER_TAKEN CLASS_UNIQUE CLASS_MISMATCH CLASS_VERSION
-    DOUBLE_SPEND ESCROW_EXPIRED ESCROW_LOCKED GROUP_CONFLICT GROUP_REFUSED MOVE_ASSET SIG_INVALID";
+    DOUBLE_SPEND ESCROW_EXPIRED ESCROW_LOCKED GROUP_CONFLICT GROUP_REFUSED MOVE_ASSET SIG_INVALID
+    RECORD_EDITOR CLASS_SEALED OUTPUT_RETIRED";
 
 /// Each of these must once be the only objection to a request. So a ledger that lacks its rule fails a run.
 const OBJECTIONS: &str =
     "Frozen FrozenReceiver Expired ExpiredIssue NotAuthority NoPower OldAsset RestTaken
     StaleRevision ChangedRead Unrevised Number Shares Gain VoucherSplit NotCustodian StaysHome
-    ValueHeld ClaimNumber";
+    ValueHeld ClaimNumber NoConsent FrozenSigner NoEditors NotEditor Dismissed Escrowed Published Retired";
 
 #[test]
 fn registers_hold_under_stale_clients_liars_moves_and_erasure() {
@@ -64,8 +70,16 @@ fn each_planted_bug_of_registers_is_found() {
         (Plant::SplitGains, &["Gain"]),
         (Plant::UniqueTwice, &["ValueHeld"]),
     ];
-    for (bug, signs) in bugs {
-        let found = crate::first_failure(2, REGISTERS..REGISTERS + SEEDS, &|seed| {
+    let later_bugs: [(Plant, &[&str]); 5] = [
+        (Plant::DismissedEdits, &["Dismissed"]),
+        (Plant::EditorsOverOldRecords, &["NoEditors"]),
+        (Plant::LaterSealIgnored, &["Published"]),
+        (Plant::AuthorityWithoutConsent, &["NoConsent"]),
+        (Plant::FrozenIssues, &["FrozenSigner"]),
+    ];
+    let earlier = bugs.into_iter().map(|it| (REGISTERS, it));
+    for (first, (bug, signs)) in earlier.chain(later_bugs.map(|it| (OF_PROTOCOL_5, it))) {
+        let found = crate::first_failure(2, first..REGISTERS + SEEDS, &|seed| {
             plant(Some(bug));
             run(seed);
         });

@@ -8,9 +8,12 @@ use cairn_api_types::erasures::{PlanRequest, PlanState};
 use cairn_ledger::{
     block::Block,
     erasure::{Erasure, Ground, Mark, Target},
-    ids::{Hash, Height},
+    ids::{Hash, Height, OutputReference},
     terms::{ClassReference, Declares},
-    transaction::{claimed_id, parse_stored},
+    transaction::{
+        build::{self, Share, Spend},
+        claimed_id, parse_stored,
+    },
 };
 use cairn_store::{
     DamagedBlocks,
@@ -415,6 +418,65 @@ fn data_is_erased_when_its_period_has_ended_and_not_before() {
         world.work();
     }
     assert!(!world.stores("Ann Lee") && world.stores("Bob Lee"));
+}
+
+#[test]
+fn the_period_of_a_revision_begins_when_it_is_replaced() {
+    let world = World::new("revisions", &json!({}));
+    let (chain, issuer) = (world.federation.genesis.chain(), key(1));
+    let keys = [issuer.public()];
+    let class = json!({
+        "name": "car", "version": 1, "administrators": keys, "issuers": keys, "records": true,
+        "erasure": {"retention_seconds": 5},
+    });
+    world.commit(&world.draft(class).with(|it| it.declares = Some(Declares::Class)).sign().bytes);
+    let (class, own) = (json!({"name": "car", "version": 1}), [Share::to(keys[0], 1)]);
+    let terms = json!({"chain": chain, "register": {"records": true}, "salt": chain});
+    let mut metadata = json!({"$cairn": terms});
+    metadata["$cairn"]["class"] = class.clone();
+    let first =
+        build::create(r#"{"keeper":"Ann Lee"}"#, &metadata.to_string(), &own, &issuer).unwrap();
+    let record = claimed_id(&first).unwrap();
+    let revise = |last: &[u8], number: u32, keeper: Option<&str>| {
+        let mut metadata = json!({"$cairn": terms});
+        metadata["$cairn"]["revision"] = json!({"number": number, "class": class});
+        match keeper {
+            Some(name) => metadata["document"] = json!({"keeper": name}),
+            None => metadata["$cairn"]["retire"] = json!(0),
+        }
+        let spent = OutputReference { transaction: claimed_id(last).unwrap(), index: 0 };
+        build::transfer(
+            record,
+            &metadata.to_string(),
+            &[Spend::of(keys[0], spent)],
+            &own,
+            &[&issuer],
+        )
+        .unwrap()
+    };
+    let second = revise(&first, 2, Some("Bob Lee"));
+    let deletion = revise(&second, 3, None);
+    let expire = |now_ms| {
+        world.scan();
+        world.eraser.expire(&world.host, now_ms);
+        let submitted = std::mem::take(&mut *world.host.submitted.lock());
+        // Each block adds a second, and the rules demand that the period has ended.
+        while world.eraser.query.tip().time_ms < now_ms {
+            let filler = format!("after block {}", world.eraser.query.height());
+            world.commit(&create(&issuer, &filler, &[(&keys, 1)]).bytes);
+        }
+        submitted.iter().for_each(|it| drop(world.commit(it)));
+        world.work();
+        ["Ann Lee", "Bob Lee"].map(|it| world.stores(it))
+    };
+    let created_ms = world.commit(&first).header.time_ms;
+    assert_eq!(expire(created_ms + 7000), [true, false]);
+    let replaced_ms = world.commit(&second).header.time_ms;
+    assert_eq!(expire(replaced_ms + 4000), [true, true]);
+    assert_eq!(expire(replaced_ms + 7000), [false, true]);
+    let deleted_ms = world.commit(&deletion).header.time_ms;
+    assert_eq!(expire(deleted_ms + 4000), [false, true]);
+    assert_eq!(expire(deleted_ms + 7000), [false, false]);
 }
 
 #[test]

@@ -29,6 +29,14 @@ pub(super) fn authority(version: u32) -> Party {
     ISSUER + if version < 3 { 1 } else { 2 }
 }
 
+/// On protocol 5, cars have editors and a sealed keeper from this version on.
+pub(super) const EDITORS_FROM: u32 = 3;
+
+/// The editors of cars in such a version. The last version dismisses one.
+pub(super) fn editors(version: u32) -> [Party; 2] {
+    if version < LAST_VERSION { [0, 1] } else { [1, 2] }
+}
+
 /// A class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
@@ -88,8 +96,8 @@ impl Kind {
         class
     }
 
-    /// The data that declares a version.
-    pub(super) fn declaration(self, version: u32) -> Value {
+    /// The data that declares a version. `is_living` says whether the chain has protocol 5.
+    pub(super) fn declaration(self, version: u32, is_living: bool) -> Value {
         let mut class = match self {
             // Each thread keeps a class of this size once it has read it.
             Self::Coin => {
@@ -108,6 +116,10 @@ impl Kind {
         if !self.powers(version).is_empty() {
             class["authority"] =
                 json!({"keys": [public(authority(version))], "may": self.powers(version)});
+        }
+        if is_living && self == Self::Car && version >= EDITORS_FROM {
+            class["editors"] = json!({"keys": editors(version).map(public)});
+            class["sealed"] = json!([{"field": "data.keeper"}]);
         }
         if version == LAST_VERSION {
             class["authority"]["dropped"] = json!([Power::Freeze]);

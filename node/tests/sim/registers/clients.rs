@@ -8,7 +8,7 @@ use cairn_ledger::{
 use cairn_testing::Random;
 
 use super::{
-    classes::{ISSUER, KEYS, Kind, LAST_VERSION, OWNERS, Party, authority},
+    classes::{ISSUER, KEYS, Kind, LAST_VERSION, OWNERS, Party, authority, editors},
     deed::{About, Asset, Deed, Document, Draft, End, Owner, Revision, Shares, Transfer},
     model::Model,
 };
@@ -27,6 +27,9 @@ pub(super) struct Client<'c> {
 impl Client<'_> {
     /// Only the first shard declares classes, and creates assets.
     pub(super) fn request(&mut self, is_first_shard: bool) -> Request {
+        if self.seen.is_living && is_first_shard && self.random.permille(300) {
+            return self.request_of_protocol_5();
+        }
         match self.random.below(100) {
             0..12 => self.freeze(),
             12..22 => self.act(),
@@ -38,8 +41,7 @@ impl Client<'_> {
             _ if !is_first_shard => None,
             58 => {
                 let kind = self.random.pick(&Kind::ALL);
-                let next = self.seen.version(kind) + 1;
-                (next <= LAST_VERSION).then(|| vec![(ISSUER, Deed::Version(kind, next))])
+                self.version(kind)
             }
             59..70 => {
                 let kind = self.random.pick(&Kind::ALL);
@@ -54,6 +56,73 @@ impl Client<'_> {
             }
             _ => self.update_two(),
         }
+    }
+
+    fn request_of_protocol_5(&mut self) -> Request {
+        match self.random.below(100) {
+            0..5 => self.version(Kind::Car),
+            5..7 => {
+                let (kind, about) = (self.random.pick(&Kind::ALL), About::Key(ISSUER));
+                let number = self.seen.next_freeze(kind, about);
+                Some(vec![(
+                    authority(self.seen.version(kind)),
+                    Deed::Freeze { kind, about, number },
+                )])
+            }
+            7..17 => self.accept(),
+            17..27 => Some(vec![self.create(Kind::Car)]),
+            27..37 => Some(vec![self.payment(&[Kind::Car])?]),
+            37..42 => self.handover(),
+            42..47 => {
+                // The custodian does not look whether the parcel is retired.
+                let (&id, &(_, signer)) = self.choose(self.seen.custody.iter())?;
+                let (number, custodian) = (self.seen.next_handover(id), self.owner());
+                Some(vec![(signer, Deed::Handover { id, number, custodian, owned_in: None })])
+            }
+            _ => {
+                let plate = self.plate();
+                Some(vec![self.update(plate)?])
+            }
+        }
+    }
+
+    /// The next version of a class. On protocol 5 a liar leaves out the authority.
+    fn version(&mut self, kind: Kind) -> Request {
+        let (current, is_living) = (self.seen.version(kind), self.seen.is_living);
+        let consent = (is_living && self.random.permille(600)).then(|| authority(current));
+        let deed = Deed::Version { kind, version: current + 1, is_living, consent };
+        (current < LAST_VERSION).then(|| vec![(ISSUER, deed)])
+    }
+
+    fn accept(&mut self) -> Request {
+        let (party, transfer) = self.take_of(&[Kind::Car])?;
+        let acceptance = Some(self.number(self.seen.next_acceptance(transfer.id)));
+        let transfer = Transfer { named: self.seen.version(Kind::Car), acceptance, ..transfer };
+        Some(vec![(if self.lies() { self.owner() } else { party }, Deed::Transfer(transfer))])
+    }
+
+    /// Chooses the version and the signer of a revision by `owner`. On protocol 5 liars keep an old version to publish the
+    /// keeper, edit a record without editors, or sign as an owner or a dismissed editor.
+    fn revised(&mut self, owner: Party, mut transfer: Transfer) -> Draft {
+        let seen = self.seen;
+        if !seen.is_living {
+            return (owner, Deed::Transfer(transfer));
+        }
+        let (own, current) = (transfer.asset.version, seen.version(Kind::Car));
+        let has_editors = seen.has_editors(&transfer.asset);
+        if !self.random.permille(if has_editors { 100 } else { 400 }) {
+            transfer.named = current;
+        }
+        if let Some(Revision { document: Some(document), .. }) = &mut transfer.revision {
+            document.names_keeper = self.random.permille(if has_editors { 50 } else { 300 });
+        }
+        let is_held = transfer.inputs[0].1.owner == Owner::Key(owner);
+        transfer.is_edit = is_held && has_editors != self.random.permille(200);
+        if !transfer.is_edit {
+            return (owner, Deed::Transfer(transfer));
+        }
+        let version = if has_editors && self.random.permille(400) { own } else { current };
+        (self.random.pick(&editors(version)), Deed::Transfer(transfer))
     }
 
     fn lies(&mut self) -> bool {
@@ -85,7 +154,12 @@ impl Client<'_> {
         let party = self.random.pick(&shares.owner.parties());
         let (inputs, outputs) = (vec![(at, shares)], vec![Shares::of(party, shares.amount)]);
         let (asset, end) = (assets[&id], End::Stays);
-        Some((party, Transfer { id, asset, inputs, outputs, end, act: None, revision: None }))
+        let (act, revision, is_edit, acceptance) = Default::default();
+        let named = asset.version;
+        Some((
+            party,
+            Transfer { id, asset, inputs, outputs, end, act, revision, named, is_edit, acceptance },
+        ))
     }
 
     fn take_of(&mut self, kinds: &[Kind]) -> Option<(Party, Transfer)> {
@@ -257,7 +331,7 @@ impl Client<'_> {
         let claim = seen.claim(record, plate);
         Revision {
             number: last.map_or(1, |it| self.number(it.number + 1).max(2)),
-            document: Some(Document { plate, count }),
+            document: Some(Document { plate, count, names_keeper: false }),
             claim: if plate.is_some() && self.lies() { claim ^ 1 } else { claim },
             read,
         }
@@ -272,7 +346,7 @@ impl Client<'_> {
             transfer.end = End::Retired;
             revision = Revision { document: None, claim: 0, read: None, ..revision };
         }
-        Some((party, Deed::Transfer(Transfer { revision: Some(revision), ..transfer })))
+        Some(self.revised(party, Transfer { revision: Some(revision), ..transfer }))
     }
 
     /// Two records exchange their plates, or both try to get the same one.
@@ -285,7 +359,7 @@ impl Client<'_> {
         let plates = [1, 0].map(|at| self.seen.records[&both[at].1.id].plate());
         let revise = |((party, it), plate): ((Party, Transfer), _)| {
             let revision = Some(self.revision(Some(it.id), plate));
-            (party, Deed::Transfer(Transfer { revision, ..it }))
+            self.revised(party, Transfer { revision, ..it })
         };
         Some(both.into_iter().zip(plates).map(revise).collect())
     }

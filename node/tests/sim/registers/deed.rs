@@ -62,7 +62,7 @@ pub(super) enum About {
     Key(Party),
 }
 
-/// What never changes of an asset.
+/// What never changes of an asset, but for the version of a record, which is the accepted one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Asset {
     pub(super) kind: Kind,
@@ -79,13 +79,20 @@ pub(super) struct Asset {
 pub(super) struct Document {
     pub(super) plate: Option<u64>,
     pub(super) count: u32,
+    /// Whether it has a keeper in clear.
+    pub(super) names_keeper: bool,
 }
 
 impl Document {
     /// The spellings of a plate look alike.
     fn to_json(self, salt: u64) -> Value {
         let letter = ["B", "b\u{200b}", " Ｂ"][salt as usize % 3];
-        json!({"plate": self.plate.map(|it| format!("{letter}-{it}")), "count": self.count})
+        let mut data =
+            json!({"plate": self.plate.map(|it| format!("{letter}-{it}")), "count": self.count});
+        if self.names_keeper {
+            data["keeper"] = json!("Ann");
+        }
+        data
     }
 }
 
@@ -122,19 +129,50 @@ pub(super) struct Transfer {
     pub(super) end: End,
     pub(super) act: Option<Power>,
     pub(super) revision: Option<Revision>,
+    /// The version of the class that its revision names.
+    pub(super) named: u32,
+    /// Whether it has the term `edit`.
+    pub(super) is_edit: bool,
+    /// The number with which it accepts the version `named`.
+    pub(super) acceptance: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Deed {
-    Version(Kind, u32),
-    Create { asset: Asset, to: Shares, parents: Vec<TransactionId>, revision: Option<Revision> },
-    Issue { id: TransactionId, kind: Kind, version: u32, to: Shares },
+    /// `consent` is a second signer.
+    Version {
+        kind: Kind,
+        version: u32,
+        is_living: bool,
+        consent: Option<Party>,
+    },
+    Create {
+        asset: Asset,
+        to: Shares,
+        parents: Vec<TransactionId>,
+        revision: Option<Revision>,
+    },
+    Issue {
+        id: TransactionId,
+        kind: Kind,
+        version: u32,
+        to: Shares,
+    },
     Transfer(Transfer),
-    Freeze { kind: Kind, about: About, number: u32 },
-    Handover { id: TransactionId, number: u32, custodian: Party, owned_in: Option<TransactionId> },
+    Freeze {
+        kind: Kind,
+        about: About,
+        number: u32,
+    },
+    Handover {
+        id: TransactionId,
+        number: u32,
+        custodian: Party,
+        owned_in: Option<TransactionId>,
+    },
 }
 
-/// A deed with the only key that signs it.
+/// A deed with the key that signs it.
 pub(super) type Draft = (Party, Deed);
 
 /// A signed deed.
@@ -165,7 +203,7 @@ pub(super) fn sign(drafts: Vec<Draft>, [chain, other]: [ChainId; 2], number: u64
         all = group::bind(&all);
     }
     let finish = |(mut prepared, (signer, deed)): (Prepared, Draft)| {
-        prepared.sign(&[&KEYS[signer]]);
+        prepared.sign(&Vec::from_iter(deed.signers(signer).into_iter().map(|it| &KEYS[it])));
         let bytes = prepared.signed().unwrap();
         Intent { signer, deed, id: claimed_id(&bytes).unwrap(), bytes }
     };
@@ -184,13 +222,18 @@ impl Deed {
         if let Self::Transfer(it) = self { Some(it) } else { None }
     }
 
+    fn signers(&self, first: Party) -> Vec<Party> {
+        let second = if let Self::Version { consent, .. } = self { *consent } else { None };
+        [first].into_iter().chain(second).collect()
+    }
+
     fn prepare(&self, signer: Party, mut terms: Value, other: ChainId, salt: u64) -> Prepared {
         let own = Shares::of(signer, 1);
         let (data, to) = match self {
             Self::Transfer(it) => return it.prepare(signer, terms, other, salt),
-            Self::Version(kind, version) => {
+            Self::Version { kind, version, is_living, .. } => {
                 terms["declares"] = json!("class");
-                (kind.declaration(*version), own)
+                (kind.declaration(*version, *is_living), own)
             }
             Self::Create { asset, to, parents, revision } => {
                 terms["class"] = asset.kind.reference(asset.version);
@@ -226,8 +269,12 @@ impl Deed {
             }
         };
         let metadata = json!({"$cairn": terms}).to_string();
-        build::prepare_create(&data.to_string(), &metadata, &[to.output()], &[public(signer)])
-            .unwrap()
+        let signers = Vec::from_iter(self.signers(signer).into_iter().map(public));
+        let mut output = to.output();
+        if signers.len() > 1 {
+            output.condition = Condition::all_of(&signers);
+        }
+        build::prepare_create(&data.to_string(), &metadata, &[output], &signers).unwrap()
     }
 }
 
@@ -274,10 +321,17 @@ impl Transfer {
         }
         if let Some(Revision { number, document, .. }) = self.revision {
             terms["register"] = json!(kind.repeated());
-            terms["revision"] = json!({"number": number, "class": kind.reference(version)});
+            terms["revision"] = json!({"number": number, "class": kind.reference(self.named)});
             if let Some(document) = document {
                 metadata["document"] = document.to_json(salt);
             }
+        }
+        if self.is_edit {
+            terms["edit"] = json!({"from": self.inputs[0].1.owner.keys()});
+        }
+        if let Some(number) = self.acceptance {
+            terms["accept"] =
+                json!({"class": kind.name(), "version": self.named, "number": number});
         }
         metadata["$cairn"] = terms;
         let spends: Vec<_> =

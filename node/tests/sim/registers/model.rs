@@ -9,7 +9,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    classes::{Kind, Party, authority},
+    classes::{EDITORS_FROM, Kind, Party, authority, editors},
     deed::{About, Asset, Deed, End, Intent, Owner, Revision, Shares, Transfer},
 };
 
@@ -44,6 +44,18 @@ pub(super) enum Objection {
     StaysHome,
     LateMove,
     Conflict,
+    NoConsent,
+    FrozenSigner,
+    /// An edit of a record whose owner has not accepted editors.
+    NoEditors,
+    NotEditor,
+    Dismissed,
+    /// A record with editors goes into escrow.
+    Escrowed,
+    /// A field that the current version seals is in clear.
+    Published,
+    /// A handover of a retired asset.
+    Retired,
 }
 
 impl Objection {
@@ -54,9 +66,9 @@ impl Objection {
             Self::EscrowEarly => "ESCROW_LOCKED",
             Self::EscrowLate => "ESCROW_EXPIRED",
             Self::FormerVersion => "CLASS_VERSION",
-            Self::Frozen | Self::FrozenReceiver => "FROZEN",
+            Self::Frozen | Self::FrozenReceiver | Self::FrozenSigner => "FROZEN",
             Self::Expired | Self::ExpiredIssue => "ASSET_EXPIRED",
-            Self::NotAuthority => "AUTHORITY_SIGNER",
+            Self::NotAuthority | Self::NoConsent => "AUTHORITY_SIGNER",
             Self::NoPower | Self::OldAsset | Self::RestTaken => "AUTHORITY_POWER",
             Self::Overtaken | Self::StaleRevision | Self::ChangedRead => "REVISION_CONFLICT",
             Self::Unrevised => "CLASS_MISMATCH",
@@ -68,6 +80,9 @@ impl Objection {
             Self::StaysHome => "MOVE_ASSET",
             Self::LateMove => "MOVE_DEADLINE",
             Self::Conflict => "GROUP_CONFLICT",
+            Self::NoEditors | Self::NotEditor | Self::Dismissed | Self::Escrowed => "RECORD_EDITOR",
+            Self::Published => "CLASS_SEALED",
+            Self::Retired => "OUTPUT_RETIRED",
         }
     }
 }
@@ -75,6 +90,8 @@ impl Objection {
 /// The state of one shard.
 #[derive(Clone, Default)]
 pub(super) struct Model {
+    /// Whether it has protocol 5.
+    pub(super) is_living: bool,
     /// The time of its last block.
     pub(super) time_ms: u64,
     pub(super) versions: BTreeMap<Kind, u32>,
@@ -91,6 +108,10 @@ pub(super) struct Model {
     claims: BTreeMap<u64, u32>,
     /// The number of handovers, and the custodian.
     pub(super) custody: BTreeMap<TransactionId, (u32, Party)>,
+    /// How many versions the owners of each record have accepted.
+    acceptances: BTreeMap<TransactionId, u32>,
+    /// The number of transfers of each asset.
+    transfers: BTreeMap<TransactionId, u32>,
 }
 
 impl Model {
@@ -104,6 +125,21 @@ impl Model {
 
     pub(super) fn next_handover(&self, id: TransactionId) -> u32 {
         self.custody.get(&id).map_or(1, |(number, _)| number + 1)
+    }
+
+    pub(super) fn next_acceptance(&self, id: TransactionId) -> u32 {
+        self.acceptances.get(&id).map_or(1, |it| it + 1)
+    }
+
+    pub(super) fn has_editors(&self, asset: &Asset) -> bool {
+        self.is_living && asset.kind == Kind::Car && asset.version >= EDITORS_FROM
+    }
+
+    /// Whether a key may not act for a class.
+    fn is_stopped(&self, kind: Kind, signer: Party) -> bool {
+        self.is_living
+            && kind.powers(self.version(kind)).contains(&Power::Freeze)
+            && self.next_freeze(kind, About::Key(signer)).is_multiple_of(2)
     }
 
     /// The claim with which a record, or a new one, has this plate.
@@ -121,7 +157,7 @@ impl Model {
 
     pub(super) fn has_frozen_input(&self, transfer: &Transfer) -> bool {
         let keys = transfer.inputs.iter().flat_map(|(_, it)| it.owner.parties()).map(About::Key);
-        self.is_frozen(&transfer.asset, keys.chain([About::Asset(transfer.id)]))
+        self.is_frozen(&self.assets[&transfer.id], keys.chain([About::Asset(transfer.id)]))
     }
 
     pub(super) fn is_expired(&self, asset: &Asset) -> bool {
@@ -133,8 +169,14 @@ impl Model {
         let Intent { signer, deed, .. } = intent;
         let receivers = |to: &Shares| to.owner.parties().into_iter().map(About::Key);
         let mut all = match deed {
-            Deed::Version(kind, version) => {
-                vec![(Objection::FormerVersion, *version != self.version(*kind) + 1)]
+            Deed::Version { kind, version, consent, .. } => {
+                let has_consent = *consent == Some(authority(self.version(*kind)));
+                vec![
+                    (Objection::FormerVersion, *version != self.version(*kind) + 1),
+                    // Version 2 only adds powers.
+                    (Objection::NoConsent, self.is_living && *version > 2 && !has_consent),
+                    (Objection::FrozenSigner, self.is_stopped(*kind, *signer) && !has_consent),
+                ]
             }
             Deed::Create { asset, to, parents, .. } => {
                 let weight_of = |it: &Intent| match it.deed {
@@ -145,6 +187,7 @@ impl Model {
                 let whole: u64 = parents.iter().map(|it| self.assets[it].weight).sum();
                 vec![
                     (Objection::FormerVersion, asset.version != self.version(asset.kind)),
+                    (Objection::FrozenSigner, self.is_stopped(asset.kind, *signer)),
                     (Objection::Shares, asset.kind.has_one_share() && to.amount != 1),
                     (Objection::FrozenReceiver, self.is_frozen(asset, receivers(to))),
                     (Objection::Gain, !parents.is_empty() && parts > whole),
@@ -159,6 +202,7 @@ impl Model {
                 vec![
                     (Objection::FormerVersion, *version != self.version(*kind)),
                     (Objection::FrozenReceiver, self.is_frozen(&self.assets[id], about)),
+                    (Objection::FrozenSigner, self.is_stopped(*kind, *signer)),
                     (Objection::ExpiredIssue, self.is_expired(&self.assets[id])),
                 ]
             }
@@ -177,22 +221,63 @@ impl Model {
                 all
             }
             Deed::Handover { id, number, owned_in, .. } => {
-                let entitled = match *owned_in {
-                    Some(transaction) => {
-                        let output = self.outputs.get(&OutputReference { transaction, index: 0 });
-                        output.filter(|(asset, _)| asset == id).map(|(_, it)| it.owner)
-                    }
-                    None => self.custody.get(id).map(|(_, it)| Owner::Key(*it)),
-                };
-                vec![
-                    (Objection::Number, *number != self.next_handover(*id)),
-                    (Objection::NotCustodian, entitled != Some(Owner::Key(*signer))),
-                ]
+                let mut all = self.against_handover(*signer, *id, *owned_in);
+                all.push((Objection::Number, *number != self.next_handover(*id)));
+                all
             }
         };
         all.extend(self.against_revision(intent, request));
         all.push((Objection::Conflict, request.iter().any(|it| conflicts(intent, it))));
         all.into_iter().filter_map(|(objection, holds)| holds.then_some(objection)).collect()
+    }
+
+    fn against_handover(
+        &self,
+        signer: Party,
+        id: TransactionId,
+        owned_in: Option<TransactionId>,
+    ) -> Vec<(Objection, bool)> {
+        let output = owned_in
+            .and_then(|transaction| self.outputs.get(&OutputReference { transaction, index: 0 }));
+        let owner = output.filter(|(asset, _)| *asset == id).map(|(_, it)| it.owner);
+        let is_owner = owner == Some(Owner::Key(signer));
+        let is_custodian = self.custody.get(&id).is_some_and(|(_, it)| *it == signer);
+        if !self.is_living {
+            return vec![(
+                Objection::NotCustodian,
+                !(is_owner || is_custodian && owned_in.is_none()),
+            )];
+        }
+        let is_out_of_reach = owner.is_none() && self.transfers.get(&id).is_some_and(|it| *it > 16);
+        vec![
+            (Objection::NotCustodian, is_out_of_reach || !(is_owner || is_custodian)),
+            (Objection::Retired, self.outputs.values().all(|(asset, _)| *asset != id)),
+            (Objection::FrozenSigner, self.is_frozen(&self.assets[&id], [About::Key(signer)])),
+        ]
+    }
+
+    /// What protocol 5 demands of the transfer of a record.
+    fn against_change(&self, signer: Party, transfer: &Transfer) -> Vec<(Objection, bool)> {
+        let Transfer { id, outputs, act, revision, named, is_edit, acceptance, .. } = transfer;
+        let (asset, current) = (&self.assets[id], self.version(Kind::Car));
+        let needs_editor = self.has_editors(asset) && act.is_none();
+        let may_keep = !needs_editor && *named <= asset.version;
+        let is_editor = editors(current).contains(&signer);
+        let was_editor = editors(asset.version).contains(&signer);
+        let names_keeper = revision.and_then(|it| it.document).is_some_and(|it| it.names_keeper);
+        vec![
+            (Objection::FormerVersion, revision.is_some() && *named != current && !may_keep),
+            (
+                Objection::FormerVersion,
+                acceptance.is_some() && (*named != current || asset.version == current),
+            ),
+            (Objection::Number, acceptance.is_some_and(|it| it != self.next_acceptance(*id))),
+            (Objection::Published, names_keeper && current >= EDITORS_FROM),
+            (Objection::NoEditors, *is_edit && !needs_editor),
+            (Objection::NotEditor, needs_editor && revision.is_some() && !is_editor && !was_editor),
+            (Objection::Dismissed, needs_editor && !is_editor && was_editor),
+            (Objection::Escrowed, needs_editor && matches!(outputs[0].owner, Owner::Escrow { .. })),
+        ]
     }
 
     fn against_power(
@@ -211,10 +296,21 @@ impl Model {
     }
 
     fn against_transfer(&self, signer: Party, transfer: &Transfer) -> Vec<(Objection, bool)> {
-        let Transfer { asset, inputs, outputs, end, revision, .. } = transfer;
+        let Transfer { id, inputs, outputs, end, revision, .. } = transfer;
+        let asset = &self.assets[id];
         let kept = &outputs[usize::from(*end == End::Retired)..];
         let is_unrevised = asset.kind == Kind::Car && *end == End::Retired && revision.is_none();
         let mut all = vec![(Objection::Unrevised, is_unrevised)];
+        if self.is_living && asset.kind == Kind::Car {
+            all.extend(self.against_change(signer, transfer));
+        }
+        if transfer.is_edit {
+            all.push((
+                Objection::Frozen,
+                self.is_frozen(asset, [About::Asset(*id), About::Key(signer)]),
+            ));
+            return all;
+        }
         if let Some(power) = transfer.act {
             all.extend(self.against_power(signer, asset.kind, Some(asset), power));
             let takes_rest = kept.iter().any(|it| it.owner != inputs[0].1.owner);
@@ -267,13 +363,18 @@ impl Model {
     pub(super) fn apply(&mut self, Intent { deed, id: own, .. }: &Intent) {
         let at = |index| OutputReference { transaction: *own, index };
         match deed {
-            Deed::Version(kind, version) => _ = self.versions.insert(*kind, *version),
+            Deed::Version { kind, version, .. } => _ = self.versions.insert(*kind, *version),
             Deed::Create { asset, to, .. } => {
                 self.assets.insert(*own, *asset);
                 self.outputs.insert(at(0), (*own, *to));
             }
             Deed::Issue { id, to, .. } => _ = self.outputs.insert(at(0), (*id, *to)),
-            Deed::Transfer(Transfer { id, inputs, outputs, end, .. }) => {
+            Deed::Transfer(Transfer { id, inputs, outputs, end, named, acceptance, .. }) => {
+                *self.transfers.entry(*id).or_default() += 1;
+                if let Some(number) = acceptance {
+                    self.acceptances.insert(*id, *number);
+                    self.assets.get_mut(id).unwrap().version = *named;
+                }
                 for (input, _) in inputs {
                     self.outputs.remove(input);
                 }
@@ -302,6 +403,7 @@ pub(super) fn is_refund(signer: Party, transfer: &Transfer) -> bool {
         |it: &Shares| matches!(it.owner, Owner::Escrow { sender, .. } if sender == signer);
     transfer.end == End::Stays
         && transfer.revision.is_none()
+        && transfer.acceptance.is_none()
         && transfer.inputs.iter().all(|(_, it)| is_sent(it))
         && transfer.outputs.iter().all(|it| it.owner == Owner::Key(signer))
 }

@@ -14,6 +14,7 @@ use cairn_testing::Random;
 use serde_json::Value;
 
 use super::{
+    OF_PROTOCOL_5,
     classes::{ISSUER, Kind},
     clients::Client,
     deed::{self, About, Asset, Deed, Draft, End, Intent, Owner, Shares, Transfer},
@@ -91,11 +92,15 @@ pub(crate) fn run(seed: u64) -> Vec<String> {
 impl World {
     /// Each class has an asset of version 1, and then gets further powers.
     fn new(seed: u64) -> Self {
-        let [mut first, mut second] = [0, 1].map(|number| Ledger::of_protocol(4, number, 1));
+        let is_living = seed >= OF_PROTOCOL_5;
+        let protocol = if is_living { 5 } else { 4 };
+        let [mut first, mut second] = [0, 1].map(|number| Ledger::of_protocol(protocol, number, 1));
         first.elect(&Link { shard: true, ..second.as_link(1) });
         second.elect(&Link { shard: true, classes: true, ..first.as_link(1) });
         let shards = [first, second].map(|ledger| {
-            let (model, recent, pending, targets) = Default::default();
+            let (recent, pending, targets) = Default::default();
+            let mut model = Model::default();
+            model.is_living = is_living;
             Shard { ledger, model, recent, pending, targets }
         });
         let (events, moves, supply, updates) = Default::default();
@@ -103,7 +108,10 @@ impl World {
             Self { shards, random: Random::new(seed), events, requests: 0, moves, supply, updates };
         for version in [1, 2] {
             for kind in Kind::ALL {
-                world.send(0, vec![(ISSUER, Deed::Version(kind, version))]);
+                world.send(
+                    0,
+                    vec![(ISSUER, Deed::Version { kind, version, is_living, consent: None })],
+                );
             }
             world.decide_all(0);
             for kind in Kind::ALL {
@@ -222,7 +230,7 @@ impl World {
             );
             let asset = match deed {
                 Deed::Issue { id, .. } | Deed::Transfer(Transfer { id, .. }) => *id,
-                Deed::Version(..) => continue,
+                Deed::Version { .. } => continue,
                 _ => *id,
             };
             targets.push(Target::new(asset, *id));
@@ -258,7 +266,7 @@ impl World {
                     self.shards[1].model.awaited.insert(voucher, asset.kind);
                 }
             }
-            Deed::Version(..) | Deed::Freeze { .. } | Deed::Handover { .. } => {}
+            Deed::Version { .. } | Deed::Freeze { .. } | Deed::Handover { .. } => {}
         }
     }
 
@@ -361,7 +369,7 @@ fn events(model: &Model, intent: &Intent, request: &[Intent]) -> Vec<&'static st
     let (revision, is_group) = (intent.deed.revision(), request.len() > 1);
     let takes = |it: &Intent| it.deed.revision().is_some_and(|it| it.claim > 1);
     let mut all = match &intent.deed {
-        Deed::Version(..) => vec![("version", true)],
+        Deed::Version { .. } => vec![("version", true)],
         Deed::Create { parents, .. } => {
             vec![("asset", true), ("record", revision.is_some()), ("part", !parents.is_empty())]
         }
@@ -398,6 +406,13 @@ fn events(model: &Model, intent: &Intent, request: &[Intent]) -> Vec<&'static st
                 ("withdrawal", it.act == Some(Power::Withdraw)),
                 ("stopped-act", it.act.is_some() && is_stopped),
                 (if is_retired { "deletion" } else { "update" }, revision.is_some()),
+                (if is_retired { "editor-deletion" } else { "edit" }, it.is_edit),
+                ("acceptance", it.acceptance.is_some()),
+                ("later-version", revision.is_some() && it.named > it.asset.version),
+                (
+                    "kept-version",
+                    model.is_living && revision.is_some() && it.named < model.version(Kind::Car),
+                ),
                 ("guarded-update", revision.is_some_and(|it| it.read.is_some())),
             ]
         }

@@ -137,8 +137,15 @@ fn of_registers(asset: TransactionId) -> Vec<Vec<u8>> {
         (json!({"records": true, "compare": "looks"}), json!({"a": {"b": "Straße ①"}, "n": 7}));
     let figures = json!({"expires_field": "valid.until", "conserved_field": "kg"});
     let read = json!([{"record": asset, "revision": 3}]);
+    let with_editors = json!({
+        "name": "c", "version": 1, "administrators": [own], "issuers": [own], "records": true,
+        "unique": ["n"], "compare": "compact", "editors": {"keys": [other], "issuers": true},
+    });
+    let motion = json!({"replace_authority": "b", "keys": [other], "threshold": 1});
     let creates = [
         (declaration, json!({"declares": "class"})),
+        (with_editors, json!({"declares": "class"})),
+        (json!(null), json!({"about": {"key": own}, "motion": motion})),
         (
             data.clone(),
             json!({"class": class, "register": records, "claims": [2, 0], "unchanged": read}),
@@ -153,13 +160,15 @@ fn of_registers(asset: TransactionId) -> Vec<Vec<u8>> {
         ),
         (
             json!(null),
-            json!({"about": {"asset": asset}, "custody": {"number": 2, "custodian": other, "owned_in": asset}}),
+            json!({"about": {"asset": asset}, "custody": {"number": 2, "custodian": other, "owned_in": asset}, "custody_class": {"name": "b", "version": 1}}),
         ),
     ];
     let revision = json!({"number": 2, "class": class});
     let act = |name| json!({"act": name, "from": [other]});
     let transfers = [
         json!({"document": data, "$cairn": {"revision": revision, "register": records, "claims": [1, 0]}}),
+        json!({"document": data, "$cairn": {"revision": revision, "register": records, "edit": {"from": [other]}}}),
+        json!({"$cairn": {"accept": {"class": "b", "version": 2, "number": 1}}}),
         json!({"reason": "lost", "$cairn": {"authority": act("reassign")}}),
         json!({
             "reason": "false",
