@@ -150,9 +150,42 @@ def test_views_have_records_acts_and_decimals(story: Story) -> None:
         ("car", 0, True, True, 1, 3),
         ("eur", 2, False, False, 1, 3),
     ]
+    columns = "frozen_by, withdrawn_by, deleted, revision, written_by"
+    assert rows(f"SELECT {columns} FROM cairn.asset_states ORDER BY class, revision") == [
+        (story.art_freeze, None, False, None, None),
+        (None, None, True, 2, [alice]),
+        (None, None, False, 3, [alice]),
+        (None, None, False, None, None),
+    ]
     largest = story.database.value("SELECT cairn.in_decimals(26999999999999999999, 18)")
     assert largest == Decimal("26.999999999999999999")
     check(story.url, story.database)
+
+
+def test_views_have_editors_accepted_powers_and_frozen_parents(database: Database, tmp_path: Path) -> None:
+    with Federation(tmp_path / "federation", 1) as federation, federation.client() as client:
+        client.declare_class({"name": "car", "records": True}, ISSUER)
+        car = client.create(Create({"km": 1}, class_="car", to={ALICE.public: 1}), ISSUER).asset
+        later = {"version": 2, "records": True, "authority": POWERS, "editors": {"keys": [BOB.public]}}
+        client.declare_class({"name": "car", **later}, ISSUER)
+        client.accept_rules(car, ALICE)
+        client.update_record(car, 1, {"km": 2}, BOB)
+        freeze = one(client.freeze(car, AUTHORITY, reason="inquiry"))
+        client.declare_class({"name": "ore", "authority": POWERS}, ISSUER)
+        rough = client.create(Create(class_="ore"), ISSUER).asset
+        ISSUER.write(key := tmp_path / "issuer.key")
+        parts = ["--part", '{"n": 1}', "--part", '{"n": 2}', "--key", key, "--url", federation.url]
+        kept, taken = json.loads(cairn("asset", "split", rough, *parts, "-o", "json").stdout)["assets"]
+        client.freeze(rough, AUTHORITY, reason="stolen")
+        withdrawal = one(client.withdraw(taken, AUTHORITY, from_=ISSUER.public, reason="stolen"))
+        load(federation.url, database)
+    assert database.rows("SELECT class, version, editor FROM cairn.editors") == [("car", 2, BOB.public)]
+    columns = "accepted_version, schema_version, written_by, frozen_by"
+    state = database.rows(f"SELECT {columns} FROM cairn.asset_states WHERE class = 'car'")
+    assert state == [(2, 2, [BOB.public], freeze)]
+    assert database.value("SELECT frozen_by FROM cairn.holdings WHERE class = 'car'") == freeze
+    query = "SELECT id, frozen_parents, withdrawn_by FROM cairn.asset_states WHERE frozen_parents <> '{}'"
+    assert sorted(database.rows(query)) == sorted([(kept, [rough], None), (taken, [rough], withdrawal)])
 
 
 def test_streams_and_webhooks_select_what_happens_to_a_key_an_asset_or_a_class(
@@ -294,4 +327,5 @@ def test_a_shard_gets_the_largest_class_and_the_merged_views_have_its_acts(
         ("s1", "withdraw", asset),
         ("s1", "freeze", asset),
     ]
+    assert database.rows("SELECT shard, id FROM cairn.asset_states") == [("s0", asset)]
     assert database.rows("SELECT shard, about_asset FROM cairn.current_freezes") == [("s1", asset)]

@@ -3,8 +3,8 @@
 use std::{fmt, str::FromStr};
 
 use cairn_ledger::{
-    ids::{BlockId, Height, TransactionId},
-    register::{Act, Freeze, Handover, RegisterTerms},
+    ids::{BlockId, Height, PublicKey, TransactionId},
+    register::{Acceptance, Act, Freeze, Handover, RegisterTerms},
     terms::Subject,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
@@ -147,15 +147,23 @@ pub struct RegisterChange {
     /// The number of the revision of a record that it is, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u32>,
+    /// The editor who has signed that revision in place of the owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::PublicKey>)]
+    pub edited_by: Option<PublicKey>,
+    /// The term `accept`, if the owner of a record accepts the powers in a later `version` of its `class`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub accept: Option<Acceptance>,
 }
 
 impl RegisterChange {
     /// What a transaction with these terms changes. `about` is its term of that name.
     pub fn of(terms: RegisterTerms, about: Option<Subject>) -> Self {
         let revision = terms.revision_number();
-        let RegisterTerms { authority, freeze, custody, .. } = terms;
+        let RegisterTerms { authority, freeze, custody, accept, .. } = terms;
         let about = about.filter(|_| freeze.is_some() || custody.is_some());
-        Self { authority, freeze, custody, about, revision }
+        Self { authority, freeze, custody, about, revision, edited_by: None, accept }
     }
 }
 

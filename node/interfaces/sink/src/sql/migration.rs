@@ -6,7 +6,7 @@ use crate::sql::{Connection, Error, Schema, indexes::identify_rows, shards, time
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 10] = [
+pub(crate) const LEDGER_STEPS: [&str; 11] = [
     include_str!("../../migrations/ledger/1-tables.sql"),
     include_str!("../../migrations/ledger/2-views.sql"),
     include_str!("../../migrations/ledger/3-functions.sql"),
@@ -17,6 +17,7 @@ pub(crate) const LEDGER_STEPS: [&str; 10] = [
     include_str!("../../migrations/shared/times.sql"),
     include_str!("../../migrations/ledger/9-times.sql"),
     include_str!("../../migrations/ledger/10-registers.sql"),
+    include_str!("../../migrations/ledger/11-states.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search
@@ -80,9 +81,14 @@ pub(crate) async fn begin_change(connection: &Connection, schema: &Schema) -> Re
 pub async fn migrate_ledger(connection: &Connection, schema: &Schema) -> Result<(), Error> {
     shards::reject_merged(connection, schema).await?;
     migrate(connection, schema, LEDGER, &LEDGER_STEPS).await?;
-    let view = include_str!("../../migrations/ledger/escrows.sql")
-        .replace("@schema@", &schema.to_string());
-    connection.pipelined(connection.script(&view)).await
+    for views in [
+        include_str!("../../migrations/ledger/escrows.sql"),
+        include_str!("../../migrations/ledger/accepted.sql"),
+    ] {
+        let views = views.replace("@schema@", &schema.to_string());
+        connection.pipelined(connection.script(&views)).await?;
+    }
+    Ok(())
 }
 
 /// The number of steps that the schema has; `None` without the table of migrations.

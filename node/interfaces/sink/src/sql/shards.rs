@@ -18,7 +18,12 @@ const STEPS: [&str; 3] = [
     include_str!("../../migrations/shared/times.sql"),
 ];
 const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
-const REGISTER_VIEWS: &str = include_str!("../../migrations/shards/registers.sql");
+
+/// Views that need a later step of each member, each with the name of a view that this step makes.
+const LATER_VIEWS: [(&str, &str); 2] = [
+    ("holdings", include_str!("../../migrations/shards/registers.sql")),
+    ("asset_states", include_str!("../../migrations/shards/states.sql")),
+];
 
 /// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.
 /// A ledger that is no shard can give its asset the id of any other, so its vouchers keep their own ids.
@@ -78,16 +83,15 @@ pub(crate) async fn merge(
         register(connection, name, chain).await?;
         connection.script(&views(VIEWS, &members(connection).await?)).await.map_err(failed)?;
     }
-    // These need a step of each member. So in an upgrade the last sink writes them, and none waits for another.
-    let needs_registers = format!(
-        "SELECT WHERE ({is_new} OR to_regclass('holdings') IS NULL) \
-         AND NOT EXISTS (SELECT FROM members WHERE to_regclass(format('%I.holdings', shard)) IS NULL)"
-    );
-    if !connection.rows(&needs_registers).await?.is_empty() {
-        connection
-            .script(&views(REGISTER_VIEWS, &members(connection).await?))
-            .await
-            .map_err(failed)?;
+    // In an upgrade the last sink writes these, and none waits for another.
+    for (view, text) in LATER_VIEWS {
+        let is_due = format!(
+            "SELECT WHERE ({is_new} OR to_regclass('{view}') IS NULL) \
+             AND NOT EXISTS (SELECT FROM members WHERE to_regclass(format('%I.{view}', shard)) IS NULL)"
+        );
+        if !connection.rows(&is_due).await?.is_empty() {
+            connection.script(&views(text, &members(connection).await?)).await.map_err(failed)?;
+        }
     }
     connection.commit().await
 }

@@ -24,7 +24,7 @@ use serde_json::value::RawValue;
 use super::filter::Details;
 use crate::{
     Query, StoreError,
-    origin::{origin_of, register_terms_in, terms_in},
+    origin::{origin_of, register_terms_in, signers_in, terms_in},
 };
 
 /// The properties of a transaction that filters use.
@@ -126,7 +126,10 @@ impl TransactionFields {
             Some(named) => named.as_str().and_then(|text| text.parse().ok()),
             None => terms.paid_asset().or(id),
         };
-        let change = RegisterChange::of(register_terms_in(read.get("metadata")), terms.about);
+        let register = register_terms_in(read.get("metadata"));
+        let editor = register.edit.as_ref().and_then(|_| only_signer(&read));
+        let mut change = RegisterChange::of(register, terms.about);
+        change.edited_by = editor;
         let change = (committed && change != RegisterChange::default()).then(|| Box::new(change));
         let class_about = change.as_ref().and_then(|it| Some(it.freeze.as_ref()?.class.clone()));
         let (owners, action) = (owners(&read, change.as_deref()), Action::of(&terms));
@@ -169,6 +172,11 @@ pub fn block_event(header: &Header) -> BlockEvent {
 fn in_one_line(bytes: &[u8]) -> Option<EventTransaction> {
     let text: &RawValue = serde_json::from_slice(bytes).ok()?;
     RawValue::from_string(text.get().replace(['\n', '\r'], " ")).ok().map(EventTransaction)
+}
+
+fn only_signer(transaction: &Value<'_>) -> Option<PublicKey> {
+    let input = transaction.get("inputs")?.as_array()?.first()?;
+    signers_in(input.get("fulfillment")?.as_str()?).next()
 }
 
 fn owners(transaction: &Value<'_>, change: Option<&RegisterChange>) -> Vec<PublicKey> {
