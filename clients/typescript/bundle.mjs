@@ -1,15 +1,19 @@
-// Writes the part of this library with which the explorer seals and opens. The file is committed, so that building the
+// Writes the part of this library with which the explorer seals, opens and edits records. The file is committed, so that building the
 // validator needs no Node.js. With --check, it fails if that file is not current.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { build } from 'esbuild'
 
 const FILE = new URL('../../node/interfaces/explorer/files/library.min.js', import.meta.url)
 const contents = `
+  export { envelopesOf, withFields } from './src/fields.js'
   export { Http } from './src/http.js'
+  export { canonical, checkStrict, JsonNumber, parseExact } from './src/json.js'
+  export { SigningKey } from './src/keys.js'
   export { newGrants, open } from './src/opening.js'
   export { Protection } from './src/protection.js'
   export { ReaderKeys } from './src/reader-keys.js'
   export { nextPublication } from './src/readers.js'
+  export { changeRecord, checkedUpdate } from './src/records.js'
   export { Reads } from './src/reads.js'`
 
 const { outputFiles, metafile } = await build({

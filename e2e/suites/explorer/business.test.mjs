@@ -182,7 +182,9 @@ test('an issuer creates and transfers an asset with the form of its class', asyn
   assert.deepEqual(await trial.locator('.data dd').allInnerTexts(), ['1.5', 'E', 'false', '007', '=1+1'])
   await trial.context().close()
   await visit('classes/diamond?version=1')
-  assert.deepEqual(await texts('.lines .what'), ['Version 2, current', 'Version 1', '007 diamond', 'P-102 diamond', 'P-101 diamond', 'R-100 diamond'])
+  assert.deepEqual(await texts('.lines .what'), ['Version 2, current', 'Version 1'])
+  await visit('classes/diamond')
+  assert.deepEqual(await texts('.sheet tbody th a'), ['007', 'P-102', 'P-101', 'R-100'])
 })
 
 test('these pages fit on a phone, and have no fault for screen readers', async () => {

@@ -1,7 +1,9 @@
 // The command and the browser, as all stories use them.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { after } from 'node:test'
 import axe from 'axe-core'
 import { chromium } from 'playwright-core'
@@ -18,6 +20,18 @@ export const create = (name, data, ...rest) =>
   cairn('asset', 'create', '--key', `${name}.key`, '--data', JSON.stringify(data), ...rest).asset_id
 export const transfer = (name, asset, ...to) =>
   cairn('asset', 'transfer', '--key', `${name}.key`, '--asset', asset, ...to.flatMap((one) => ['--to', one]))
+
+/** Starts a ledger of one validator, which the commands then use. Returns its URL. */
+export async function ownLedger (name, portOffset) {
+  const port = Number(new URL(CAIRN_URL).port) + portOffset
+  const dev = spawn(CAIRN, ['dev', '--validators', '1', '--data', join(DATA, name), '--base-port', port], { stdio: ['ignore', 'pipe', 'inherit'] })
+  process.on('exit', () => dev.kill())
+  for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
+  dev.stdout.resume()
+  after(() => dev.kill() && once(dev, 'exit'))
+  process.env.CAIRN_URL = `http://127.0.0.1:${port}`
+  return process.env.CAIRN_URL
+}
 
 export const browser = await chromium.launch({ executablePath: CHROMIUM })
 after(() => browser.close())

@@ -1,22 +1,12 @@
 // Passports, records and decimals. These stories have a validator of their own.
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { summary } from '../../../node/rules/verifier/js/summary.mjs'
-import { CAIRN, CAIRN_URL, DATA, PHONE, PICTURES, assertFitsAndIsAccessible, cairn, close, create, key, open } from './harness.mjs'
+import { CAIRN, DATA, PHONE, PICTURES, assertFitsAndIsAccessible, cairn, close, create, key, open, ownLedger } from './harness.mjs'
 
-const port = Number(new URL(CAIRN_URL).port) + 40
-const root = `http://127.0.0.1:${port}`
-process.env.CAIRN_URL = root
-const dev = spawn(CAIRN, ['dev', '--validators', '1', '--data', join(DATA, 'registers'), '--base-port', port], { stdio: ['ignore', 'pipe', 'inherit'] })
-process.on('exit', () => dev.kill())
-for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
-dev.stdout.resume()
-after(() => dev.kill() && once(dev, 'exit'))
-
+const root = await ownLedger('registers', 40)
 const by = (name, line, ...rest) => cairn(...line.split(' '), ...rest, '--key', `${name}.key`)
 const [, police, rider, carrier] = ['Office', 'Police', 'Rider', 'Carrier'].map((name) => {
   const made = key(name)

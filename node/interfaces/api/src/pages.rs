@@ -13,6 +13,7 @@ pub use crate::{
     error::ApiError,
     v1::{origin, root},
     v2::{
+        accounts::last_block,
         batch::post as submit_transactions,
         blocks::name_of,
         lists::newest,

@@ -1,5 +1,10 @@
 // Reads what people type into forms. What is signed is permanent, so nothing is rounded or guessed.
 
+import { checkStrict } from './library.min.js'
+
+/** As the server does, it writes characters that are invisible or reorder text as their code points. */
+export const visible = (text) => text.replace(/(?![\n\t]|\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (it) => `⟨U+${it.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`)
+
 /** Refuses what a browser would change: digits of numbers, repeated names. */
 function readJson (typed) {
   const data = JSON.parse(typed)
@@ -44,16 +49,23 @@ export function amountText (shares, decimals = 0) {
   return decimals ? `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}` : digits
 }
 
-const READERS = { string: String, number: readNumber, integer: readInteger }
+const READERS = { any: String, string: String, number: readNumber, integer: readInteger }
+
+/** The value of an input. A caller who can write all digits passes the `parse` that keeps them. */
+export function readField ({ value, dataset: { field, type } }, parse) {
+  const typed = value.trim()
+  const isJsonNumber = { number: /^-?(0|[1-9]\d*)(\.\d+)?$/, integer: /^-?(0|[1-9]\d*)$/ }[type]?.test(typed)
+  try {
+    if (!parse || (READERS[type] && !isJsonNumber)) return (READERS[type] ?? readJson)(typed)
+    checkStrict(typed)
+    return parse(typed)
+  } catch (error) {
+    throw new Error(`${field}: ${error.message}`)
+  }
+}
 
 /** The object that the inputs for a schema describe. Empty ones are left out. */
 export function readFields (fieldset) {
   const filled = Array.from(fieldset?.elements ?? []).filter(({ value }) => value.trim())
-  return Object.fromEntries(filled.map(({ value, dataset: { field, type } }) => {
-    try {
-      return [field, (READERS[type] ?? readJson)(value.trim())]
-    } catch (error) {
-      throw new Error(`${field}: ${error.message}`)
-    }
-  }))
+  return Object.fromEntries(filled.map((input) => [input.dataset.field, readField(input)]))
 }

@@ -1,14 +1,10 @@
 // Opens the sealed fields of a page. A chosen reader file is neither stored nor sent.
 
-import { client, storedReaderKeys } from './ledger.js'
-import { open, ReaderKeys } from './library.min.js'
-
-const FILE_BYTES_MAX = 1 << 20
+import { visible } from './fields.js'
+import { client, readerKeysIn, storedReaderKeys } from './ledger.js'
+import { open } from './library.min.js'
 
 const closed = () => document.querySelectorAll('.sealed:not(.open)')
-
-/** As the server does, it writes characters that are invisible or reorder text as their code points. */
-const visible = (text) => text.replace(/(?![\n\t]|\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (it) => `⟨U+${it.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`)
 
 function show (field, text, isOpen) {
   if (field.classList.contains('open')) return
@@ -36,7 +32,7 @@ async function openAll (keys, isAsked) {
 const chooser = Object.assign(document.createElement('input'), { type: 'file' })
 chooser.addEventListener('change', async () => {
   try {
-    await openAll(ReaderKeys.fromText(await chooser.files[0].slice(0, FILE_BYTES_MAX).text()), true)
+    await openAll(await readerKeysIn(chooser.files[0]), true)
   } catch (error) {
     for (const field of closed()) fail(field, error)
   }

@@ -7,11 +7,16 @@ import { output } from './signing.js'
 
 const listed = (input, separator) => (input?.value ?? '').split(separator).map((it) => it.trim()).filter(Boolean)
 
-/** Returns a function that salts an unsigned transaction, and seals what the form and the class name. */
-export function protection ({ sealed, readers } = {}) {
+/** The readers of each field that a form names. */
+export function chosenSeal ({ sealed, readers } = {}) {
   const [names, keys] = [listed(sealed, ','), listed(readers, /[\s,]/)]
   if (keys.length > 0 && names.length === 0) throw new Error('Name the fields to seal for these readers.')
-  const seal = Object.fromEntries(names.map((name) => [name, keys]))
+  return Object.fromEntries(names.map((name) => [name, keys]))
+}
+
+/** Returns a function that salts an unsigned transaction, and seals what the form and the class name. */
+export function protection (inputs) {
+  const seal = chosenSeal(inputs)
   return async (transaction) => (await Protection.of(client, transaction, seal)).applyToFields(transaction)
 }
 

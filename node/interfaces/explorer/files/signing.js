@@ -126,7 +126,7 @@ export async function signed (transaction, key) {
   const message = sha3After(canonical(transaction))
   const inputs = await Promise.all(transaction.inputs.map(async (input) => {
     const { transaction_id: id = '', output_index: index = '' } = input.fulfills ?? {}
-    const signature = await crypto.subtle.sign('Ed25519', key.secret, message(`${id}${index}`))
+    const signature = await key.sign(message(`${id}${index}`))
     const fulfillment = [0xa4, 0x64, 0x80, 0x20, ...fromBase58(key.public), 0x81, 0x40, ...new Uint8Array(signature)]
     return { ...input, fulfillment: base64url(fulfillment) }
   }))

@@ -1,6 +1,7 @@
 // The page on which people make a key, create assets and transfer them.
 
 import { amountText, readAmount, readFields, readObject } from './fields.js'
+import { chooseKey, loadedKey } from './key.js'
 import { commit, ownOutputs, pay, read, request, sum, url } from './payments.js'
 import { grant, offerReaderFile, protection, publish } from './seal.js'
 import { base58, fromBase64url, output } from './signing.js'
@@ -18,6 +19,8 @@ const terms = hasTerms ? { $cairn: { chain: at('trial').dataset.chain } } : {}
 const protectionOf = (inputs) => hasTerms ? protection(inputs) : (transaction) => transaction
 
 async function loadKey () {
+  const loaded = loadedKey()
+  if (loaded) return { public: loaded.publicKey, sign: (message) => loaded.sign(message) }
   if (!localStorage.getItem(STORED)) {
     const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
     const { d, x } = await crypto.subtle.exportKey('jwk', pair.privateKey)
@@ -26,9 +29,10 @@ async function loadKey () {
   }
   const kept = JSON.parse(localStorage.getItem(STORED))
   const jwk = { kty: 'OKP', crv: 'Ed25519', ...kept }
+  const secret = await crypto.subtle.importKey('jwk', jwk, 'Ed25519', false, ['sign'])
   return {
     public: base58(fromBase64url(kept.x)),
-    secret: await crypto.subtle.importKey('jwk', jwk, 'Ed25519', false, ['sign']),
+    sign: (message) => crypto.subtle.sign('Ed25519', secret, message),
     file: `# Made in a browser. Public key: ${base58(fromBase64url(kept.x))}\n${base58(fromBase64url(kept.d))}\n`
   }
 }
@@ -131,6 +135,8 @@ async function start () {
   const key = await loadKey().catch(() => { throw new Error('This browser cannot make Ed25519 keys: a newer one can.') })
   at('public-key').textContent = key.public
   at('own-assets').href = url(`explorer/keys/${key.public}`)
+  chooseKey(() => location.reload())
+  at('download').hidden = at('forget').hidden = !key.file
   at('download').href = URL.createObjectURL(new Blob([key.file], { type: 'text/plain' }))
   at('forget').addEventListener('click', () => {
     if (!confirm('Only the downloaded key can spend what this one owns. Make another key?')) return

@@ -24,7 +24,7 @@ use maud::{Markup, html};
 use crate::{
     Page, acts, attestations, classes, holdings, layout, links, moves, passport, provenance,
     reader::{self, Reader},
-    records, respond, sealed, skipped, transaction,
+    records, respond, schema, sealed, skipped, transaction,
 };
 
 /// Transactions of a page.
@@ -68,6 +68,9 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         let content = html! {
             h1 { bdi { (title) } }
             @if let Some(end) = &end { (end) } @else { (passport::alerts(reader, &asset, &standing)?) }
+            (passport::of_parents(reader, &reader.state(&asset)?)?)
+            @let is_record = standing.revision > 0;
+            @if is_record && after.is_none() { (record(reader, &asset, &standing)?) }
             (layout::copied(&id.to_string()))
             @match supply.flatten().filter(|it| it.circulating == 0 && end.is_none()) {
                 Some(it) if it.home.is_none() && it.retired == it.issued => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
@@ -79,9 +82,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
             // Later pages continue the provenance.
             @if after.is_none() {
                 div.columns {
-                    section {
-                        (data(reader, &asset, &standing)?)
-                    }
+                    @if !is_record { section { (data(reader, &asset)?) } }
                     section {
                         h2 { "Owners" }
                         @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
@@ -101,17 +102,36 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     .await
 }
 
-fn data(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
+/// The data of a record, with its class and its writer.
+fn record(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
+    let revision =
+        records::revision(reader, asset.id, standing.revision - u32::from(standing.deleted))?;
+    let name = asset.class.as_ref().map_or("", |it| &it.name);
+    let leading =
+        schema::choice_fields(&classes::version(reader, name, Some(revision.class_version))?.0);
+    let can_edit = reader.api.settings.access.settings().explorer_try && !standing.deleted;
+    Ok(html! {
+        section.record aria-label="Data" {
+            @if standing.deleted { h2 { "Its last data" } }
+            p.muted {
+                (layout::class(name)) " This is revision " (revision.revision) ", written by " (reader.keys(&revision.signers))
+                " on " (layout::time(revision.decided.time_ms)) "."
+            }
+            (records::shown_with(reader, &revision, &leading))
+            @if can_edit { p.pages { a.button href={ "/explorer/try?record=" (asset.id) } { "Edit" } } }
+            (sealed::grants(reader, &revision.revision_id)?)
+            (attestations::files(&asset.files))
+        }
+    })
+}
+
+fn data(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
     let Asset { id, data, erased, files, .. } = asset;
     Ok(html! {
-        h2 { @if standing.deleted { "Its last data" } @else { "Data" } }
+        h2 { "Data" }
         @if let Some(home) = asset.home {
             p { "A voucher stands for shares that are locked on their home ledger. Data and issuers stay there." }
             p { (links::remote(reader, home.chain_id, &format!("/assets/{}", home.asset_id), "The asset on its home ledger")?) }
-        } @else if standing.revision > 1 {
-            @let revision = records::revision(reader, *id, standing.revision - u32::from(standing.deleted))?;
-            @if revision.revision > 1 { p.muted { "This is revision " (revision.revision) ", written by " (reader.keys(&revision.signers)) "." } }
-            (records::shown(reader, &revision)) (sealed::grants(reader, &revision.revision_id)?)
         } @else { (reader.data(id, data, erased.as_ref())) (sealed::grants(reader, id)?) }
         (attestations::files(files))
     })

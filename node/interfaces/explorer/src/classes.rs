@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::catalog,
+    reads::{assets::as_of, catalog},
 };
 use cairn_api_types::{ClassVersion, PolicyInForce};
 use cairn_base::text::bare;
@@ -18,15 +18,16 @@ use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, erased, filters, layout, lines, links, lists, moves,
+    Page, csv_file, data, erased, filters, layout, lines, links, moves,
     reader::{self, Reader},
-    register, respond, schema,
+    register, respond, respond_failure, schema,
+    table::{self, Table},
 };
 
 /// Classes of a page.
 const ROWS: usize = 50;
 
-/// Assets on the page of a class, and versions on each side of the shown one.
+/// Versions on each side of the shown one.
 const NEAR: u32 = 10;
 
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
@@ -38,7 +39,8 @@ pub(super) async fn one(
     PathSegment(name): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(&api, class(&api, bare(&name).to_lowercase(), &uri).await)
+    let answer = class(&api, bare(&name).to_lowercase(), &uri).await;
+    answer.unwrap_or_else(|failure| respond_failure(&api, &failure))
 }
 
 /// A page of the first declarations of classes, newest first.
@@ -125,42 +127,56 @@ fn policy(reader: &Reader) -> Result<Markup, ApiError> {
     })
 }
 
-async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["version"]).await?;
+async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters =
+        QueryParameters::ask(api, uri, &[&table::PARAMETERS[..], &["version"]].concat()).await?;
     let number = filters::parsed(&parameters, "version", "a whole number")?;
-    reader::page(api, api.query.height(), move |reader| {
-        let (shown, class) = version(reader, &name, number)?;
-        let register = reader.query().rules_of_class(&name, shown.version)?;
-        let labels = vec![Label::Class(name.clone())];
-        let assets = Selection { labels, most: NEAR as usize, ..Selection::all(Rows::Assets, reader.height) };
-        let content = html! {
-            h1 { "Class " (name) }
-            (description(&Some(shown.definition.clone())))
-            @if shown.version < shown.current_version {
-                p.notice {
-                    "This is an earlier version. Its assets keep its fields, and "
-                    a href={ "/explorer/classes/" (name) } { "version " (shown.current_version) } " says who may issue now"
-                    @if register.authority.is_some() { ", who is the authority, and which of its powers are left" } "."
-                }
+    let height = as_of(api, parameters.height("as_of")?).await?;
+    let table = Table::of(name.clone(), &parameters)?;
+    match parameters.text("format") {
+        None => {
+            let page = reader::page(api, height, move |reader| page(reader, &name, number, &table));
+            Ok(respond(api, page.await))
+        }
+        // Only the name of a class gets as far as the name of the file.
+        Some("csv") => {
+            let text =
+                reader::read(api, height, move |reader| table::csv_text(reader, &table)).await?;
+            Ok(csv_file(&name, height, text))
+        }
+        Some(_) => Err(ApiError::Parameter { name: "format", text: "must be `csv`" }),
+    }
+}
+
+/// A page that names a version is about its rules, and has no table.
+fn page(reader: &Reader, name: &str, number: Option<u32>, table: &Table) -> Result<Page, ApiError> {
+    let (shown, class) = version(reader, name, number)?;
+    let register = reader.query().rules_of_class(name, shown.version)?;
+    let content = html! {
+        h1 { "Class " (name) }
+        (description(&Some(shown.definition.clone())))
+        @if shown.version < shown.current_version {
+            p.notice {
+                "This is an earlier version. Its assets keep its fields" @if register.records { ", until a revision names a later one" } ", and "
+                a href={ "/explorer/classes/" (name) "#rules" } { "version " (shown.current_version) } " says who may issue now"
+                @if register.authority.is_some() { ", who is the authority, and which of its powers are left" } "."
             }
-            (links::shards_of(reader, &class, &format!("/classes/{name}"))?)
-            (rules(reader, &class, &register, &moves::declarer(reader, &shown.id)?))
-            (schema::table(&shown, &register, "data_schema", "Data of an asset"))
-            (schema::table(&shown, &register, "metadata_schema", "Metadata of each transaction"))
-            h2 { "Versions" }
-            (versions(reader, &shown)?)
-            h2 { "Latest of this class" }
-            (lists::newest(reader, assets, &format!("/explorer/assets?class={name}&"))?)
-            p.pages {
-                a href={ "/explorer/assets?class=" (name) } { "Assets by date" }
-                a href={ "/explorer/transactions?class=" (name) } { "Transactions by date" }
-                @if register.records { a href={ "/explorer/revisions?class=" (name) } { "Revisions by date" } }
-                @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (name) } { "Create one" } }
-            }
-        };
-        Ok(Page::new(format!("Class {name}"), reader.height, content))
-    })
-    .await
+        }
+        (links::shards_of(reader, &class, &format!("/classes/{name}"))?)
+        @if number.is_none() { (table.shown(reader)?) h2 #rules { "Rules" } }
+        (rules(reader, &class, &register, &moves::declarer(reader, &shown.id)?))
+        (schema::table(&shown, &register, "data_schema", "Data of an asset"))
+        (schema::table(&shown, &register, "metadata_schema", "Metadata of each transaction"))
+        h2 { "Versions" }
+        (versions(reader, &shown)?)
+        p.pages {
+            @if number.is_some() { a href={ "/explorer/classes/" (name) } { "The table of this class" } }
+            a href={ "/explorer/assets?class=" (name) } { "Assets by date" }
+            a href={ "/explorer/transactions?class=" (name) } { "Transactions by date" }
+            @if register.records { a href={ "/explorer/revisions?class=" (name) } { "Revisions by date" } }
+        }
+    };
+    Ok(Page::new(format!("Class {name}"), reader.height, content))
 }
 
 /// A class can list keys without their consent, so its `declarer` is first.
@@ -176,7 +192,7 @@ fn rules(reader: &Reader, class: &Class, register: &RegisterRules, declarer: &Ma
                 @if administrators.len() > 1 { "A change needs " (threshold) " of:" }
                 (keys(reader, administrators))
             }
-            (register::rules(reader, register))
+            (register::rules(reader, class, register))
             dt { "Unique fields" }
             dd {
                 @if unique.is_empty() { "None: two assets can have the same data." }

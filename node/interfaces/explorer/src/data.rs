@@ -33,18 +33,35 @@ type ShowSealed<'a> = &'a dyn Fn(&str, &Value<'_>) -> Markup;
 
 /// The data, or a remark that there is none.
 pub(super) fn shown(data: &Raw, sealed: ShowSealed<'_>) -> Markup {
-    shown_at("data", data, sealed)
+    shown_at("data", data, &[], sealed)
 }
 
-/// The same for data with this path in its transaction.
-pub(super) fn shown_at(path: &str, data: &Raw, sealed: ShowSealed<'_>) -> Markup {
+/// The same for data with this path in its transaction. A state comes first, and then the `leading` fields.
+pub(super) fn shown_at(
+    path: &str,
+    data: &Raw,
+    leading: &[String],
+    sealed: ShowSealed<'_>,
+) -> Markup {
     match data {
         None => html! { p.muted { "none" } },
         Some(raw) => match json::parse(raw.get().as_bytes(), Strictness::Lenient) {
-            Ok(data) => html! { div.data { (value(&data, 0, Some((path, sealed)))) } },
+            Ok(mut data) => {
+                if let Value::Object(members) = &mut data {
+                    members.sort_by_key(|(name, _)| {
+                        (!is_state(name), !leading.iter().any(|it| **it == **name))
+                    });
+                }
+                html! { div.data { (value(&data, 0, Some((path, sealed)))) } }
+            }
             Err(_) => html! { pre { (visible(raw.get())) } },
         },
     }
+}
+
+/// Whether the name of a field says that it has the state of a thing.
+pub(super) fn is_state(name: &str) -> bool {
+    name.eq_ignore_ascii_case("state") || name.to_ascii_lowercase().ends_with("status")
 }
 
 /// The value of the field with this path.

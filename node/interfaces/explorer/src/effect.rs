@@ -184,6 +184,7 @@ impl Effect {
             (_, AssetKind::Notices) => "Notices",
             (_, AssetKind::Delivery) => "Delivery",
             _ if self.power() == Some(Power::Reassign) => "Reassigned by the authority",
+            _ if self.step.register.accept.is_some() => "Rules accepted",
             _ if self.update.is_some() && self.takers.is_empty() => "Updated",
             _ if self.update.is_some() => "Updated and transferred",
             _ if self.step.terms.lock.is_some() => "Locked for a move",
@@ -218,7 +219,13 @@ impl Effect {
         let other = self.other_ledger(reader)?;
         Ok(html! {
             @if let Some(update) = &self.update {
-                p.effect { (reader.keys(&update.after.signers)) " updated " (asset) " to revision " (update.after.revision) (update.fields()) "." }
+                p.effect { (reader.keys(&update.after.signers)) @if self.step.register.edit.is_some() { ", as an editor," } " updated " (asset) " to revision " (update.after.revision) (update.fields()) "." }
+            }
+            @if let Some(it) = &self.step.register.accept {
+                p.effect {
+                    (reader.keys(&self.signers)) " accepted the editors and powers of "
+                    a href={ "/explorer/classes/" (it.class) "?version=" (it.version) } { "version " (it.version) } " for " (asset) "."
+                }
             }
             @for (taker, amount) in self.takers.iter().take(most) {
                 @let shares = html! {
@@ -234,7 +241,7 @@ impl Effect {
             @if self.power().is_some() {
                 @if self.takers.is_empty() { p.effect { (self.authority(reader)) " reassigned " (asset) " to its own owner: no share changed its owner." } }
                 p.effect { (acts::reason(&self.step.metadata, self.step.erased.is_some())) }
-            } @else if self.takers.is_empty() && self.update.is_none() {
+            } @else if self.takers.is_empty() && self.update.is_none() && self.step.register.accept.is_none() {
                 p.effect { (reader.keys(&self.signers)) " kept " (asset) ": no share changed its owner." }
             }
         })
@@ -257,6 +264,7 @@ impl Effect {
                 _ if self.power().is_some() => {
                     (self.authority(reader)) " reassigned " (shares) " from " (self.all_givers(reader)) " to " (party(reader, taker))
                 }
+                (_, Party::Retired) if self.step.register.edit.is_some() => { (reader.keys(&self.signers)) ", as an editor, deleted " (shares) }
                 (_, Party::Retired) if self.step.register.revision.is_some() => { (self.all_givers(reader)) " deleted " (shares) }
                 _ if self.step.terms.arrival.is_some() => { (party(reader, taker)) " received " (shares) " from " (other) }
                 _ if self.step.terms.refund.is_some() => { (party(reader, taker)) " got " (shares) " back from a move to " (other) }

@@ -6,8 +6,10 @@ use cairn_api::pages::{ApiError, QueryParameters, moment, public_key};
 use cairn_api_types::time::{Moment, Zone};
 use cairn_base::text::bare;
 use cairn_ledger::{class, ids::PublicKey};
-use cairn_search::PageToken;
+use cairn_search::{PageToken, Selection};
 use maud::{Markup, html};
+
+use crate::reader::Reader;
 
 /// From one day or instant to another, including both.
 #[derive(Clone, Copy)]
@@ -99,6 +101,12 @@ pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<PageToken>, Ap
         .text("after")
         .map(|text| hex::decode(text).map(PageToken).map_err(|_| ApiError::Cursor))
         .transpose()
+}
+
+/// Fails for a path that is spelled as in a refusal, so that it does not look like one without matches.
+pub(super) fn check_paths(reader: &Reader, selection: &Selection) -> Result<(), ApiError> {
+    let advice = reader.api.search.misspelled_path(selection)?;
+    advice.map_or(Ok(()), |wanted| Err(ApiError::Value { name: "filter", wanted }))
 }
 
 /// The beginning of a query that repeats these parameters. They have been checked, so only the sign of an offset

@@ -1,6 +1,9 @@
-//! The search box: ids, also short ones, keys, heights, classes, hashes of files, words and conditions.
+//! The search box: ids, also short ones, keys, heights, classes, hashes of files, words, numbers and conditions.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use axum::{
     extract::State,
@@ -25,7 +28,7 @@ use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    PATH, Page, data,
+    PATH, Page, conditions, data,
     event::Events,
     filters,
     layout::count,
@@ -87,17 +90,19 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
 }
 
 fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
-    let (places, is_complete) = results(reader, &asked)?;
+    let Results { places, is_complete } = results(reader, &asked)?;
     // The search of words has no height, so it can find later transactions.
     reader.height = places.iter().map(|it| it.height).fold(reader.height, Height::max);
-    let (height, found) = (reader.height, lines_of(reader, &places)?);
+    let height = reader.height;
+    let Lines { present, earlier } = lines_of(reader, &places, &asked)?;
+    let found = present.len() + earlier.len();
     let block = block_named(&asked, height);
     let class = reader.query().class(&asked.to_lowercase(), None, height)?;
     let content = html! {
         h1 { "Search" }
         (on_other_shards(reader, &asked)?)
         p {
-            @match found.len() {
+            @match found {
                 some if !is_complete => {
                     "The first " (count(some, "result", "results")) "; there may be more. "
                     "Other words or a condition find fewer, and " code { "cairn query" } " lists more. You searched for "
@@ -110,15 +115,19 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         }
         @if let Some(height) = block { p { a href={ "/explorer/blocks/" (height) } { "Block " (height) } } }
         @if let Some(class) = class { p { a href={ "/explorer/classes/" (class.name) } { "Class " (class.name) } } }
-        ul.lines { @for line in &found { (line) } }
-        @if found.is_empty() {
+        ul.lines { @for line in &present { (line) } }
+        @if !earlier.is_empty() {
+            h2 { "Outdated revisions" }
+            p.muted { "These records have other data now." }
+            ul.lines { @for line in &earlier { (line) } }
+        }
+        @if found == 0 {
             p.muted {
-                "Whole words are searched, in the data of assets and in metadata; so are whole keys and addresses, the first 8 or more digits of an id, "
+                "Whole words and numbers are searched, in the present data of assets and in metadata; so are whole keys and addresses, the first 8 or more digits of an id, "
                 "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
-                code { "asset.price < 300" } " for numbers. " code { "metadata" } " is that of the transaction "
-                "that created the asset. Decimal strings are compared as numbers only in "
-                a href="/explorer/assets" { "the list of assets" } ", with their class."
+                code { "asset.price < 300" } " for a range, " code { "metadata.order = 1003" } " for transactions. "
+                "Decimal strings are compared as numbers only in the table of " a href="/explorer/classes" { "their class" } "."
             }
         }
     };
@@ -139,25 +148,48 @@ fn block_named(asked: &str, tip: Height) -> Option<Height> {
     number(digits).map(Height).filter(|it| it.0 > 0 && *it <= tip)
 }
 
-fn lines_of(reader: &Reader, places: &[Place]) -> Result<Vec<Markup>, ApiError> {
-    let (mut events, mut found) = (Events::default(), Vec::new());
+/// The assets that have the text as a unique value come first, and earlier revisions last.
+fn lines_of(reader: &Reader, places: &[Place], asked: &str) -> Result<Lines, ApiError> {
+    let mut events = Events::default();
+    let mut holders_by_class = HashMap::new();
+    let (mut holders, mut others, mut earlier) = (Vec::new(), Vec::new(), Vec::new());
     for place in places {
         let (stored, _) = StoredTransaction::at(reader.query(), *place, None)?;
-        // An earlier revision of a record matches with data that the record no longer has.
-        let is_present = match stored.register.revision_number() {
+        let asset = stored.asset();
+        let (is_present, is_outdated) = match stored.register.revision_number() {
             Some(number) => {
-                stored.terms.retire.is_none()
-                    && number == records::count(reader, stored.asset(), reader.height)?
+                let is_last = number == records::count(reader, asset, reader.height)?;
+                (is_last && stored.terms.retire.is_none(), !is_last)
             }
-            None => creates_asset(&stored),
+            None => (creates_asset(&stored), false),
         };
-        found.push(match is_present {
-            true => lines::asset(reader, *place)?,
-            false => lines::committed(reader, &mut events, *place)?,
-        });
+        if is_outdated {
+            earlier.push(lines::committed(reader, &mut events, *place)?);
+            continue;
+        } else if !is_present {
+            others.push(lines::committed(reader, &mut events, *place)?);
+            continue;
+        }
+        let class = stored.register.revision.map(|it| it.class).or(stored.terms.class);
+        let name = format!("{}/{asked}", class.map(|it| it.name).unwrap_or_default());
+        if !holders_by_class.contains_key(&name) {
+            holders_by_class.insert(name.clone(), by_unique_value(reader.query(), &name)?);
+        }
+        let list =
+            if holders_by_class[&name].contains(&asset) { &mut holders } else { &mut others };
+        list.push(lines::asset(reader, *place)?);
     }
-    found.retain(|line| !line.0.is_empty());
-    Ok(found)
+    holders.append(&mut others);
+    holders.retain(|line| !line.0.is_empty());
+    earlier.retain(|line| !line.0.is_empty());
+    Ok(Lines { present: holders, earlier })
+}
+
+/// The results as lines of lists.
+struct Lines {
+    present: Vec<Markup>,
+    /// Revisions that later ones have replaced.
+    earlier: Vec<Markup>,
 }
 
 fn creates_asset(stored: &StoredTransaction) -> bool {
@@ -228,40 +260,93 @@ fn by_digits(reader: &Reader, asked: &str) -> Result<(Vec<Place>, bool), ApiErro
     Ok((rows.map(|row| row.place).collect(), page.next.is_none()))
 }
 
-/// What matches a condition, or has the digits or the words, and whether that is all.
-fn results(reader: &Reader, asked: &str) -> Result<(Vec<Place>, bool), ApiError> {
-    let api = &reader.api;
-    let (mut places, has_all_ids) = by_digits(reader, asked)?;
-    let (matches, is_complete): (Vec<Place>, bool) = match Filter::parse(asked) {
-        Ok(filter) => {
-            let all = Selection::all(Rows::Assets, reader.height);
-            let selection =
-                Selection { filter: Some(filter), descending: true, most: RESULTS, ..all };
-            let Some(page) = reader.select(selection)? else { return Ok((places, false)) };
-            (page.rows.iter().map(|row| row.place).collect(), page.next.is_none())
+/// Transactions that a search has found.
+struct Results {
+    places: Vec<Place>,
+    /// Whether there are certainly no others.
+    is_complete: bool,
+}
+
+impl Results {
+    /// Adds the newest rows that match a filter.
+    fn add_matches(&mut self, reader: &Reader, rows: Rows, filter: Filter) -> Result<(), ApiError> {
+        let all = Selection::all(rows, reader.height);
+        let selection = Selection { filter: Some(filter), descending: true, most: RESULTS, ..all };
+        let Some(page) = reader.select(selection.clone())? else {
+            self.is_complete = false;
+            return Ok(());
+        };
+        if page.rows.is_empty() {
+            filters::check_paths(reader, &selection)?;
         }
-        // It is meant as a condition.
-        Err(error)
-            if ["asset.", "metadata.", "exists ", "not "]
-                .iter()
-                .any(|it| asked.starts_with(it)) =>
+        self.places.extend(page.rows.iter().map(|row| row.place));
+        self.is_complete &= page.next.is_none();
+        Ok(())
+    }
+
+    /// Adds what has the words or the number, first in the data of an asset and then in metadata.
+    fn add_values(&mut self, reader: &Reader, asked: &str) -> Result<(), ApiError> {
+        for (collection, rows) in
+            [(Collection::Assets, Rows::Assets), (Collection::Metadata, Rows::Transactions)]
         {
-            return Err(ApiError::Filter { at: error.at, wanted: error.wanted });
-        }
-        Err(_) => {
-            let mut found = api.search.text(Collection::Assets, asked, RESULTS)?.found;
-            if found.is_complete || found.places.len() < RESULTS {
-                let others = api.search.text(Collection::Metadata, asked, RESULTS)?.found;
-                found.places.extend(others.places);
-                found.is_complete &= others.is_complete;
+            if self.places.len() > RESULTS {
+                break;
             }
-            (found.places, found.is_complete)
+            let number = Filter::number_in(collection, asked);
+            match number.map_or(Ok(()), |it| self.add_matches(reader, rows, it)) {
+                Err(ApiError::TooMuch(_)) => self.is_complete = false,
+                added => added?,
+            }
+            let found = reader.api.search.text(collection, asked, RESULTS)?.found;
+            self.places.extend(found.places);
+            self.is_complete &= found.is_complete;
         }
-    };
-    places.extend(matches);
+        Ok(())
+    }
+}
+
+/// What matches a condition, or has the digits, the number or the words.
+fn results(reader: &Reader, asked: &str) -> Result<Results, ApiError> {
+    let (places, is_complete) = by_digits(reader, asked)?;
+    let mut results = Results { places, is_complete };
+    let filters = filters_of(asked)?;
+    if filters.is_empty() {
+        results.add_values(reader, asked)?;
+    }
+    for filter in filters {
+        // The rows of assets have only the metadata of their creation.
+        let rows = if filter.reads_metadata() { Rows::Transactions } else { Rows::Assets };
+        results.add_matches(reader, rows, filter)?;
+    }
     let mut seen = HashSet::new();
-    places.retain(|place| seen.insert((place.height, place.index)));
-    let is_complete = is_complete && has_all_ids && places.len() <= RESULTS;
-    places.truncate(RESULTS);
-    Ok((places, is_complete))
+    results.places.retain(|place| seen.insert((place.height, place.index)));
+    results.is_complete &= results.places.len() <= RESULTS;
+    results.places.truncate(RESULTS);
+    Ok(results)
+}
+
+/// The filters that a text means; none if it is words. A field without a root is looked for in data and in metadata.
+fn filters_of(asked: &str) -> Result<Vec<Filter>, ApiError> {
+    let error = match Filter::parse(asked) {
+        Ok(filter) => return Ok(vec![filter]),
+        Err(error) => error,
+    };
+    let has_root = ["asset.", "metadata."].iter().any(|it| asked.starts_with(it));
+    let roots: &[&str] = if has_root { &[""] } else { &["asset.", "metadata."] };
+    let typed = conditions::split(asked).and_then(|(name, operator, value)| {
+        let filter = |root| {
+            Filter::parse(&conditions::comparison(&format!("{root}{name}"), operator, value)).ok()
+        };
+        roots.iter().map(filter).collect::<Option<Vec<_>>>()
+    });
+    // With a root, a value that is not plainly one text is a mistake in a longer filter.
+    let is_plain =
+        conditions::split(asked).is_some_and(|(_, _, value)| !value.contains([' ', '"', ',']));
+    match typed {
+        Some(filters) if !has_root || is_plain => Ok(filters),
+        _ if has_root || ["exists ", "not "].iter().any(|it| asked.starts_with(it)) => {
+            Err(ApiError::Filter { at: error.at, wanted: error.wanted })
+        }
+        _ => Ok(Vec::new()),
+    }
 }

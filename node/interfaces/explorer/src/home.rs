@@ -6,7 +6,7 @@ use cairn_ledger::{block::Tip, ids::Height};
 use maud::{Markup, html};
 
 use crate::{
-    Page, blocks,
+    Page, activity, blocks,
     layout::{self, count},
     lines,
     reader::{self, Reader},
@@ -31,6 +31,7 @@ fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
         // The script replaces this part while the page is open.
         div #live {
             (summary(&status, height, time_ms))
+            (activity::chart(reader)?)
             div.columns {
                 section {
                     h2 { "Latest transactions" }

@@ -37,7 +37,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
                     a.chain href="/explorer" { img src="/explorer/files/icon.svg" alt="" width="22" height="22"; (chain) }
                     form action="/explorer/search" role="search" {
                         input type="search" name="q" aria-label="Search the ledger" maxlength="4096"
-                            placeholder="Search: words, id, key, block" value=(asked) autocomplete="off" spellcheck="false";
+                            placeholder="Search: words, number, id, key, field = value" value=(asked) autocomplete="off" spellcheck="false";
                     }
                     nav aria-label="Pages" {
                         a href="/explorer/assets" { "Assets" }

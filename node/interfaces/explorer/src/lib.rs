@@ -5,12 +5,12 @@
 //! | modules | job |
 //! |---|---|
 //! | `home`, `lists`, `classes`, `asset`, `records`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
-//! | `verify`, `trial`, `session` | people verify receipts, write, and sign in |
+//! | `verify`, `trial`, `editing`, `session` | people verify receipts, write, edit records, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
 //! | `effect`, `event` | the senders, shares and recipients of a transaction and of a group |
-//! | `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
+//! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `passport`, `acts`, `register` | what stops an asset or a key; freezes and handovers; the rules of a register in words |
-//! | `layout`, `filters`, `prefix` | the frame, the parameters of forms, relative links |
+//! | `layout`, `filters`, `conditions`, `prefix` | the frame, the parameters of forms, typed comparisons, relative links |
 //!
 //! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
 
@@ -33,12 +33,15 @@ use cairn_api::{
 use cairn_ledger::ids::Height;
 use maud::Markup;
 
+mod activity;
 mod acts;
 mod asset;
 mod attestations;
 mod blocks;
 mod classes;
+mod conditions;
 mod data;
+mod editing;
 mod effect;
 mod elections;
 mod erased;
@@ -66,6 +69,7 @@ mod register;
 mod schema;
 mod sealed;
 mod session;
+mod table;
 mod transaction;
 mod trial;
 mod verify;
@@ -84,6 +88,8 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
 const FILES: &[(&str, &str, &str)] = &[
     ("style.css", "text/css; charset=utf-8", include_str!("../files/style.css")),
     ("try.js", "text/javascript; charset=utf-8", include_str!("../files/try.js")),
+    ("edit.js", "text/javascript; charset=utf-8", include_str!("../files/edit.js")),
+    ("key.js", "text/javascript; charset=utf-8", include_str!("../files/key.js")),
     ("fields.js", "text/javascript; charset=utf-8", include_str!("../files/fields.js")),
     ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
     ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
@@ -134,7 +140,9 @@ fn is_page(path: &str) -> bool {
 /// Whether a request may use the key of a signed in person: it reads, or comes from a page of ours.
 fn takes_session(method: &Method, path: &str) -> bool {
     let reads = method == Method::GET || method == Method::HEAD;
-    is_page(path) && !is_public(path) || reads && path.starts_with("/api/v2/")
+    is_page(path) && !is_public(path)
+        || reads && path.starts_with("/api/v2/")
+        || path == "/api/v2/claims"
 }
 
 /// Whether a path shows nothing of the ledger, and so needs no rights.
@@ -252,6 +260,18 @@ fn html(status: StatusCode, text: impl Into<Body>, policy: HeaderValue) -> Respo
         (header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache")),
     ];
     (status, headers, text.into()).into_response()
+}
+
+/// A CSV file to save. `name` has only characters that need no escape.
+fn csv_file(name: &str, height: Height, text: String) -> Response {
+    let disposition = format!("attachment; filename=\"{name}-{height}.csv\"");
+    let headers = [
+        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
+        (header::CONTENT_DISPOSITION, &disposition),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "private, no-cache"),
+    ];
+    at(height, (headers, text).into_response())
 }
 
 async fn file(PathSegment(name): PathSegment) -> Response {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters},
+    pages::{ApiError, QueryParameters, last_block},
     reads::{asset_ids::check_filter, assets::as_of, catalog::compare_decimals},
 };
 use cairn_api_types::AssetKind;
@@ -50,7 +50,12 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
         parameters.text("filter").map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned);
     let filter = condition.as_deref().map(Filter::parse).transpose();
     let filter = filter.map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let wanted = parameters.height("as_of")?;
+    let mut height = as_of(api, wanted).await?;
+    // As in the API, the end of the period is also the time of the state.
+    if let Some(until_ms) = period.until_ms().filter(|_| wanted.is_none()) {
+        height = last_block(api, until_ms, height).await?;
+    }
     reader::page(api, height, move |reader| {
         parent.map_or(Ok(()), |id| check_filter(reader.query(), "parent", id, height))?;
         let labels = [
@@ -83,6 +88,7 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
         let content = html! {
             h1 { (title) }
             @if let Some(parent) = &parent { p { "Made from " (reader.asset(parent)?) "." } }
+            @if period.until_ms().is_some() && height < reader.query().height() { p.notice { "This is the state at the end of the period." } }
             form.filters {
                 (period.fields())
                 label { "Class" input name="class" value=[&class] spellcheck="false"; }
@@ -105,9 +111,12 @@ pub(super) fn newest(
     address: &str,
 ) -> Result<Markup, ApiError> {
     let has_assets = selection.rows == Rows::Assets;
-    let Some(page) = reader.select(Selection { descending: true, ..selection })? else {
+    let Some(page) = reader.select(Selection { descending: true, ..selection.clone() })? else {
         return Ok(reader.not_searched("Lists"));
     };
+    if page.rows.is_empty() {
+        filters::check_paths(reader, &selection)?;
+    }
     Ok(html! {
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
         @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, row.place)?) } } }

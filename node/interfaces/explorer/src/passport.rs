@@ -8,7 +8,10 @@ use cairn_api::{
     pages::ApiError,
     reads::{assets, stored::StoredTransaction},
 };
-use cairn_api_types::{Asset, registers::Standing};
+use cairn_api_types::{
+    Asset,
+    registers::{AssetState, Standing},
+};
 use cairn_ledger::{
     block::Place,
     class::Power,
@@ -22,6 +25,9 @@ use maud::{Markup, html};
 use crate::{acts, classes, effect::Effect, layout, reader::Reader, register};
 
 const DAY_MS: u64 = 86_400_000;
+
+/// Frozen ancestors with an alert of their own.
+const PARENTS_MAX: usize = 3;
 
 /// The alert of an asset that the authority has withdrawn, or of a deleted record.
 pub(super) fn end(
@@ -49,7 +55,7 @@ pub(super) fn end(
             ("Withdrawn", text)
         }
         Some(_) if rules.records => {
-            ("Deleted", html! { "Its owner has deleted this record. It is no longer valid." })
+            ("Deleted", html! { "This record is deleted. It is no longer valid." })
         }
         Some(_) | None => return Ok(None),
     };
@@ -75,6 +81,22 @@ pub(super) fn alerts(
     })
 }
 
+/// The alerts of an asset that was made from frozen ones.
+pub(super) fn of_parents(reader: &Reader, state: &AssetState) -> Result<Markup, ApiError> {
+    Ok(html! {
+        @for parent in state.frozen_parents.iter().take(PARENTS_MAX) {
+            @let text = html! {
+                "It was made from " (reader.asset(&parent.asset_id)?) ", which the authority of that class has frozen. That does not stop its transfer."
+            };
+            (frozen(reader, "Made from a frozen asset", &text, &parent.frozen_by)?)
+        }
+        @if state.frozen_parents.len() > PARENTS_MAX {
+            p.warning { "It was made from " (state.frozen_parents.len()) " frozen assets in all." }
+        }
+        @if state.parents_unchecked { p.notice { "Not all assets from which it was made are checked for freezes: they are too many, or pruned." } }
+    })
+}
+
 /// The entries of a description list, for the rules that the asset has.
 pub(super) fn facts(
     reader: &Reader,
@@ -92,6 +114,8 @@ pub(super) fn facts(
                 a href={ "/explorer/assets/" (id) "/revisions" } { "All revisions" }
             }
         }
+        @if standing.acceptances > 0 { dt { "Accepted rules" } dd { "Its owner has accepted the editors and powers of version " (standing.accepted_version) "." } }
+        @if let Some(keys) = &standing.editors { (register::editors(reader, keys)) }
         @if standing.rules.custody {
             dt { "Custodian" }
             dd { @match &standing.custodian { Some(key) => (reader.key(key)), None => "Its owner has named none." } }
@@ -102,13 +126,31 @@ pub(super) fn facts(
 
 /// Tags for a line that mentions an asset.
 pub(super) fn tags(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
-    let standing = reader.standing(id)?;
+    let state = match reader.created(id).and_then(|it| reader.state(&it)) {
+        // The standing needs no block.
+        Err(ApiError::Pruned(_)) => {
+            let standing = reader.standing(id)?;
+            let mut state = AssetState::default();
+            state.deleted = standing.deleted;
+            state.expires_ms = standing.expires_ms;
+            state.frozen_by = standing.frozen_by;
+            state
+        }
+        read => read?,
+    };
+    Ok(html! { @for word in words(&state, reader.now_ms) { " " (tag(word)) } })
+}
+
+/// A word for each thing that has ended or stops an asset at a time.
+pub(super) fn words(state: &AssetState, now_ms: u64) -> Vec<&'static str> {
     let all = [
-        ("no longer valid", standing.deleted),
-        ("expired", standing.is_expired(reader.now_ms)),
-        ("frozen", standing.frozen_by.is_some()),
+        ("withdrawn", state.withdrawn_by.is_some()),
+        ("no longer valid", state.deleted && state.withdrawn_by.is_none()),
+        ("expired", state.expires_ms.is_some_and(|it| it <= now_ms)),
+        ("frozen", state.frozen_by.is_some()),
+        ("from a frozen asset", !state.frozen_parents.is_empty()),
     ];
-    Ok(html! { @for (word, _) in all.iter().filter(|(_, applies)| *applies) { " " (tag(word)) } })
+    all.into_iter().filter_map(|(word, applies)| applies.then_some(word)).collect()
 }
 
 /// The tag of owners who cannot spend an asset, because one of their keys is frozen.
@@ -138,7 +180,7 @@ pub(super) fn of_key(
     })
 }
 
-fn tag(word: &str) -> Markup {
+pub(super) fn tag(word: &str) -> Markup {
     html! { span.tag.stop { (word) } }
 }
 

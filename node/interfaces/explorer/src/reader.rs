@@ -10,12 +10,12 @@ use std::{
 use cairn_api::{
     Api,
     pages::{ApiError, newest},
-    reads::{assets, owners::Owners},
+    reads::{assets, owners::Owners, state::StateReader},
 };
 use cairn_api_types::{
     Asset, Raw,
     erasures::Erased,
-    registers::{Record, Standing},
+    registers::{AssetState, Record, Standing},
 };
 use cairn_base::clock;
 use cairn_ledger::{
@@ -55,6 +55,7 @@ pub(super) struct Reader {
     assets: RefCell<HashMap<(TransactionId, u32), Rc<Asset>>>,
     rules: RefCell<HashMap<TransactionId, Rc<RegisterRules>>>,
     links: RefCell<HashMap<ChainId, Option<Rc<Link>>>>,
+    states: RefCell<StateReader>,
 }
 
 /// Makes a page on a thread that may block. The page says so if it lacks a part of the search index.
@@ -63,11 +64,26 @@ pub(super) async fn page(
     height: Height,
     make: impl FnOnce(&mut Reader) -> Result<Page, ApiError> + Send + 'static,
 ) -> Result<Page, ApiError> {
+    let page = read(api, height, move |reader| {
+        let page = make(reader)?;
+        let content = html! { (page.content) @if reader.has_sealed.get() { (sealed::opener()) } };
+        Ok(Page { notice: reader.notice(), content, ..page })
+    });
+    page.await
+}
+
+/// Reads on a thread that may block.
+pub(super) async fn read<T: Send + 'static>(
+    api: &Arc<Api>,
+    height: Height,
+    make: impl FnOnce(&mut Reader) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
     let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
-        let (is_paper, has_searched, has_sealed, names, assets, rules, links) = Default::default();
-        let mut reader = Reader {
+        let (is_paper, has_searched, has_sealed, names, assets, rules, links, states) =
+            Default::default();
+        make(&mut Reader {
             api,
             height,
             now_ms: clock::unix_ms(),
@@ -79,10 +95,8 @@ pub(super) async fn page(
             assets,
             rules,
             links,
-        };
-        let page = make(&mut reader)?;
-        let content = html! { (page.content) @if reader.has_sealed.get() { (sealed::opener()) } };
-        Ok(Page { notice: reader.notice(), content, ..page })
+            states,
+        })
     });
     made.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))?
 }
@@ -117,12 +131,20 @@ impl Reader {
         self.query().history().tip().rules().has_registers()
     }
 
-    /// The rules of a register with which an asset was created.
+    /// Whether records follow their class, and can have editors.
+    pub(super) fn has_living_registers(&self) -> bool {
+        self.query().history().tip().rules().has_living_registers()
+    }
+
+    /// The rules of a register with which an asset was created, or which the owner of a record has accepted since.
     pub(super) fn rules(&self, asset: &TransactionId) -> Result<Rc<RegisterRules>, ApiError> {
         if let Some(rules) = self.rules.borrow().get(asset) {
             return Ok(Rc::clone(rules));
         }
-        let read = self.has_registers().then(|| self.query().rules_of_asset(*asset)).transpose()?;
+        let read = self
+            .has_registers()
+            .then(|| self.query().accepted_rules(*asset, self.height))
+            .transpose()?;
         Ok(Rc::clone(
             self.rules.borrow_mut().entry(*asset).or_insert(read.unwrap_or_default().into()),
         ))
@@ -139,6 +161,16 @@ impl Reader {
             true => Ok(Standing::default()),
             false => Ok(self.query().standing(*asset, self.height)?),
         }
+    }
+
+    /// What has ended or stops an asset, and who wrote its data.
+    pub(super) fn state(&self, asset: &Asset) -> Result<AssetState, ApiError> {
+        Ok(self.states.borrow_mut().state(self.query(), asset, self.height)?.unwrap_or_default())
+    }
+
+    /// The number of rows in all pages of [`Self::select`], unless it cannot be known cheaply.
+    pub(super) fn count(&self, selection: Selection) -> Option<u64> {
+        self.api.search.count(&Selection { as_of: self.indexed?, ..selection }).ok()
     }
 
     /// Rows of the search index, as far as it has come; `None` while it is not available.

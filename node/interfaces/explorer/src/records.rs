@@ -84,9 +84,14 @@ pub(super) fn count_at(reader: &Reader, id: TransactionId, place: Place) -> Resu
 
 /// The whole data of a revision, or its erasure.
 pub(super) fn shown(reader: &Reader, revision: &Record) -> Markup {
+    shown_with(reader, revision, &[])
+}
+
+/// The same with some fields before the others.
+pub(super) fn shown_with(reader: &Reader, revision: &Record, leading: &[String]) -> Markup {
     match &revision.erased {
         Some(it) => erased::notice(reader, it),
-        None => data::shown_at(root(revision), &revision.data, &|path, it| {
+        None => data::shown_at(root(revision), &revision.data, leading, &|path, it| {
             sealed::field(reader, &revision.revision_id, path, it)
         }),
     }

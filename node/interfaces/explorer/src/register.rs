@@ -1,7 +1,10 @@
 //! The rules of a register in words: the authority of a class, and its other rules.
 
 use cairn_api::reads::owners::Owners;
-use cairn_ledger::class::{Authority, Comparison, Power, RegisterRules, UniqueField};
+use cairn_ledger::{
+    class::{Authority, Class, Comparison, Power, RegisterRules, UniqueField},
+    ids::PublicKey,
+};
 use maud::{Markup, html};
 
 use crate::{data, layout, reader::Reader};
@@ -34,16 +37,23 @@ fn power(power: Power) -> &'static str {
 }
 
 /// The entries of a description list, for the rules that a class has.
-pub(super) fn rules(reader: &Reader, rules: &RegisterRules) -> Markup {
+pub(super) fn rules(reader: &Reader, class: &Class, rules: &RegisterRules) -> Markup {
     html! {
         @if let Some(it) = &rules.authority {
             dt { "Authority" }
             dd {
                 (authority(reader, it))
-                small { "The administrators can replace its keys. It has no power over assets that were created before it got that power." }
+                small {
+                    "The administrators can replace its keys" @if reader.has_living_registers() { " with its consent, and so can a vote of the members" }
+                    ". It has no power over assets that were created before it got that power" @if rules.records && reader.has_living_registers() { ", unless their owners accept that" } "."
+                }
             }
         }
-        @if rules.records { dt { "Records" } dd { "The owner of an asset can update its data, or delete it. The history has every revision." } }
+        @if rules.records {
+            dt { "Records" }
+            dd { @if rules.editors.is_some() { "An editor" } @else { "The owner of an asset" } " can update its data, or delete it. The history has every revision." }
+        }
+        @if let Some(it) = &rules.editors { (editors(reader, &it.all(class))) }
         @if !rules.decimals.is_zero() {
             dt { "Amounts" }
             dd { "They have " (layout::count(rules.decimals.0, "decimal place", "decimal places")) ". The smallest is " (rules.decimals.text(1)) "." }
@@ -58,6 +68,14 @@ pub(super) fn rules(reader: &Reader, rules: &RegisterRules) -> Markup {
     }
 }
 
+/// The entry of a description list with those who may revise a record.
+pub(super) fn editors(reader: &Reader, keys: &[PublicKey]) -> Markup {
+    html! {
+        dt { "Editors" }
+        dd { @if keys.is_empty() { "Nobody may edit." } @for key in keys { div { (reader.key(key)) } } }
+    }
+}
+
 /// The unique fields of a class with this comparison.
 pub(super) fn unique(fields: &[String], compare: Comparison) -> Markup {
     html! {
@@ -68,8 +86,14 @@ pub(super) fn unique(fields: &[String], compare: Comparison) -> Markup {
             }
         }
         small {
-            @if compare == Comparison::Looks { "Values that differ only in case, spacing or invisible characters count as one." }
-            @else { "Values are compared character by character." }
+            @match compare {
+                Comparison::Exact => "Values are compared character by character.",
+                Comparison::Compact => "Values that differ only in case, spaces, kinds of hyphens or invisible characters count as one.",
+                _ => {
+                    "Values that differ only in case, invisible characters, or the kind and number of spaces count as one"
+                    @if compare == Comparison::Looks2 { ", and so do all kinds of hyphens" } ". A B and AB differ."
+                }
+            }
         }
     }
 }

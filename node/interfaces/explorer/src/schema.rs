@@ -77,6 +77,42 @@ pub(super) fn inputs(class: &ClassVersion, rules: &RegisterRules, part: &str) ->
     (!fields.is_empty()).then(|| html! { @for field in &fields { (field.input()) } })
 }
 
+/// The fields of the data that have one of a few values. They tend to say what state a record is in.
+pub(super) fn choice_fields(class: &ClassVersion) -> Vec<String> {
+    let definition = parsed(class.definition.get());
+    let outline = outlined(definition.get("data_schema").unwrap_or(&Value::Null));
+    let outline = parsed(&outline);
+    let with_choices = fields(&outline, &[]).into_iter().filter(|it| it.choices().is_some());
+    with_choices.map(|it| it.name.to_owned()).collect()
+}
+
+/// The paths of the fields that the rules and the schema of a class name in the data, the unique ones first.
+pub(super) fn paths(class: &ClassVersion, rules: &RegisterRules) -> Vec<Vec<String>> {
+    let definition = parsed(class.definition.get());
+    let outline = outlined(definition.get("data_schema").unwrap_or(&Value::Null));
+    let outline = parsed(&outline);
+    let demanded = demanded(&definition, rules, "data_schema");
+    let mut fields = fields(&outline, &demanded);
+    fields.sort_by_key(|it| {
+        (demanded.iter().all(|(name, _)| *name != it.name), !data::is_state(it.name))
+    });
+    let mut paths = Vec::new();
+    add_paths(&fields, &[], &mut paths);
+    paths
+}
+
+fn add_paths(within: &[Field<'_>], parent: &[String], paths: &mut Vec<Vec<String>>) {
+    for field in within {
+        let path = [parent, &[field.name.to_owned()]].concat();
+        match &fields(field.schema, &[])[..] {
+            inner if !inner.is_empty() && paths.len() < NESTED_MAX => {
+                add_paths(inner, &path, paths)
+            }
+            _ => paths.push(path),
+        }
+    }
+}
+
 fn parsed(text: &str) -> Value<'_> {
     json::parse(text.as_bytes(), Strictness::Lenient).unwrap_or(Value::Null)
 }
@@ -197,7 +233,7 @@ impl<'v> Field<'v> {
             .types()
             .into_iter()
             .find(|name| *name != "null" && !self.is_decimal())
-            .unwrap_or("string");
+            .unwrap_or(if self.types().is_empty() { "any" } else { "string" });
         let booleans = [Value::Bool(true), Value::Bool(false)];
         html! {
             label {

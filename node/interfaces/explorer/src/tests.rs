@@ -74,6 +74,9 @@ async fn pages_show_the_ledger() {
     #[rustfmt::skip]
     let table = [
         ("/explorer".to_owned(),                          200, "Latest transactions"),
+        ("/explorer".to_owned(),                          200, "2 transactions, at most 1 per second"),
+        ("/explorer/search?q=asset.data.note+%3D+1".to_owned(), 400, "write asset.note"),
+        ("/explorer/search?q=note+%3D+Roadster".to_owned(), 200, "1 result"),
         ("/explorer/".to_owned(),                         200, "Latest blocks"),
         ("/explorer/blocks".to_owned(),                   200, "Proposed by"),
         ("/explorer/blocks/2".to_owned(),                 200, "1 transaction"),
@@ -133,6 +136,33 @@ async fn pages_show_the_ledger() {
         let reply = browse(&world, &format!("/explorer/search?q=%20{asked}"), HTML).await;
         let there = format!("../explorer/{page}/{asked}");
         assert_eq!((reply.status.as_u16(), reply.header("location")), (303, there.as_str()));
+    }
+}
+
+#[tokio::test]
+async fn a_payment_is_found_by_a_number_in_its_metadata() {
+    let world = World::newest(&Explorer);
+    let owner = Arc::new(key(1));
+    let made = Draft::create(&owner, serde_json::json!({"name": "Points"})).sign();
+    world.commit(&made).await;
+    let mut last = made.output(0);
+    let mut payments = Vec::new();
+    for order in 1001..=1006 {
+        let metadata = serde_json::json!({"order": order, format!("only {order}"): [order + 1000]});
+        let paid = Draft { metadata, ..Draft::transfer(&owner, made.id, last) }.sign();
+        world.commit(&paid).await;
+        last = paid.output(0);
+        payments.push(paid.id);
+    }
+    for (asked, at) in
+        [("1001", 0), ("1006", 5), ("2003", 2), ("metadata.order = 1003", 2), ("order=1004", 3)]
+    {
+        let path = format!("/explorer/search?q={}", crate::filters::escaped(asked));
+        let page = browse(&world, &path, HTML).await.text;
+        assert!(
+            page.contains("1 result") && page.contains(&payments[at].to_string()),
+            "{asked}: {page}"
+        );
     }
 }
 

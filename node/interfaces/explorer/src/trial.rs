@@ -12,7 +12,7 @@ use cairn_api::{
 use maud::{Markup, html};
 
 use crate::{
-    Page, classes, filters, layout,
+    Page, classes, editing, filters, layout,
     reader::{self, Reader},
     respond, schema,
 };
@@ -25,9 +25,12 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn trial(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
-    let class = filters::class(&QueryParameters::ask(api, uri, &["class"]).await?)?;
-    reader::page(api, api.query.height(), move |reader| {
-        Ok(Page::new("Try it", reader.height, content(reader, class.as_deref())?))
+    let parameters = QueryParameters::ask(api, uri, &["class", "record"]).await?;
+    let class = filters::class(&parameters)?;
+    let record = filters::parsed(&parameters, "record", "the id of a record")?;
+    reader::page(api, api.query.height(), move |reader| match record {
+        Some(id) => editing::page(reader, id),
+        None => Ok(Page::new("Try it", reader.height, content(reader, class.as_deref())?)),
     })
     .await
 }
@@ -50,6 +53,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
                 a #download download="my.key" { "Download the private key" }
                 button #forget type="button" { "Make another key" }
             }
+            (editing::key_chooser())
             div.columns {
                 section {
                     h2 { "Create an asset" }
@@ -89,7 +93,7 @@ fn amount(reader: &Reader) -> Markup {
     }
 }
 
-fn sealing() -> Markup {
+pub(super) fn sealing() -> Markup {
     html! {
         details.sealing {
             summary { "Seal fields" }

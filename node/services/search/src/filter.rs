@@ -38,7 +38,10 @@ use cairn_ledger::{
     json::Value,
 };
 
-use super::document::{Document, Root};
+use super::{
+    Collection,
+    document::{Document, Root},
+};
 
 mod parser;
 #[cfg(test)]
@@ -78,6 +81,8 @@ pub(super) enum Condition {
     Not(Box<Condition>),
     Exists(Path),
     Compare(Path, Test),
+    /// Any field within the root, outside the terms, has this number. No text has this condition.
+    HasNumber(Root, Test, f64),
 }
 
 /// A comparison of a value.
@@ -169,6 +174,11 @@ impl Path {
         parser::path(text)
     }
 
+    /// The path of a field in the data of an asset.
+    pub fn in_data(keys: Vec<String>) -> Self {
+        Self { keys, ..Self::asset() }
+    }
+
     /// The path of an asset's whole data.
     pub(super) fn asset() -> Self {
         Self { root: Root::Asset, keys: Vec::new(), is_decimal: false }
@@ -178,7 +188,7 @@ impl Path {
     pub(super) fn without_data(&self) -> Option<Self> {
         let (first, rest) = self.keys.split_first()?;
         let applies = self.root == Root::Asset && first == "data" && !rest.is_empty();
-        applies.then(|| Self { keys: rest.to_vec(), ..Self::asset() })
+        applies.then(|| Self::in_data(rest.to_vec()))
     }
 
     pub(super) fn mark_if_decimal(&mut self, class: &Class) {
@@ -220,6 +230,27 @@ impl Filter {
         parser::filter(text).map(Self)
     }
 
+    /// Finds a number in any field of the data of an asset, or of metadata. `None` if the text is no JSON number.
+    pub fn number_in(collection: Collection, text: &str) -> Option<Self> {
+        let Condition::Compare(_, test) = parser::filter(&format!("asset = {text}")).ok()? else {
+            return None;
+        };
+        let nearest = match &test {
+            Test::Equals(Scalar::Number(nearest)) => *nearest,
+            Test::Long(_, long) => long.nearest,
+            _ => return None,
+        };
+        let root = if collection == Collection::Assets { Root::Asset } else { Root::Metadata };
+        Some(Self(Condition::HasNumber(root, test, nearest)))
+    }
+
+    /// Whether it has a path into metadata.
+    pub fn reads_metadata(&self) -> bool {
+        let mut paths = Vec::new();
+        self.0.add_paths(&mut paths);
+        paths.iter().any(|it| it.root == Root::Metadata)
+    }
+
     /// Whether a document matches.
     pub(super) fn holds(&self, document: &Document<'_>) -> bool {
         self.0.holds(document)
@@ -232,6 +263,7 @@ impl Condition {
             Self::Any(inner) | Self::All(inner) => inner.iter().for_each(|it| it.add_paths(paths)),
             Self::Not(inner) => inner.add_paths(paths),
             Self::Exists(path) | Self::Compare(path, _) => paths.push(path),
+            Self::HasNumber(..) => {}
         }
     }
 
@@ -241,7 +273,7 @@ impl Condition {
                 inner.iter_mut().for_each(|it| it.compare_decimals(class))
             }
             Self::Not(inner) => inner.compare_decimals(class),
-            Self::Exists(_) => {}
+            Self::Exists(_) | Self::HasNumber(..) => {}
             Self::Compare(path, test) => {
                 let mut marked = path.clone();
                 marked.mark_if_decimal(class);
@@ -261,6 +293,9 @@ impl Condition {
             Self::Compare(path, test) => {
                 path.values(document).into_iter().any(|value| test.holds(value))
             }
+            Self::HasNumber(root, test, _) => {
+                document.root(*root).is_some_and(|it| test.holds_anywhere(it))
+            }
         }
     }
 }
@@ -277,6 +312,16 @@ impl Test {
             Self::Equals(_) | Self::Begins(_) | Self::Decimal(..) => return None,
         };
         Some(Self::Decimal(side, Number::parse(&text)?, decimal(&text)?))
+    }
+
+    fn holds_anywhere(&self, value: &Value<'_>) -> bool {
+        match value {
+            Value::Array(elements) => elements.iter().any(|it| self.holds_anywhere(it)),
+            Value::Object(members) => {
+                members.iter().any(|(name, it)| name != "$cairn" && self.holds_anywhere(it))
+            }
+            _ => self.holds(value),
+        }
     }
 
     fn holds(&self, value: &Value<'_>) -> bool {

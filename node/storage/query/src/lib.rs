@@ -26,7 +26,8 @@ use cairn_ledger::{
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-pub mod as_of;
+pub mod activity;
+mod as_of;
 pub mod carried;
 mod checks;
 mod digests;
@@ -101,6 +102,8 @@ pub struct Query {
     recent: Mutex<VecDeque<Arc<Block>>>,
     /// The last time of a block that was read. The rows of a page are often of one block.
     last_time: Mutex<Option<(Height, u64)>>,
+    /// The last result of [`Query::activity`].
+    activity: Mutex<Vec<activity::BlockActivity>>,
     proofs: Mutex<proofs::ProofCache>,
     erased: erased::ErasedReads,
     list_max: usize,
@@ -124,6 +127,7 @@ impl Query {
             history,
             recent: Mutex::default(),
             last_time: Mutex::default(),
+            activity: Mutex::default(),
             proofs: Mutex::default(),
             erased: erased::ErasedReads::default(),
             list_max: LIST_MAX,

@@ -106,6 +106,19 @@ impl Query {
         })
     }
 
+    /// The same, but a record has the powers of the version that its owner had accepted at `as_of`.
+    pub fn accepted_rules(
+        &self,
+        asset: TransactionId,
+        as_of: Height,
+    ) -> Result<RegisterRules, StoreError> {
+        let rules = self.rules_of_asset(asset)?;
+        if rules.records && self.numbered(Series::Acceptances(asset), 1, as_of)?.is_some() {
+            return Ok(self.standing(asset, as_of)?.rules);
+        }
+        Ok(rules)
+    }
+
     /// The authority in the version of a class that was current at `as_of`.
     fn authority(&self, class: &str, as_of: Height) -> Result<Authority, StoreError> {
         Ok(self

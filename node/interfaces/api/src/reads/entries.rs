@@ -52,7 +52,9 @@ pub fn of(
         (entry.erased, entry.authority) = (stored.erased, stored.register.authority);
         entry.decimals = match decimals.entry(movement.asset_id) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(new) => *new.insert(rules_of(query, movement.asset_id)?.decimals),
+            Entry::Vacant(new) => {
+                *new.insert(rules_of(query, movement.asset_id, place.height)?.decimals)
+            }
         };
         entries.push(entry);
     }
@@ -66,7 +68,8 @@ pub fn of_balance(
     balance: Balance,
     as_of: Height,
 ) -> Result<BalanceEntry, StoreError> {
-    let (mut entry, rules) = (BalanceEntry::from(balance), rules_of(query, balance.asset_id)?);
+    let (mut entry, rules) =
+        (BalanceEntry::from(balance), rules_of(query, balance.asset_id, as_of)?);
     entry.decimals = rules.decimals;
     if !rules.grants(Power::Freeze) && rules.expires_field.is_none() {
         return Ok(entry);
@@ -111,9 +114,13 @@ pub(crate) fn of_escrow(
 }
 
 /// The rules of an asset. Before protocol 4 there are none, and nothing is read.
-pub(crate) fn rules_of(query: &Query, asset: TransactionId) -> Result<RegisterRules, StoreError> {
+pub(crate) fn rules_of(
+    query: &Query,
+    asset: TransactionId,
+    as_of: Height,
+) -> Result<RegisterRules, StoreError> {
     match query.history().rules().has_registers() {
-        true => query.rules_of_asset(asset),
+        true => query.accepted_rules(asset, as_of),
         false => Ok(RegisterRules::default()),
     }
 }

@@ -397,11 +397,7 @@ impl AccountRequest {
 }
 
 /// The last block up to `height` whose time is at most `until_ms`.
-pub(super) async fn last_block(
-    api: &Arc<Api>,
-    until_ms: u64,
-    height: Height,
-) -> Result<Height, ApiError> {
+pub async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Height, ApiError> {
     let heights = api.read(move |query| {
         Ok(At { height, found: query.heights_between(None, Some(until_ms), height)? })
     });
@@ -420,7 +416,8 @@ async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, Ap
 
 async fn decimals_of(api: &Arc<Api>, asset: TransactionId) -> Result<Decimals, ApiError> {
     let height = api.latest();
-    let rules = api.read(move |query| Ok(At { height, found: entries::rules_of(query, asset)? }));
+    let rules =
+        api.read(move |query| Ok(At { height, found: entries::rules_of(query, asset, height)? }));
     Ok(rules.await?.found.decimals)
 }
 

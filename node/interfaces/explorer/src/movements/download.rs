@@ -2,14 +2,10 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use axum::{
-    extract::State,
-    http::{Uri, header},
-    response::{IntoResponse, Response},
-};
+use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, csv};
 use cairn_api::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
     reads::entries,
 };
@@ -17,7 +13,7 @@ use cairn_api_types::accounts::{Balance, StatementEntry};
 use cairn_query::{At, Query, StoreError};
 
 use super::{AccountStatement, Scope};
-use crate::respond_failure;
+use crate::{csv_file, respond_failure};
 
 /// Most movements of a file, and balances.
 const ROWS_MAX: usize = if cfg!(test) { 150 } else { 10_000 };
@@ -52,14 +48,7 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
         let found = is_whole.then(|| text(query, scope, &statement, &entries)).transpose()?;
         Ok(At { height: scope.closing, found })
     });
-    let name = format!("attachment; filename=\"statement-{owner}-{}.csv\"", scope.closing);
-    let headers = [
-        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-        (header::CONTENT_DISPOSITION, &name),
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::CACHE_CONTROL, "private, no-cache"),
-    ];
-    Ok(at(scope.closing, (headers, text.await?.found.ok_or(too_much)?).into_response()))
+    Ok(csv_file(&format!("statement-{owner}"), scope.closing, text.await?.found.ok_or(too_much)?))
 }
 
 /// A cell has no room for the source of a name, so keys and ledgers have none.

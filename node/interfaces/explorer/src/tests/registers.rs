@@ -109,7 +109,7 @@ impl Register {
             .text
             .replace("<div class=\"alert\">", " ALERT ")
             .replace("<li class=\"act\">", " ACT ");
-        let page = ["<dd", "<td", "<p", "<li"]
+        let page = ["<dd", "<td", "<th", "<p", "<li"]
             .iter()
             .fold(page, |page, it| page.replace(it, &format!(" {it}")));
         let mut text: String =
@@ -267,7 +267,9 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
         "! kept ",
     ];
     register.expect(&page, &parts).await;
-    for list in ["assets", "classes/a", "search?q=asset.car.km+%3D+70"] {
+    register.expect("classes/a", &["1 record", "M 70 V1 K 2", "!B 1"]).await;
+    for list in ["assets", "search?q=asset.car.km+%3D+70", "search?q=70", "search?q=car.km%3E%3D70"]
+    {
         register.expect(list, &["M · V1 · K 2 a", "now in revision 2", "!B 1"]).await;
     }
     register.expect("search?q=asset.car.km+%3D+5", &["Nothing was found"]).await;
@@ -281,6 +283,9 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
         )
         .await;
     register.expect("assets", &["There are none"]).await;
+    register
+        .expect("assets?until=1970-01-01T00:00:02Z", &["M · V1 · B 1 a", "state at the end"])
+        .await;
     register.expect("revisions?class=a", &["Deleted", updated, "Created"]).await;
     let period = format!("{page}/revisions?since=1970-01-01T00:00:03Z&until=1970-01-01T00:00:03Z");
     register.expect(&period, &["Revision 2 ", updated, "!Revision 1 ", "!Revision 3 "]).await;
@@ -311,4 +316,66 @@ async fn a_class_shows_its_rules_and_the_fields_behind_references() {
         register.create(json!({"name": name, "price": price}), 1).await;
     }
     register.expect("assets?class=a&filter=asset.price+%3E+%2210.00%22", &["Dear", "!Cheap"]).await;
+}
+
+#[tokio::test]
+async fn a_search_finds_the_present_holder_of_a_value_first() {
+    let register =
+        Register::new(json!({"records": true, "unique": ["plate"], "compare": "looks"})).await;
+    let one = register.create(json!({"name": "One", "plate": "A 1"}), 1).await;
+    let revised = |name: &str, plate: &str| json!({"document": {"name": name, "plate": plate}});
+    let second = register
+        .revise((one.id, &one), 2, revised("One", "KX19 ABC"), json!({"claims": [1]}))
+        .await;
+    register.revise((one.id, &second), 3, revised("One", "Z 9"), json!({"claims": [1]})).await;
+    register.create(json!({"name": "KX19", "note": "ABC", "plate": "B 2"}), 1).await;
+    let two = register.create(json!({"name": "Two", "plate": "C 3"}), 1).await;
+    register.revise((two.id, &two), 2, revised("Two", "KX19 ABC"), json!({"claims": [2]})).await;
+    let text = register.text("search?q=kx19+abc").await;
+    let at = |part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}"));
+    let places =
+        ["3 results", "KX19 ABC · Two", "B 2 · KX19", "Outdated revisions", "KX19 ABC · One"]
+            .map(at);
+    assert!(places.is_sorted(), "{text}");
+}
+
+#[tokio::test]
+async fn a_class_is_a_table_with_filters_an_order_and_a_file() {
+    let properties = json!({"price": {"type": "string", "format": "decimal"}, "status": {"enum": ["new", "sold"]}});
+    let rules =
+        json!({"data_schema": {"properties": properties}, "unique": ["serial"], "decimals": 2});
+    let register = Register::new(rules).await;
+    let rows = [
+        json!({"serial": "A", "price": "10.25", "status": "new", "size": {"kg": 3}}),
+        json!({"serial": "B", "price": "9.50", "status": "sold", "=note": "=1+1"}),
+        json!({"serial": "C", "price": "100", "status": "new"}),
+    ];
+    let mut made = Vec::new();
+    for data in rows {
+        made.push(register.create(data, 1250).await);
+    }
+    register.freeze(json!({"asset": made[0].id}), 1).await;
+    register.act("withdraw", (made[2].id, &made[2]), OWNER, 1250).await;
+    let head = "serial status price =note size.kg First issue";
+    register
+        .expect("classes/a", &["3 assets", head, "A frozen new 10.25 3 12.50", "C withdrawn new"])
+        .await;
+    let filtered = "classes/a?filter=asset.price%3C50&field=asset.status&is=%3D&value=new";
+    register.expect(filtered, &["1 asset ", "A frozen", "!B sold", "!C withdrawn"]).await;
+    let path = "/explorer/classes/a?sort=asset.price&format=csv";
+    let file = browse(&register.world, path, HTML).await.text;
+    let without_keys = |line: &str| {
+        let cells = Vec::from_iter(line.split(','));
+        [&cells[1..2], &cells[5..]].concat().join(",")
+    };
+    let expected = [
+        "_state,_first_issue,serial,status,price,'=note,size.kg",
+        ",12.50,B,sold,9.50,'=1+1,",
+        "frozen,12.50,A,new,10.25,,3",
+        "withdrawn,12.50,C,new,100,,",
+    ];
+    assert_eq!(Vec::from_iter(file.lines().map(without_keys)), expected);
+    register.create(json!({"serial": "D"}), 1).await;
+    let refused = browse(&register.world, path, HTML).await;
+    assert!(refused.text.contains("a download has at most 3 rows"), "{}", refused.text);
 }

@@ -79,6 +79,11 @@ impl Columns {
 }
 
 impl Known {
+    /// The paths that have a column.
+    pub(super) fn names(&self) -> impl Iterator<Item = &Name> {
+        self.0.keys()
+    }
+
     /// The column of a path; that of its decimals if it is compared as such.
     pub(super) fn column(&self, path: &Path) -> Option<String> {
         let column = Column(*self.0.get(&path_name(path))?);

@@ -17,13 +17,25 @@ use tantivy::{
 use super::{
     columns::Known,
     schema::{
-        Fact, Fields, decimal_term, equals_term, exists_term, label_term, odd_term, path_name,
+        Fact, Fields, decimal_term, equals_term, exists_term, label_term, number_term, odd_term,
+        path_name,
     },
 };
 use crate::{
     Label,
     filter::{Condition, Edge, Path, Scalar, Side, Test},
 };
+
+/// Terms whose small numbers most documents have. A search for a number would read them all in vain.
+const COUNTING_TERMS: [&str; 7] = [
+    "class.version",
+    "revision.number",
+    "revision.class.version",
+    "claims",
+    "retire",
+    "group.index",
+    "group.size",
+];
 
 /// The parts of the index that are needed to translate a filter.
 pub(super) struct Lookup<'s> {
@@ -159,7 +171,20 @@ impl Lookup<'_> {
             }
             Condition::Not(_) => Ok(all_of(vec![self.clause(condition, may)?])),
             Condition::Exists(_) | Condition::Compare(..) => Ok(self.leaf(condition)?.query(may)),
+            Condition::HasNumber(_, _, number) if may => Ok(self.with_number(*number)),
+            Condition::HasNumber(..) => Ok(Box::new(EmptyQuery)),
         }
+    }
+
+    /// The documents with a number at any path. The paths with a column are known, and the others share a term.
+    fn with_number(&self, number: f64) -> Box<dyn Query> {
+        let of_term = |name: &str| Path::parse(&format!("metadata.\"$cairn\".{name}")).ok();
+        let skipped =
+            Vec::from_iter(COUNTING_TERMS.into_iter().filter_map(of_term).map(|it| path_name(&it)));
+        let names = self.columns.names().filter(|it| !skipped.contains(it));
+        let terms =
+            names.map(|it| equals_term(it, &Scalar::Number(number))).chain([number_term(number)]);
+        Box::new(BooleanQuery::union(terms.map(|it| self.term(it)).collect()))
     }
 
     /// The ranges among conditions that all must hold. The cost of a range is that of the documents
@@ -311,6 +336,7 @@ impl Lookup<'_> {
                 Ok(lines.collect::<Result<Vec<_>, _>>()?.concat())
             }
             Condition::Not(inner) => self.explain(inner),
+            Condition::HasNumber(..) => Ok(vec!["a number in any field: by terms".to_owned()]),
             Condition::Exists(path) => {
                 let count = self.count(exists_term(&path_name(path)))?;
                 Ok(vec![format!("exists {path}: {count} documents, by terms")])

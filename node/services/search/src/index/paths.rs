@@ -8,8 +8,8 @@ use cairn_ledger::json::Value;
 use super::{
     columns::{Column, Columns},
     schema::{
-        Fact, Name, child_name, decimal_term, equals_term, equals_text_term, exists_term, odd_term,
-        root_name,
+        Fact, Name, child_name, decimal_term, equals_term, equals_text_term, exists_term,
+        number_term, odd_term, root_name,
     },
     writer::FieldValue,
 };
@@ -93,6 +93,11 @@ impl Paths {
                 } else if !not_decimal {
                     add_term(node.decimal);
                 }
+            }
+        }
+        for (at, value) in &self.values {
+            if let (FieldValue::Number(number), None) = (value, self.nodes[*at].column) {
+                add_term(number_term(*number));
             }
         }
         let values = self.values.drain(..);

@@ -231,6 +231,11 @@ pub(super) fn equals_term(path: &Name, scalar: &Scalar) -> Fact {
     }
 }
 
+/// The term of documents that have this number at any path without a column.
+pub(super) fn number_term(number: f64) -> Fact {
+    hash(b'u', &[&number.to_bits().to_be_bytes()])
+}
+
 pub(super) fn equals_text_term(path: &Name, text: &str) -> Fact {
     hash(b's', &[path, text.as_bytes()])
 }

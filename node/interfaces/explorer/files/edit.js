@@ -1,0 +1,253 @@
+// The form in which a clerk edits a record. Fields that she has not touched keep their exact values.
+
+import { readField, readFields, visible } from './fields.js'
+import { chooseKey, loadedKey } from './key.js'
+import { client, readerKeysIn, storedReaderKeys } from './ledger.js'
+import { canonical, changeRecord, checkedUpdate, envelopesOf, JsonNumber, open, parseExact, withFields } from './library.min.js'
+import { url } from './payments.js'
+import { chosenSeal } from './seal.js'
+
+const at = (id) => document.getElementById(id)
+const make = (tag, properties, ...children) => {
+  const element = Object.assign(document.createElement(tag), properties)
+  element.append(...children)
+  return element
+}
+const record = at('editor').dataset.record
+const link = (text) => make('a', { href: url(`explorer/assets/${record}`) }, text)
+const inputs = () => Array.from(at('class-data').querySelectorAll('[data-field]'))
+const inputOf = (name) => inputs().find((it) => it.dataset.field === name)
+const exact = (value) => value === undefined ? '' : canonical(value, 'written')
+const plain = (value) => typeof value === 'string' ? value : exact(value)
+const memberOf = (data, name) => Object.hasOwn(data, name) ? data[name] : undefined
+const isWithin = (path, name) => `${path}.`.startsWith(`data.${name}.`)
+
+let readerKeys = storedReaderKeys()
+/** The revision in the form. Its `data` has the opened values, `closed` the paths of the others, `readers` those of both. */
+let base
+
+async function readRevision () {
+  const answer = await client.http.read(`records/${record}`)
+  if (!answer.isSuccess) throw answer.error()
+  const last = parseExact(answer.text)
+  if (last.deleted) throw new Error('This record is deleted.')
+  const content = { asset: { data: last.data ?? {} }, metadata: null }
+  const envelopes = envelopesOf(content)
+  const fields = envelopes.size > 0 && readerKeys ? await open(client, last.revision_id, readerKeys) : {}
+  const fieldAt = (path) => fields[last.revision > 1 ? path.replace(/^data/, 'metadata.document') : path]
+  const opened = [...envelopes.keys()].filter((path) => fieldAt(path) && !fieldAt(path).error)
+  return {
+    ...last,
+    data: withFields(content, opened, (path) => parseExact(fieldAt(path).text)).asset.data,
+    closed: [...envelopes.keys()].filter((path) => !opened.includes(path)),
+    readers: await keptReaders(last, envelopes)
+  }
+}
+
+/** A sealed field stays sealed for its readers, except for those whom the class has named and then removed. */
+async function keptReaders ({ class: { name }, class_version: version }, envelopes) {
+  if (envelopes.size === 0) return new Map()
+  const versions = await Promise.all([client.class(name, { version }), client.class(name)])
+  return new Map(Array.from(envelopes, ([path, { readers }]) => {
+    const [former, current] = versions.map(({ definition }) => (definition.sealed ?? []).filter(({ field }) => `${field}.`.startsWith(`${path}.`)).flatMap((it) => it.readers ?? []))
+    return [path, readers.map((it) => it.reader).filter((key) => !former.includes(key) || current.includes(key))]
+  }))
+}
+
+const isClosed = (revision, name) => revision.closed.some((path) => isWithin(path, name))
+
+function addInput (name) {
+  const input = make('input', { autocomplete: 'off' })
+  Object.assign(input.dataset, { field: name, type: 'any' })
+  at('class-data').append(make('label', {}, make('bdi', {}, visible(name)), input))
+  return input
+}
+
+/** An `input` would drop line breaks. */
+function asTextarea (input) {
+  if (input.tagName !== 'INPUT') return input
+  const area = make('textarea', { rows: 3, spellcheck: false })
+  Object.assign(area.dataset, input.dataset)
+  input.replaceWith(area)
+  return area
+}
+
+/** The type of a field that the schema does not describe. */
+function typeOf (value) {
+  if (typeof value === 'string' || value === null || value === undefined) return 'any'
+  return value instanceof JsonNumber || ['number', 'bigint'].includes(typeof value) ? 'number' : 'json'
+}
+
+function show (given, revision) {
+  const name = given.dataset.field
+  const value = isClosed(revision, name) ? undefined : memberOf(revision.data, name)
+  const isChoice = given.tagName === 'SELECT'
+  if (given.dataset.type === 'any') given.dataset.type = typeOf(value)
+  const text = value === null ? '' : isChoice || ['object', 'array', 'json'].includes(given.dataset.type) ? exact(value) : plain(value)
+  const input = /[\n\r]/.test(text) || text.length > 80 ? asTextarea(given) : given
+  if (isChoice && Array.from(input.options).every((it) => it.value !== text)) input.append(new Option(visible(plain(value ?? '')), text))
+  input.value = text
+  // A field whose schema has another type by now is read from its text again.
+  const isStale = value !== undefined && value !== null && !isChoice && input.dataset.type !== 'any' && (input.dataset.type === 'string') !== (typeof value === 'string')
+  input.toggleAttribute('data-stale', isStale)
+  input.dataset.shown = input.value
+  // The validators know best what is missing.
+  input.required = false
+  input.parentElement.querySelector('.sealing-note')?.remove()
+  const readers = new Set([...revision.readers].filter(([path]) => isWithin(path, name)).flatMap(([, keys]) => keys))
+  if (isClosed(revision, name)) {
+    const removal = make('input', { type: 'checkbox', ariaLabel: `Remove ${visible(name)}` })
+    input.after(make('small', { className: 'sealing-note' }, 'Sealed. Open it, type a new value, or remove it: ', removal))
+  } else if (readers.size > 0) {
+    input.after(make('small', { className: 'sealing-note' }, `It stays sealed for ${[...readers].join(', ')}.`))
+  }
+}
+
+const isRemoved = (input) => Boolean(input.parentElement.querySelector('.sealing-note input')?.checked)
+const isEdited = (input) => input.value !== input.dataset.shown || isRemoved(input)
+
+/** Shows a revision, and keeps what the clerk has typed on top of it. */
+function fill (revision) {
+  const typed = base ? inputs().filter(isEdited).map((it) => ({ name: it.dataset.field, text: it.value, isRemoved: isRemoved(it) })) : []
+  for (const name of Object.keys(revision.data)) if (!inputOf(name)) addInput(name)
+  for (const input of inputs()) show(input, revision)
+  for (const { name, text, isRemoved } of typed) {
+    inputOf(name).value = text
+    const removal = inputOf(name).parentElement.querySelector('.sealing-note input')
+    if (removal) removal.checked = isRemoved
+  }
+  base = revision
+  at('revision').textContent = revision.revision
+  at('sealed-fields').hidden = revision.closed.length === 0
+}
+
+/** The whole data of the next revision. */
+function typedData () {
+  const data = new Map(Object.entries(base.data))
+  for (const input of inputs()) {
+    const name = input.dataset.field
+    if (isEdited(input) && (isRemoved(input) || !input.value.trim())) data.delete(name)
+    else if (isEdited(input) || 'stale' in input.dataset) data.set(name, readField(input, parseExact))
+    else if (isClosed(base, name)) throw new Error(`${visible(name)} is sealed: open it with a reader file, type a new value, or remove it.`)
+  }
+  return Object.fromEntries(data)
+}
+
+function sealOf (data) {
+  const hasValue = (path) => path.split('.').slice(1).reduce((it, name) => it?.[name], data) !== undefined
+  const seal = chosenSeal(at('edit').elements)
+  for (const [path, readers] of base.readers) {
+    // A new value of another shape must not leave the seal behind.
+    const [, name] = path.split('.')
+    const sealed = !hasValue(path) && base.closed.includes(path) && typeof data[name] !== 'object' ? `data.${name}` : path
+    if (hasValue(sealed)) seal[sealed] = [...seal[sealed] ?? [], ...readers]
+  }
+  return seal
+}
+
+/** Says what somebody else has changed, and puts the clerk's edits on top of that. She saves again if she agrees. */
+async function showConflict () {
+  const [former, last] = [base, await readRevision()]
+  const cell = (revision, name) => isClosed(revision, name) ? '(sealed)' : plain(memberOf(revision.data, name))
+  const names = [...new Set([former, last].flatMap((it) => Object.keys(it.data)))]
+  const changed = names.filter((name) => exact(memberOf(former.data, name)) !== exact(memberOf(last.data, name)))
+  const row = (tag, cells) => make('tr', {}, ...cells.map((it) => make(tag, {}, make('bdi', {}, visible(it)))))
+  const rows = changed.map((name) => {
+    const input = inputOf(name)
+    const isOwn = Boolean(input && isEdited(input))
+    const own = input?.selectedOptions?.[0]?.text ?? input?.value
+    return Object.assign(row('td', [name, cell(former, name), cell(last, name), isOwn ? own || '(removed)' : '']), { className: isOwn ? 'both' : '' })
+  })
+  fill(last)
+  at('conflict').replaceChildren(
+    make('h2', {}, 'Not saved: the record has changed'),
+    make('p', {}, `You began with revision ${former.revision}. Revision ${last.revision} was written by `, make('code', {}, last.signers.join(', ')), '.'),
+    rows.length > 0 ? make('table', { className: 'changes' }, make('thead', {}, row('th', ['Field', 'Before', 'Now', 'Yours'])), make('tbody', {}, ...rows)) : '',
+    make('p', {}, 'The form has that revision now, with your edits on top. Check it, and save again.')
+  )
+  at('conflict').hidden = false
+  at('conflict').focus()
+}
+
+async function save () {
+  const key = loadedKey()
+  if (!key) throw new Error('Load your key file first.')
+  const data = typedData()
+  const metadata = readFields(at('class-metadata'))
+  if (!inputs().some(isEdited) && Object.keys(chosenSeal(at('edit').elements)).length === 0) throw new Error('Nothing is changed.')
+  const { revision } = base
+  await changeRecord(client, checkedUpdate({ record, revision, data, metadata, seal: sealOf(data) }), [key])
+  at('conflict').hidden = true
+  // The revision is committed, whether or not the next one can be prepared.
+  await readRevision().then((last) => {
+    base = undefined
+    fill(last)
+  }, () => {})
+  return revision + 1
+}
+
+/** Runs an action of the form, and shows its outcome. */
+async function attempt (action) {
+  const outcome = at('edit').querySelector('.outcome')
+  // What is typed meanwhile would be neither saved nor kept.
+  at('save').disabled = at('class-data').disabled = true
+  outcome.classList.remove('failed')
+  outcome.textContent = 'Waiting for the federation…'
+  try {
+    outcome.replaceChildren(...await action())
+  } catch (error) {
+    outcome.classList.add('failed')
+    outcome.textContent = error.message.replace(`${client.http.url}: `, '')
+  }
+  at('save').disabled = at('class-data').disabled = false
+}
+
+async function saveOrCompare () {
+  try {
+    return [`Saved as revision ${await save()}. `, link('See the record.')]
+  } catch (error) {
+    if (error.code !== 'REVISION_CONFLICT') throw error
+    await showConflict()
+    throw new Error('Not saved: somebody else has changed the record.')
+  }
+}
+
+async function openSealed () {
+  const [file] = at('reader-file').files
+  readerKeys = await readerKeysIn(file).finally(() => { at('reader-file').value = '' })
+  const last = await readRevision()
+  if (last.revision === base.revision) fill(last)
+  else await showConflict()
+  if (base.closed.length > 0) throw new Error(`This reader file does not open ${visible(base.closed.join(', '))}.`)
+  return ['The sealed fields are open.']
+}
+
+async function start () {
+  if (!globalThis.crypto?.subtle) throw new Error('Browsers sign only on pages with HTTPS, or on this computer itself.')
+  chooseKey()
+  fill(await readRevision())
+  at('add-field').addEventListener('click', () => {
+    const name = at('new-field').value.trim()
+    if (!name) return
+    if (!inputOf(name)) show(addInput(name), base)
+    at('new-field').value = ''
+    inputOf(name).focus()
+  })
+  at('new-field').addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter') return
+    // It would send the form.
+    event.preventDefault()
+    at('add-field').click()
+  })
+  at('reader-file').addEventListener('change', () => attempt(openSealed))
+  at('edit').addEventListener('submit', (event) => {
+    event.preventDefault()
+    attempt(saveOrCompare)
+  })
+  at('editor').hidden = false
+}
+
+start().catch((error) => {
+  at('unsupported').textContent = error.message
+  at('unsupported').hidden = false
+})

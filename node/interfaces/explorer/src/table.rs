@@ -1,0 +1,301 @@
+//! The assets of a class as a table of their fields, with filters and an order.
+
+use cairn_api::{
+    pages::{ApiError, QueryParameters},
+    reads::{assets::is_circulating, catalog::compare_decimals, records::present_asset},
+};
+use cairn_api_types::{Asset, AssetKind, registers::AssetState};
+use cairn_ledger::{
+    class::RegisterRules,
+    json::{self, Strictness, Value},
+};
+use cairn_search::{Filter, Label, PageToken, Path, Row, Rows, Selection, SortBy};
+use maud::{Markup, html};
+
+use crate::{
+    classes, conditions, data, filters, layout, passport, reader::Reader, schema,
+    sealed::is_envelope,
+};
+
+mod download;
+
+pub(super) use download::csv_text;
+
+/// The parameters of a table.
+pub(super) const PARAMETERS: [&str; 8] =
+    ["field", "is", "value", "filter", "sort", "after", "as_of", "format"];
+
+/// Rows of a page.
+const ROWS: usize = 50;
+
+/// Columns of fields on a page. The CSV file has the others too.
+const COLUMNS_MAX: usize = 24;
+
+/// Objects at this depth are one cell, unless the schema names their fields.
+const DEPTH_MAX: usize = 3;
+
+/// A longer cell is cut on a page.
+const CELL_CHARS_MAX: usize = 48;
+
+/// The keys that lead to a field.
+type Column = Vec<String>;
+
+/// The rows that a request selects, and their order.
+pub(super) struct Table {
+    class: String,
+    /// The text of its filter.
+    condition: Option<String>,
+    /// A path, with a minus before it for the descending order. By default the newest row is first.
+    sort: Option<String>,
+    after: Option<PageToken>,
+}
+
+/// An asset with its present data.
+struct Line {
+    asset: Asset,
+    state: AssetState,
+    /// What has ended or stops it.
+    words: Vec<&'static str>,
+    /// The time of its creation, or of a record's last revision.
+    time_ms: u64,
+    /// The size of the transactions that were read for it.
+    bytes: usize,
+}
+
+impl Table {
+    /// The form adds its comparison to the condition that it was shown with.
+    pub(super) fn of(class: String, parameters: &QueryParameters) -> Result<Self, ApiError> {
+        let given = |name| parameters.text(name).map(str::trim).filter(|it| !it.is_empty());
+        let added = given("field")
+            .zip(given("value"))
+            .map(|(path, typed)| conditions::comparison(path, given("is").unwrap_or("="), typed));
+        let condition = match (given("filter"), added) {
+            (Some(former), Some(added))
+                if former.to_lowercase().contains("or") || former.contains("||") =>
+            {
+                Some(format!("({former}) and {added}"))
+            }
+            (Some(former), Some(added)) => Some(format!("{former} and {added}")),
+            (former, added) => added.or(former.map(str::to_owned)),
+        };
+        let sort = given("sort").map(str::to_owned);
+        Ok(Self { class, condition, sort, after: filters::mark(parameters)? })
+    }
+
+    /// The form, a page of rows, and the links to more.
+    pub(super) fn shown(&self, reader: &Reader) -> Result<Markup, ApiError> {
+        let (mut columns, rules) = self.declared(reader)?;
+        let selection = Selection { after: self.after.clone(), ..self.selection(reader, ROWS)? };
+        let Some(page) = reader.select(selection.clone())? else {
+            return Ok(reader.not_searched("Its assets"));
+        };
+        if page.rows.is_empty() {
+            filters::check_paths(reader, &selection)?;
+        }
+        let lines = page.rows.iter().map(|row| Line::of(reader, row));
+        let lines = lines.collect::<Result<Vec<_>, _>>()?;
+        lines.iter().for_each(|it| add_columns(&it.data(), &[], &mut columns, COLUMNS_MAX + 1));
+        let (one, many) = if rules.records { ("record", "records") } else { ("asset", "assets") };
+        let address = self.address(self.sort.as_deref());
+        Ok(html! {
+            (self.form(&columns))
+            p.pages.tools {
+                @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }
+                @if self.condition.is_some() { a href={ "/explorer/classes/" (self.class) } { "Remove the filters" } }
+                a href={ (address) "format=csv&as_of=" (reader.height) } { "Download as CSV" }
+                @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (self.class) } { "Create one" } }
+                a href="#rules" { "Rules of the class" }
+            }
+            @if !lines.is_empty() { (self.grid(reader, &columns[..columns.len().min(COLUMNS_MAX)], &lines)) }
+            @if columns.len() > COLUMNS_MAX { p.muted { "The CSV file has more fields." } }
+            @if let Some(PageToken(mark)) = page.next {
+                p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "More rows" } }
+            }
+        })
+    }
+
+    /// The columns that the current version of the class names, and its rules.
+    fn declared(&self, reader: &Reader) -> Result<(Vec<Column>, RegisterRules), ApiError> {
+        let (current, _) = classes::version(reader, &self.class, None)?;
+        let rules = reader.query().rules_of_class(&self.class, current.version)?;
+        Ok((schema::paths(&current, &rules), rules))
+    }
+
+    fn selection(&self, reader: &Reader, most: usize) -> Result<Selection, ApiError> {
+        let filter = self.condition.as_deref().map(Filter::parse).transpose();
+        let path =
+            self.sort.as_deref().map(|it| Path::parse(it.trim_start_matches('-'))).transpose();
+        let path = path.map_err(|it| ApiError::Value { name: "sort", wanted: it.to_string() })?;
+        let mut selection = Selection {
+            filter: filter.map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?,
+            labels: vec![Label::Class(self.class.clone())],
+            sort: path.map_or(SortBy::Chain, SortBy::Field),
+            descending: self.sort.as_ref().is_none_or(|it| it.starts_with('-')),
+            most,
+            ..Selection::all(Rows::Assets, reader.height)
+        };
+        compare_decimals(reader.query(), &mut selection, reader.height)?;
+        Ok(selection)
+    }
+
+    /// The beginning of a query for its rows in an order.
+    fn address(&self, sort: Option<&str>) -> String {
+        let pair =
+            |name, value: Option<&str>| value.map(|it| format!("{name}={}&", filters::escaped(it)));
+        let pairs = [pair("filter", self.condition.as_deref()), pair("sort", sort)];
+        format!("?{}", pairs.map(Option::unwrap_or_default).concat())
+    }
+
+    fn form(&self, columns: &[Column]) -> Markup {
+        html! {
+            form.filters.rows {
+                @if !columns.is_empty() {
+                    label { "Field" select name="field" { @for it in columns { option value=(path_of(it)) { (name_of(it)) } } } }
+                    label { "Comparison" select name="is" { @for (sign, words) in conditions::OPERATORS { option value=(sign) { (words) } } } }
+                    label { "Value" input name="value" spellcheck="false" autocomplete="off"; }
+                }
+                label.wide.extra[self.condition.is_none() && !columns.is_empty()] {
+                    "Condition" input name="filter" value=[&self.condition] placeholder="asset.price < 300" spellcheck="false";
+                }
+                @if let Some(sort) = &self.sort { input type="hidden" name="sort" value=(sort); }
+                button { "Filter" }
+            }
+        }
+    }
+
+    fn grid(&self, reader: &Reader, columns: &[Column], lines: &[Line]) -> Markup {
+        let has_amounts = lines.iter().any(|it| it.amount() != "1");
+        let has_revisions = lines.iter().any(|it| it.state.revision.is_some());
+        html! {
+            div.sheet role="region" aria-label="Table" tabindex="0" {
+                table {
+                    thead { tr {
+                        @if columns.is_empty() { th { "Asset" } }
+                        @for column in columns { (self.heading(column)) }
+                        @if has_amounts { th.figure { "First issue" } }
+                        th { @if has_revisions { "Changed" } @else { "Created" } }
+                        th { @if has_revisions { "Written by" } @else { "Issuer" } }
+                    } }
+                    tbody { @for line in lines {
+                        @let data = line.data();
+                        tr {
+                            th scope="row" {
+                                a href={ "/explorer/assets/" (line.asset.id) } {
+                                    @match columns.first().and_then(|it| short_cell(&data, it)) {
+                                        Some(text) => bdi { (text) },
+                                        None => span.id { (layout::short_id(&line.asset.id)) },
+                                    }
+                                }
+                                @for word in &line.words { " " (passport::tag(word)) }
+                            }
+                            @for column in columns.iter().skip(1) {
+                                td { @match value_at(&data, column) {
+                                    Some(it) if is_envelope(it) => span.tag { "sealed" },
+                                    _ => bdi { (short_cell(&data, column).unwrap_or_default()) },
+                                } }
+                            }
+                            @if has_amounts { td.figure { (layout::grouped(&line.amount())) } }
+                            td { (layout::time(line.time_ms)) }
+                            td { (reader.keys(line.writers())) }
+                        }
+                    } }
+                }
+            }
+        }
+    }
+
+    /// A heading that sorts by its column, and reverses that order.
+    fn heading(&self, column: &Column) -> Markup {
+        let path = path_of(column);
+        let reversed = format!("-{path}");
+        let (order, arrow, next) = match &self.sort {
+            Some(it) if *it == path => (Some("ascending"), "\u{a0}↑", &reversed),
+            Some(it) if *it == reversed => (Some("descending"), "\u{a0}↓", &path),
+            _ => (None, "", &path),
+        };
+        let address = self.address(Some(next));
+        html! { th aria-sort=[order] { a href=(address.trim_end_matches('&')) { bdi { (name_of(column)) } (arrow) } } }
+    }
+}
+
+impl Line {
+    fn of(reader: &Reader, row: &Row) -> Result<Self, ApiError> {
+        let (query, height) = (reader.query(), reader.height);
+        let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), height)?;
+        let state = reader.state(&asset)?;
+        let mut words = passport::words(&state, reader.now_ms);
+        let may_be_gone = state.revision.is_none() && state.withdrawn_by.is_none();
+        if may_be_gone && is_circulating(query, &asset.id, height)? == Some(false) {
+            words.push(if asset.kind == AssetKind::Statement {
+                "revoked"
+            } else {
+                "not in circulation"
+            });
+        }
+        words.extend(asset.erased.is_some().then_some("erased"));
+        Ok(Self { asset, state, words, time_ms: query.time_of(row.place.height)?, bytes })
+    }
+
+    fn data(&self) -> Value<'_> {
+        let parsed = self
+            .asset
+            .data
+            .as_ref()
+            .map(|it| json::parse(it.get().as_bytes(), Strictness::Lenient));
+        parsed.and_then(Result::ok).unwrap_or(Value::Null)
+    }
+
+    /// The shares of its creation, in their decimals.
+    fn amount(&self) -> String {
+        self.state.decimals.text(&self.asset.amount)
+    }
+
+    /// The keys that have signed its data.
+    fn writers(&self) -> &[String] {
+        if self.state.revision.is_some() { &self.state.written_by } else { &self.asset.issuers }
+    }
+}
+
+/// Adds a column for each field of a value that has none, while there are fewer than `most`.
+fn add_columns(value: &Value<'_>, path: &[String], columns: &mut Vec<Column>, most: usize) {
+    if value.is_null() || columns.len() >= most || columns.iter().any(|it| it[..] == *path) {
+        return;
+    }
+    let is_cell = is_envelope(value)
+        || path.len() >= DEPTH_MAX && !columns.iter().any(|it| it.starts_with(path));
+    match value.as_object().filter(|_| !is_cell) {
+        Some(members) => {
+            for (name, member) in members {
+                add_columns(member, &[path, &[name.to_string()]].concat(), columns, most);
+            }
+        }
+        None if !path.is_empty() => columns.push(path.to_vec()),
+        None => {}
+    }
+}
+
+/// The value in a column, or the envelope that hides it.
+fn value_at<'v, 'a>(data: &'v Value<'a>, column: &Column) -> Option<&'v Value<'a>> {
+    let found = column
+        .iter()
+        .try_fold(data, |it, name| if is_envelope(it) { Some(it) } else { it.get(name) });
+    found.filter(|it| !it.is_null())
+}
+
+/// The text of a cell. A number has its digits as they were written.
+fn cell(data: &Value<'_>, column: &Column) -> Option<String> {
+    value_at(data, column)
+        .map(|it| if is_envelope(it) { "(sealed)".to_owned() } else { data::plain(it) })
+}
+
+fn short_cell(data: &Value<'_>, column: &Column) -> Option<String> {
+    data::one_line(&cell(data, column)?, CELL_CHARS_MAX)
+}
+
+fn path_of(column: &Column) -> String {
+    Path::in_data(column.clone()).to_string()
+}
+
+fn name_of(column: &Column) -> String {
+    data::one_line(&column.join("."), CELL_CHARS_MAX).unwrap_or_else(|| path_of(column))
+}

@@ -1,0 +1,72 @@
+//! A table as CSV. It is whole, or it is refused.
+
+use cairn_accounts::csv;
+use cairn_api::pages::ApiError;
+use cairn_api_types::time::Zone;
+
+use super::{Line, Table, add_columns, cell};
+use crate::reader::Reader;
+
+/// Most rows of a file.
+const ROWS_MAX: usize = if cfg!(test) { 3 } else { 10_000 };
+
+/// Most fields of a file.
+const COLUMNS_MAX: usize = 500;
+
+/// Most bytes of transactions that are read for a file, and of the file.
+const BYTES_MAX: usize = 32 << 20;
+
+/// The columns before those of the fields.
+const HEAD: [&str; 6] = ["_id", "_state", "_revision", "_time", "_written_by", "_first_issue"];
+
+/// Without it, Excel reads the file in the code page of its system.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
+
+/// All rows of a table, with all their fields.
+pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiError> {
+    let too_much = || {
+        ApiError::TooMuch(format!(
+            "a download has at most {ROWS_MAX} rows, {COLUMNS_MAX} fields and {} MiB: add a filter, or run \
+             `cairn query assets --class {} --all`",
+            BYTES_MAX >> 20,
+            table.class
+        ))
+    };
+    let (mut columns, _) = table.declared(reader)?;
+    let found = reader.api.search.select(&table.selection(reader, ROWS_MAX)?)?;
+    if found.height < reader.height {
+        return Err(ApiError::StoreUnavailable("its search index is behind".to_owned()));
+    } else if found.found.next.is_some() {
+        return Err(too_much());
+    }
+    let mut lines = Vec::new();
+    let mut bytes = 0;
+    for row in &found.found.rows {
+        let line = Line::of(reader, row)?;
+        add_columns(&line.data(), &[], &mut columns, COLUMNS_MAX + 1);
+        bytes += line.bytes;
+        if bytes > BYTES_MAX || columns.len() > COLUMNS_MAX {
+            return Err(too_much());
+        }
+        lines.push(line);
+    }
+    let head = HEAD.map(str::to_owned).into_iter().chain(columns.iter().map(|it| it.join(".")));
+    let mut text = format!("{BYTE_ORDER_MARK}{}", csv::line(&Vec::from_iter(head)));
+    for line in &lines {
+        let own = [
+            line.asset.id.to_string(),
+            line.words.join(", "),
+            line.state.revision.map(|it| it.to_string()).unwrap_or_default(),
+            format!("{:.3}", Zone::UTC.at(line.time_ms)),
+            line.writers().join(", "),
+            line.amount(),
+        ];
+        let data = line.data();
+        let fields = columns.iter().map(|it| cell(&data, it).unwrap_or_default());
+        text.push_str(&csv::line(&Vec::from_iter(own.into_iter().chain(fields))));
+        if text.len() > BYTES_MAX {
+            return Err(too_much());
+        }
+    }
+    Ok(text)
+}
