@@ -131,6 +131,8 @@ fn escrows(
                     @let content = html! {
                         (reader.asset(asset_id)?)
                         @if sender == owner { " for " (reader.key(receiver)) } @else { " from " (reader.key(sender)) }
+                        (passport::tags(reader, asset_id)?)
+                        (passport::tag_of_owners(reader, asset_id, &[sender.to_string(), receiver.to_string()])?)
                         br;
                         @if *until_ms <= reader.query().time_of(reader.height)? { span.bad { "The deadline has passed: " } } @else { "Deadline: " }
                         (layout::time(*until_ms)) " " (layout::transaction(&output.transaction_id))

@@ -82,7 +82,7 @@ pub(super) fn asset(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
     let last = last.transpose()?.flatten().filter(|it| it.number > 1);
     let who = html! {
         "Issued by " (reader.keys(&asset.issuers))
-        @if let Some(last) = last { ", now in revision " (last.number) }
+        @if let Some(last) = last { ", now in revision " (last.number) " by " (reader.keys(&reader.state(&asset)?.written_by)) }
         @if is_gone { ". " b { "No longer in circulation here." } }
     };
     let (time_ms, made) = match last {

@@ -270,7 +270,7 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
     register.expect("classes/a", &["1 record", "M 70 V1 K 2", "!B 1"]).await;
     for list in ["assets", "search?q=asset.car.km+%3D+70", "search?q=70", "search?q=car.km%3E%3D70"]
     {
-        register.expect(list, &["M · V1 · K 2 a", "now in revision 2", "!B 1"]).await;
+        register.expect(list, &["M · V1 · K 2 a", "now in revision 2 by OWNER", "!B 1"]).await;
     }
     register.expect("search?q=asset.car.km+%3D+5", &["Nothing was found"]).await;
     register.expect(&format!("keys/{}", public(OWNER)), &["M · V1 · K 2 a 1", "!B 1"]).await;
