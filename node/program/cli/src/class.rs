@@ -283,9 +283,9 @@ impl Version {
         let given =
             [(&self.schema, &class.data_schema), (&self.metadata_schema, &class.metadata_schema)];
         let note_formats = || {
-            schemas::note_formats(
-                given.iter().filter_map(|(flag, it)| flag.as_ref().and(it.as_deref())),
-            )
+            let given = given.iter().filter_map(|(flag, it)| flag.as_ref().and(it.as_deref()));
+            schemas::note_formats(given.clone());
+            schemas::note_decimal_bounds(given, client);
         };
         if self.signing.is_printed() {
             let prepared = client.prepare_register(class, rules, &self.signing.all_keys(keys));

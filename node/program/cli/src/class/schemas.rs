@@ -3,12 +3,13 @@
 use std::fs;
 
 use cairn_base::{exit::Failure, text};
-use cairn_ledger::limits::TRANSACTION_BYTES_MAX;
+use cairn_ledger::{class::Schema, limits::TRANSACTION_BYTES_MAX};
 use cairn_tables::json::Json;
 use serde_json::value::RawValue;
 
 use crate::{
     asset::json_text,
+    console::print::harmless,
     context::client::{failure, json_of},
 };
 
@@ -40,6 +41,22 @@ pub(super) fn note_formats<'s>(schemas: impl IntoIterator<Item = &'s RawValue>) 
     if schemas.into_iter().any(|it| has_unchecked_format(&json_of(it))) {
         note!(
             "the ledger checks no `format` but `decimal`: add a `pattern` where the form of a text matters"
+        );
+    }
+}
+
+/// Warns of the bounds of decimal strings, if the chain ignores them.
+pub(super) fn note_decimal_bounds<'s>(
+    schemas: impl IntoIterator<Item = &'s RawValue>,
+    client: &cairn_client::Client,
+) {
+    let read = schemas.into_iter().filter_map(|it| Schema::parse(it.get().as_bytes()).ok());
+    let fields = Vec::from_iter(read.flat_map(|it| it.bounded_decimals()));
+    if !fields.is_empty() && client.has_living_registers().is_ok_and(|it| !it) {
+        note!(
+            "warning: before protocol 5, the ledger checks no `minimum`, `maximum` or `multipleOf` of a decimal string, as in `{}`: \
+             add a `pattern`, or run `cairn federation upgrade`",
+            harmless(&fields.join("`, `"))
         );
     }
 }

@@ -71,7 +71,8 @@ impl Check<'_> {
             self.budget.take(3 * steps::ALLOCATION)?;
             if found.insert(id) {
                 let node = &nodes[id];
-                let branches = node.condition.into_iter().flat_map(|it| [it.1, it.2]).flatten();
+                let branches = node.condition.into_iter().flat_map(|it| [Some(it.0), it.1, it.2]);
+                let branches = branches.flatten().chain(node.not);
                 let dependent = node.dependent_schemas.iter().map(|it| it.1);
                 open.extend(node.parts().chain(branches).chain(dependent));
             }
