@@ -205,15 +205,40 @@ impl Eraser {
             next_ms = now_ms + DECIDED_WITHIN_MS;
             if rank.is_some() {
                 tracing::info!(target: LOG_TARGET, transactions = targets.len(), "declares the erasure of data that is past its period");
-                for erasure in Erasure::split(Ground::Retention, targets, Some(before_ms)) {
-                    host.submit(
-                        erasure.declaration(chain, &[&key]).expect("a part is within the limits"),
-                    );
+                for declaration in self.declarations(targets, before_ms, &key) {
+                    host.submit(declaration);
                 }
             }
         }
         self.notice_damage();
         next_ms
+    }
+
+    /// The erasures of these targets. One that reads too many large classes for a batch is halved.
+    fn declarations(&self, targets: Vec<Target>, before_ms: u64, key: &SigningKey) -> Vec<Vec<u8>> {
+        let mut open = Erasure::split(Ground::Retention, targets, Some(before_ms));
+        open.reverse();
+        let mut all = Vec::new();
+        while let Some(erasure) = open.pop() {
+            let declaration = erasure.declaration(self.query.genesis().chain(), &[key]);
+            let declaration = declaration.expect("a part is within the limits");
+            if erasure.targets.len() == 1 || !self.takes_too_many_steps(&declaration) {
+                all.push(declaration);
+                continue;
+            }
+            for half in erasure.targets.chunks(erasure.targets.len().div_ceil(2)) {
+                open.extend(Erasure::split(Ground::Retention, half.to_vec(), Some(before_ms)));
+            }
+        }
+        all
+    }
+
+    fn takes_too_many_steps(&self, declaration: &[u8]) -> bool {
+        let Ok(parsed) = parse_stored(declaration.into()) else { return false };
+        let checked = self.query.with_checks([&parsed], |view, checks| {
+            checks.within_steps(|rules| rules.check(view, &parsed)).is_err()
+        });
+        checked.unwrap_or(false)
     }
 
     /// The uncovered transactions of one period in blocks before a time. A block leaves the notes only when
