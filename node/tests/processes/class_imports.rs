@@ -6,9 +6,12 @@ use serde_json::{Value, json};
 
 use super::{commands::Shell, federation::Federation};
 
-/// A federation of the newest protocol, and a shell that reaches it.
+/// A federation of protocol 3, and a shell that reaches it.
 pub(crate) fn started(test: &str, validators: usize) -> (Federation, Shell) {
-    let mut federation = Federation::found_changing(test, validators, validators);
+    running(Federation::found_changing(test, validators, validators))
+}
+
+fn running(mut federation: Federation) -> (Federation, Shell) {
     federation.start_all();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     (federation, shell)
@@ -89,4 +92,67 @@ fn a_new_version_of_a_class_without_unique_fields_makes_no_second_assets() {
     assert_ne!(first[0]["id"], first[1]["id"]);
     shell.says(&words("class update seat --description later --key a.key"));
     assert_eq!(ids(&shell.values(&import)), ids(&first));
+}
+
+#[test]
+fn an_import_takes_what_its_class_takes() {
+    let (_federation, shell) = running(Federation::found_new("class-import-rules", 1, 1));
+    shell.key("a.key");
+    let price = json!({"type": "string", "format": "decimal", "minimum": 0, "pattern": r"\.\d\d$"});
+    let grade = json!({"oneOf": [{"const": "1"}, {"const": "2"}]});
+    let schema = json!({"properties": {"price": price, "grade": grade}});
+    fs::write(shell.home.join("s.json"), schema.to_string()).unwrap();
+    shell.says(&words(
+        "class create bond --schema s.json --expires-field valid_until --decimals 3 --key a.key",
+    ));
+    let table = "Price,Grade,Valid until\n12.00,1,31 Dec 2099\n0.5,2,2 Jan 2020\n";
+    fs::write(shell.home.join("a.csv"), table).unwrap();
+    let done = shell.run(&words("asset import a.csv --class bond --key a.key --dry-run -o json"));
+    let expected = json!([
+        {"price": "12.00", "grade": "1", "valid_until": "2099-12-31"},
+        {"price": "0.50", "grade": "2", "valid_until": "2020-01-02"},
+    ]);
+    assert_eq!(serde_json::from_slice::<Value>(&done.stdout).unwrap()["examples"], expected);
+    let said = String::from_utf8(done.stderr).unwrap();
+    assert!(said.contains("row 3: by its field `valid_until`, the asset is expired"), "{said}");
+
+    fs::write(shell.home.join("a.json"), r#"[{"valid_until": "2099-12-31", "n": 1.25E7}]"#)
+        .unwrap();
+    shell.says(&words("asset import a.json --class bond --amount-column n --key a.key"));
+    assert!(shell.says(&words("balance --key a.key")).contains("12500000.000"));
+    let create = words("asset create --class bond --key a.key --data");
+    let said = shell
+        .fails(1, &[&create[..], &[r#"{"price":"-1.00","valid_until":"2099-12-31"}"#]].concat());
+    assert!(said.contains("must be at least 0"), "{said}");
+}
+
+#[test]
+fn a_row_whose_date_was_imported_as_text_is_not_imported_again() {
+    let (_federation, shell) = started("class-import-earlier", 1);
+    shell.key("a.key");
+    shell.says(&words("class create seat --unique name --key a.key"));
+    fs::write(shell.home.join("a.csv"), "name,sold\nstalls,3/24/2026 9:08 PM\n").unwrap();
+    for class in ["", "--class seat"] {
+        let import = |flags| {
+            shell.values(&words(&format!("asset import a.csv --key a.key {class} {flags}")))
+        };
+        // `--text` reads the column as earlier releases did.
+        let first = import("--text sold");
+        assert_eq!(ids(&import("")), ids(&first), "{class}");
+        assert!(class.is_empty() || ids(&import(r#"--metadata {"run":2}"#)) == ids(&first));
+    }
+}
+
+#[test]
+fn protocol_4_warns_of_bounds_that_it_does_not_check() {
+    let (_federation, shell) =
+        running(Federation::found_of(4, "class-bounds", 1, 1, &super::backend()));
+    shell.key("a.key");
+    for (name, bound, warns) in [("a", "minimum", true), ("b", "minLength", false)] {
+        let schema = json!({"properties": {"price": {"format": "decimal", bound: 1}}});
+        let done = shell.run(&words(&format!("class create {name} --schema {schema} --key a.key")));
+        let said = String::from_utf8(done.stderr).unwrap();
+        assert!(done.status.success(), "{said}");
+        assert_eq!(said.contains("of a decimal string, as in `price`"), warns, "{said}");
+    }
 }

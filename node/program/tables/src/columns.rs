@@ -6,13 +6,16 @@ use cairn_base::text::is_disruptive;
 
 use super::{
     cells::{Cell, Origin, Reading, Row},
-    days::DateOrder,
+    days::{DateOrder, DateStyle, Years},
     names::{Meaning, meaning},
-    numbers::Decimal,
+    numbers::{Decimal, with_places},
     options::{Hidden, Options, named_rows, quoted, row_list},
-    schema::{self, FieldType},
+    schema::{self, FieldType, Spellings},
     sheet::Table,
-    values::{Doubt, Hints, Kind, is_missing, kind_of, kind_of_type, may_be_codes, orders_of},
+    values::{
+        Doubt, Hints, Kind, is_missing, kind_of, kind_of_dates, kind_of_type, may_be_codes,
+        orders_of, unread_date,
+    },
 };
 use crate::json::Json;
 
@@ -28,6 +31,40 @@ pub struct Column {
     pub kind_name: &'static str,
     /// What it says about the output of the asset.
     pub purpose: Option<Purpose>,
+    /// What a person should know before its values become permanent.
+    pub warning: Option<String>,
+    is_string: bool,
+    /// Whether an empty cell becomes null, because the schema needs the field.
+    needs_null: bool,
+    spellings: Option<Spellings>,
+}
+
+/// The most decimal places that are tried for a decimal string.
+const PLACES_MAX: usize = 18;
+
+impl Column {
+    /// The value of a cell, in a spelling that the schema takes if there is one.
+    fn value(&self, cell: &Cell) -> Option<Json> {
+        let Some(value) = self.kind.json(cell) else {
+            return self.needs_null.then_some(Json::Null);
+        };
+        let (Some(spellings), Some(own)) = (&self.spellings, value.as_str()) else {
+            return Some(value);
+        };
+        let others = match self.kind {
+            _ if spellings.allow(own) => Vec::new(),
+            Kind::DecimalText(_) => {
+                (0..=PLACES_MAX).filter_map(|it| with_places(own, it)).collect()
+            }
+            Kind::Date(_) => vec![format!("{own}T00:00:00"), cell.shown().to_owned()],
+            _ => Vec::new(),
+        };
+        Some(others.into_iter().find(|it| spellings.allow(it)).map_or(value, Json::String))
+    }
+
+    pub(super) fn has_dates(&self) -> bool {
+        self.kind_name == "date"
+    }
 }
 
 /// What a column can say about the output of an asset.
@@ -61,7 +98,7 @@ pub(super) const REFERENCE_FIELD: &str = "reference";
 struct Stated {
     path: Option<Vec<String>>,
     choice: Option<Choice>,
-    order: Option<DateOrder>,
+    style: Option<DateStyle>,
     has_missing: bool,
     purpose: Option<Purpose>,
     /// The type that its purpose or the schema asks for.
@@ -82,15 +119,16 @@ pub(super) fn decide(
     doubts: &mut Vec<String>,
 ) -> Result<Vec<Column>, String> {
     let (stated, mut columns) = (stated(table, options)?, Vec::new());
-    let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.order);
+    let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.style);
     let (date_columns, has_codes) = survey_dates(table, &stated);
     let names_column = date_columns > 1 || common.is_some() || table.grid.sheet.is_some();
-    for (at, flags @ Stated { path, choice, order, purpose, wanted, .. }) in
-        stated.iter().enumerate()
-    {
+    for (at, flags @ Stated { path, choice, style, purpose, .. }) in stated.iter().enumerate() {
         let is_hidden =
             table.grid.hidden_columns.contains(&at) && path.is_none() && purpose.is_none();
-        let is_empty = table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
+        let listed = path.clone().or_else(|| schema::path(&options.schema, &table.names[at]));
+        let needs_null = listed.as_ref().is_some_and(|it| schema::needs_null(&options.schema, it));
+        let is_empty =
+            !needs_null && table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
         let has_no_field = path.as_ref().map_or(options.reference.is_some(), Vec::is_empty);
         let is_left_out = has_no_field && purpose.is_none();
         if is_empty || is_left_out || (is_hidden && options.hidden == Some(Hidden::Skip)) {
@@ -101,19 +139,20 @@ pub(super) fn decide(
         if is_hidden && options.hidden.is_none() {
             whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned());
         }
-        let own = || match schema::property(&options.schema, &table.names[at]) {
-            Some(property) => Ok(vec![property.to_owned()]),
+        let path = match listed {
+            Some(path) => Ok(path),
             None if *purpose == Some(Purpose::Reference) => Ok(vec![REFERENCE_FIELD.to_owned()]),
             None if purpose.is_some() => Ok(Vec::new()),
             None => own_field(table, at, &stated).map(|field| vec![field]),
         };
-        let path = path.clone().map_or_else(own, Ok).map_err(|why| whys.push(why));
+        let path = path.map_err(|why| whys.push(why));
+        let field = path.as_ref().ok().filter(|it| !it.is_empty());
+        let field = field.map_or(&Json::Null, |it| schema::field(&options.schema, it));
         let hints = Hints {
             decimal: options.decimal,
-            date: order.or(common),
-            keeps_timestamps: order.is_none() && !has_codes,
-            is_date: order.is_some(),
-            meaning: schema::meaning_of(&options.schema, &table.names[at]),
+            date: common,
+            keeps_timestamps: !has_codes,
+            meaning: schema::meaning_of(field, &table.names[at]),
             is_number: *choice == Some(Choice::Number),
         };
         whys.extend(settle(
@@ -125,21 +164,59 @@ pub(super) fn decide(
         ));
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
-        let kind = match (choice, wanted) {
-            (Some(Choice::Text | Choice::Link), _) => Ok(Kind::Text),
-            (None, Some(wanted)) => kind_of_type(*wanted, &cells, hints),
-            _ => kind_of(&cells, hints),
-        };
+        let kind = kind_with_flags(&cells, flags, hints);
         let kind =
-            kind.map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column, *wanted)));
+            kind.map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column, flags.wanted)));
         let label = if name == table.place(at) { name.clone() } else { format!("column {name:?}") };
         doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
         if let (Ok(path), Ok(kind)) = (path, kind) {
-            let kind_name = kind_name(kind, &cells);
-            columns.push(Column { at, name, path, kind, kind_name, purpose: *purpose });
+            let warning = warning(kind, &cells, hints.meaning, &name).filter(|_| choice.is_none());
+            columns.push(Column {
+                at,
+                name,
+                path,
+                kind,
+                kind_name: kind_name(kind, &cells),
+                purpose: *purpose,
+                warning: warning.map(|it| format!("{label}: {it}")),
+                is_string: flags.wanted == Some(FieldType::String),
+                needs_null,
+                spellings: Spellings::of(field).filter(|_| style.is_none()),
+            });
         }
     }
     Ok(columns)
+}
+
+fn kind_with_flags(cells: &[(u64, &Cell)], stated: &Stated, hints: Hints) -> Result<Kind, Doubt> {
+    match (stated.choice, stated.style, stated.wanted) {
+        (Some(Choice::Text | Choice::Link), ..) => Ok(Kind::Text),
+        (None, Some(style), _) => kind_of_dates(cells, style),
+        (None, None, Some(wanted)) => kind_of_type(wanted, cells, hints),
+        _ => kind_of(cells, hints),
+    }
+}
+
+fn warning(kind: Kind, cells: &[(u64, &Cell)], meaning: Meaning, name: &str) -> Option<String> {
+    match kind {
+        Kind::Text => {
+            let (text, flag) = (unread_date(cells, meaning)?, quoted(&format!("{name}=ORDER")));
+            Some(format!(
+                "values such as {text:?} stay text: --date {flag} makes dates or says why not"
+            ))
+        }
+        Kind::Date(style @ DateStyle { years: Years::Usual, order }) => {
+            let later = DateStyle { years: Years::From(3000), ..style };
+            let has_short_year = |text: &str| style.read(text) != later.read(text);
+            cells.iter().any(|(_, cell)| has_short_year(cell.shown())).then(|| {
+                format!(
+                    "years of two digits are read as 1969 to 2029; {},1920 in --date would mean 1920 to 2019",
+                    order.name()
+                )
+            })
+        }
+        _ => None,
+    }
 }
 
 /// How many columns have dates as texts, and whether one of them may have codes instead.
@@ -152,7 +229,7 @@ fn survey_dates(table: &Table, stated: &[Stated]) -> (usize, bool) {
         });
         let texts: Vec<_> = texts.collect();
         count += usize::from(!orders_of(&texts[..texts.len().min(1)]).is_empty());
-        let is_open = stated[at].choice.is_none() && stated[at].order.is_none();
+        let is_open = stated[at].choice.is_none() && stated[at].style.is_none();
         has_codes |= is_open && may_be_codes(&texts, meaning(name));
     }
     (count, has_codes)
@@ -160,10 +237,19 @@ fn survey_dates(table: &Table, stated: &[Stated]) -> (usize, bool) {
 
 /// The data of the row's asset.
 pub(super) fn data(columns: &[Column], row: &Row) -> Result<Json, String> {
+    data_by(columns, |it| it.value(row.cell(it.at)))
+}
+
+/// The data that earlier releases made of the row: they left more dates as text, and dropped the zeros of `12.00`.
+pub(super) fn earlier_data(columns: &[Column], row: &Row) -> Result<Json, String> {
+    data_by(columns, |it| it.kind.earlier_json(row.cell(it.at), it.is_string))
+}
+
+fn data_by(columns: &[Column], value: impl Fn(&Column) -> Option<Json>) -> Result<Json, String> {
     let mut data = Json::Object(Vec::new());
-    for Column { at, path, kind, .. } in columns {
-        if let Some(value) = kind.json(row.cell(*at)) {
-            put(&mut data, path, value)?;
+    for column in columns {
+        if let Some(value) = value(column) {
+            put(&mut data, &column.path, value)?;
         }
     }
     Ok(data)
@@ -201,7 +287,7 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
     }
     for date in &options.date {
         if let Some(name) = &date.column {
-            stated[find(name)?].order = Some(date.order);
+            stated[find(name)?].style = Some(date.style);
         }
     }
     let choices = [
@@ -247,9 +333,12 @@ fn wanted_type(column: &Stated, name: &str, schema: &Json) -> Option<FieldType> 
     match (column.purpose, &column.path) {
         (Some(Purpose::Owner | Purpose::Reference), _) => Some(FieldType::String),
         (Some(Purpose::Amount), _) => Some(FieldType::Number),
-        (None, Some(path)) => schema::field_type(schema, path),
-        (None, None) => {
-            schema::field_type(schema, &[schema::property(schema, name).unwrap_or(name).to_owned()])
+        (None, stated) => {
+            let path = stated.clone().or_else(|| schema::path(schema, name));
+            schema::field_type(schema::field(
+                schema,
+                &path.unwrap_or_else(|| vec![name.to_owned()]),
+            ))
         }
     }
 }
@@ -378,7 +467,7 @@ fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
 /// `names_column` says that `--date` needs the column, because it would also affect others.
 fn with_flags(doubt: &Doubt, name: &str, names_column: bool, wanted: Option<FieldType>) -> String {
     let (flag, mut message) = (quoted(name), doubt.why.clone());
-    let date = |order: &DateOrder| match names_column {
+    let date = |order: &DateOrder| match names_column || doubt.needs_column {
         true => format!("--date {}", quoted(&format!("{name}={}", order.name()))),
         false => format!("--date {}", order.name()),
     };

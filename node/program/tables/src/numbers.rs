@@ -81,6 +81,42 @@ pub(super) fn stated_number(value: &str, decimal: Decimal) -> Option<String> {
     })
 }
 
+/// The same as a decimal string: without an exponent, and with the zeros at its end.
+pub(super) fn decimal_text(value: &str, decimal: Decimal) -> Option<String> {
+    let number = in_digits(&stated_number(value, decimal)?);
+    let zeros = value.rsplit_once(decimal.char()).map(|it| it.1);
+    Some(match zeros.filter(|it| it.bytes().all(|digit| digit == b'0')) {
+        Some(zeros) => format!("{number}.{zeros}"),
+        None => number,
+    })
+}
+
+/// A number of JSON with the same value, and without an exponent unless that has more than three digits.
+pub(super) fn in_digits(number: &str) -> String {
+    let Some((front, exponent)) = number.split_once(['e', 'E']) else { return number.to_owned() };
+    let Some(exponent) = exponent.parse::<i16>().ok().filter(|it| (-999..=999).contains(it)) else {
+        return number.to_owned();
+    };
+    let (sign, front) = front.strip_prefix('-').map_or(("", front), |rest| ("-", rest));
+    let (whole, fraction) = front.split_once('.').unwrap_or((front, ""));
+    let places = usize::from(exponent.unsigned_abs());
+    let (digits, point) = match exponent < 0 {
+        true => (format!("{}{whole}{fraction}", "0".repeat(places)), whole.len()),
+        false => (format!("{whole}{fraction:0<places$}"), whole.len() + places),
+    };
+    let (whole, fraction) = digits.split_at(point);
+    let mark = if fraction.is_empty() { "" } else { "." };
+    format!("{sign}{:0>1}{mark}{fraction}", whole.trim_start_matches('0'))
+}
+
+/// A number in digits with so many decimal places. `None` if that would round it.
+pub(super) fn with_places(number: &str, places: usize) -> Option<String> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let mark = if places == 0 { "" } else { "." };
+    (fraction.len() <= places).then(|| format!("{whole}{mark}{fraction:0<places$}"))
+}
+
 /// Whether a value is like `4.00638E+12`: spreadsheets save long numbers so, and the digits are lost.
 /// Codes such as `12E45` have neither a sign nor a decimal mark.
 pub(super) fn is_shortened(value: &str) -> bool {
@@ -178,5 +214,15 @@ mod tests {
             assert_eq!(number(value, decimal).as_deref(), plain, "{value}");
             assert_eq!(stated_number(value, decimal).as_deref(), plain.or(stated), "{value}");
         }
+    }
+
+    #[test]
+    fn an_exponent_becomes_digits_without_rounding() {
+        #[rustfmt::skip]
+        let table = [
+            ("1.25E7", "12500000"), ("-1.250e+1", "-12.50"), ("12e-4", "0.0012"), ("0.5e1", "5"), ("0e0", "0"),
+            ("1.23456789012345678901e18", "1234567890123456789.01"), ("1e9999", "1e9999"),
+        ];
+        table.into_iter().for_each(|(number, digits)| assert_eq!(in_digits(number), digits));
     }
 }

@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, str::FromStr};
 
 use super::{
-    days::DateOrder,
+    days::{DateOrder, DateStyle, Years},
     delimited::{Quotes, Separator},
     json::Json,
     numbers::Decimal,
@@ -68,11 +68,12 @@ pub enum Hidden {
 #[derive(Clone, Debug, PartialEq)]
 pub struct RowRange(RangeInclusive<u64>);
 
-/// The order of the dates in one column, or in all, parsed from `[COLUMN=]ORDER`.
+/// The order of the dates in one column, or in all, parsed from `[COLUMN=]ORDER[,YEAR]`. Years of two digits are
+/// the hundred from `YEAR` on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StatedOrder {
     pub(super) column: Option<String>,
-    pub(super) order: DateOrder,
+    pub(super) style: DateStyle,
 }
 
 impl FromStr for StatedOrder {
@@ -80,11 +81,21 @@ impl FromStr for StatedOrder {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (column, order) = text.rsplit_once('=').map_or((None, text), |it| (Some(it.0), it.1));
+        let (order, years) = match order.split_once(',') {
+            None => (order, Years::Usual),
+            Some((order, first)) => {
+                let first = first.parse().ok().filter(|it| (1000..9900).contains(it));
+                (
+                    order,
+                    Years::From(first.ok_or("a year such as 1950 is expected after the comma")?),
+                )
+            }
+        };
         let order = DateOrder::ALL
             .into_iter()
             .find(|it| it.name() == order)
             .ok_or("year-month-day, day-month-year or month-day-year is expected")?;
-        Ok(Self { column: column.map(str::to_owned), order })
+        Ok(Self { column: column.map(str::to_owned), style: DateStyle { order, years } })
     }
 }
 

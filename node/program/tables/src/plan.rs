@@ -15,6 +15,7 @@ use cairn_ledger::{
 use super::{
     columns::{self, Column, Purpose, REFERENCE_FIELD},
     json::Json,
+    numbers::{in_digits, with_places},
     options::{Options, named_rows, row_list},
     rows, schema,
     sheet::{self, Sheet, Table},
@@ -30,9 +31,12 @@ pub struct Plan {
     pub columns: Vec<Column>,
     /// The assets, in the order of their rows.
     pub assets: Vec<Asset>,
+    /// What a person should know before the assets become permanent. They quote the file.
+    pub warnings: Vec<String>,
 }
 
 /// The asset of a row.
+#[derive(Clone)]
 pub struct Asset {
     /// The number of the row in the file.
     pub row: u64,
@@ -40,17 +44,33 @@ pub struct Asset {
     pub data: String,
     /// Its value in the column of owners.
     pub owner: Option<String>,
-    /// Its value in the column of amounts. A number is spelled as in JSON.
+    /// Its value in the column of amounts. A number is spelled in digits, with a point before its decimals.
     pub amount: Option<String>,
     /// Its value in the column of references.
     pub reference: Option<String>,
+    /// The asset that earlier releases made of the row, if that is another. It counts as this one.
+    pub earlier: Option<Box<Self>>,
 }
 
 impl Asset {
     fn new(row: u64, data: String, values: [Option<Json>; 3]) -> Self {
         let text = |value: Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let [owner, amount, reference] = values.map(|it| it.filter(|it| !it.is_null()).map(text));
-        Self { row, data, owner, amount, reference }
+        let [owner, amount, reference] = values.map(|it| it.filter(|it| !it.is_null()));
+        let amount = amount.map(|amount| match amount {
+            Json::Number(number) => {
+                let digits = in_digits(&number);
+                with_places(&digits, 0).unwrap_or(digits)
+            }
+            other => text(other),
+        });
+        Self {
+            row,
+            data,
+            owner: owner.map(text),
+            amount,
+            reference: reference.map(text),
+            earlier: None,
+        }
     }
 
     /// Takes owner and amount out of a JSON object. They stay in it if the schema lists them.
@@ -104,6 +124,11 @@ impl Plan {
         });
         let plan = plan.map_err(|why| doubts.push(why)).unwrap_or_default();
         doubts.extend(refusals(&plan));
+        let mut warnings = Vec::from_iter(plan.columns.iter().filter_map(|it| it.warning.clone()));
+        if !options.date.is_empty() && !plan.columns.iter().any(Column::has_dates) {
+            warnings.push("--date has no effect, because no column is read as dates".to_owned());
+        }
+        let plan = Self { warnings, ..plan };
         if doubts.is_empty() { Ok(plan) } else { Err(Doubts(doubts)) }
     }
 
@@ -115,6 +140,9 @@ impl Plan {
                 "--field, --text, --number, --link, --empty and --last are for tables, not for JSON"
                     .to_owned(),
             );
+        }
+        if options.date.iter().any(|it| it.column.is_some()) {
+            return Err("--date is for tables: the values of JSON stay as they are".to_owned());
         }
         let assets = objects.into_iter().map(|(row, data)| Asset::of_object(row, data, options));
         Ok(Self { assets: assets.collect(), ..Self::default() })
@@ -139,7 +167,11 @@ impl Plan {
             }
             let purposes = [Purpose::Owner, Purpose::Amount, Purpose::Reference];
             let values = purposes.map(|it| columns::value_for(it, &columns, row));
-            assets.push(Asset::new(row.number, data, values));
+            let asset = Asset::new(row.number, data, values);
+            let earlier = columns::earlier_data(&columns, row).ok().map(|it| it.to_string());
+            let earlier = earlier.filter(|it| *it != asset.data);
+            let earlier = earlier.map(|data| Box::new(Asset { data, ..asset.clone() }));
+            assets.push(Asset { earlier, ..asset });
         }
         if doubts.is_empty() && !empty.is_empty() {
             let (rows, list) = (named_rows(&empty), row_list(&empty));
@@ -151,7 +183,7 @@ impl Plan {
         let names: Vec<&str> = table.names.iter().map(String::as_str).collect();
         let sheet = table.grid.sheet.map(|name| format!(" of sheet {name:?}")).unwrap_or_default();
         let header = |head| format!("row {head}{sheet} names the columns: {}", names.join(", "));
-        Ok(Self { header: table.head.map(header), columns, assets })
+        Ok(Self { header: table.head.map(header), columns, assets, warnings: Vec::new() })
     }
 }
 

@@ -1,5 +1,7 @@
 //! What the JSON Schema of a class says about a column: the name of its field, and its type.
 
+use cairn_ledger::{class::Schema, json::Value};
+
 use crate::{
     json::Json,
     names::{Meaning, meaning},
@@ -25,12 +27,62 @@ pub(super) fn property<'s>(schema: &'s Json, column: &str) -> Option<&'s str> {
     Some(&properties[at].0)
 }
 
-/// What the name of a column says about its values, or else the title of its property.
-pub(super) fn meaning_of(schema: &Json, column: &str) -> Meaning {
-    let title = property(schema, column).and_then(|it| schema["properties"][it]["title"].as_str());
-    match (meaning(column), title) {
-        (Meaning::Unknown, Some(title)) => meaning(title),
-        (own, _) => own,
+/// The field that a column names: a property, or one within others, as in `bike.serial`.
+pub(super) fn path(schema: &Json, column: &str) -> Option<Vec<String>> {
+    if let Some(name) = property(schema, column) {
+        return Some(vec![name.to_owned()]);
+    }
+    let mut level = schema;
+    let names = column.split('.').map(|part| {
+        let name = property(level, part)?;
+        level = &level["properties"][name];
+        Some(name.to_owned())
+    });
+    names.collect()
+}
+
+/// What the name of a column says about its values, or else the format or the title of its field.
+pub(super) fn meaning_of(field: &Json, column: &str) -> Meaning {
+    match meaning(column) {
+        Meaning::Unknown if field["format"] == "date" || field["format"] == "date-time" => {
+            Meaning::Date
+        }
+        Meaning::Unknown => field["title"].as_str().map_or(Meaning::Unknown, meaning),
+        own => own,
+    }
+}
+
+/// The schema of a field, or null.
+pub(super) fn field<'s>(schema: &'s Json, path: &[String]) -> &'s Json {
+    path.iter().fold(schema, |level, name| match &level["properties"][name.as_str()] {
+        Json::Null => &level["additionalProperties"],
+        listed => listed,
+    })
+}
+
+/// Whether a field at the top must be present, and may be null.
+pub(super) fn needs_null(schema: &Json, path: &[String]) -> bool {
+    let [name] = path else { return false };
+    schema["required"].elements().iter().any(|it| *it == name.as_str())
+        && field(schema, path)["type"].elements().iter().any(|it| *it == "null")
+}
+
+/// The keywords of a field that tell two spellings of one value apart.
+pub(super) struct Spellings(Schema);
+
+impl Spellings {
+    /// `None` if the field has none.
+    pub(super) fn of(field: &Json) -> Option<Self> {
+        let Json::Object(keywords) = field else { return None };
+        let is_one =
+            |name: &str| ["pattern", "enum", "const", "minLength", "maxLength"].contains(&name);
+        let own = Vec::from_iter(keywords.iter().filter(|(name, _)| is_one(name)).cloned());
+        let own = (!own.is_empty()).then(|| Json::Object(own).to_string())?;
+        Schema::parse(own.as_bytes()).ok().map(Self)
+    }
+
+    pub(super) fn allow(&self, text: &str) -> bool {
+        self.0.check_value(&Value::String(text.to_owned().into()), "value").is_ok()
     }
 }
 
@@ -49,11 +101,7 @@ pub(super) fn position<'n>(
 }
 
 /// `None` if the schema allows several types.
-pub(super) fn field_type(schema: &Json, path: &[String]) -> Option<FieldType> {
-    let field = path.iter().fold(schema, |level, name| match &level["properties"][name.as_str()] {
-        Json::Null => &level["additionalProperties"],
-        listed => listed,
-    });
+pub(super) fn field_type(field: &Json) -> Option<FieldType> {
     let names = field["type"].elements().iter().chain([&field["type"]]);
     if field["format"] == "decimal" && names.clone().any(|it| *it == "string") {
         return Some(FieldType::Decimal);

@@ -1,6 +1,8 @@
 //! Decides what the values of a column are. A spreadsheet does not say it: `1,234` is a thousand in one
 //! country and a little more than one in another. What is ambiguous is a doubt, never a guess.
 
+mod dates;
+
 use std::{
     collections::{HashMap, HashSet},
     ops::Range,
@@ -8,11 +10,15 @@ use std::{
 
 use cairn_ledger::json::{self, Strictness};
 
+use self::dates::dates;
+pub(super) use self::dates::{kind_of_dates, may_be_codes, orders_of, unread_date};
 use super::{
     cells::{Cell, Origin},
-    days::{DateOrder, date, fraction},
+    days::{DateOrder, DateStyle, plain_date},
     names::Meaning,
-    numbers::{Decimal, is_number, is_shortened, rare_number, stated_number},
+    numbers::{
+        Decimal, decimal_text, in_digits, is_number, is_shortened, rare_number, stated_number,
+    },
     schema::FieldType,
 };
 use crate::json::Json;
@@ -29,6 +35,9 @@ const MISSING: [&str; 12] =
 /// The numbers of spreadsheets for the days from 1990 to 2040.
 const RECENT_DAYS: Range<u32> = 32_874..51_136;
 
+const SERIAL: &str =
+    "may be a date as a spreadsheet counts it: format the column as dates, and save again";
+
 /// What the values of a column become.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -38,7 +47,7 @@ pub(super) enum Kind {
     Number(Decimal),
     /// Numbers as decimal strings.
     DecimalText(Decimal),
-    Date(DateOrder),
+    Date(DateStyle),
     Boolean,
     /// Booleans that a schema asks for, which have more spellings.
     YesOrNo,
@@ -50,15 +59,13 @@ pub(super) enum Kind {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hints {
     pub(super) decimal: Option<Decimal>,
-    pub(super) date: Option<DateOrder>,
+    pub(super) date: Option<DateStyle>,
     /// Whether timestamps such as `2026-12-31 18:30:00` stay texts under another order. They do where the
     /// released `--date` has made assets with such texts.
     pub(super) keeps_timestamps: bool,
     pub(super) meaning: Meaning,
     /// Whether `--number` names the column.
     pub(super) is_number: bool,
-    /// Whether `--date` names the column.
-    pub(super) is_date: bool,
 }
 
 /// Why a column has no kind. `--text` decides every doubt.
@@ -71,6 +78,8 @@ pub(super) struct Doubt {
     pub(super) may_be_empty: bool,
     /// The values of `--date` that decide it.
     pub(super) orders: Vec<DateOrder>,
+    /// Whether `--date` decides it only with the name of the column.
+    pub(super) needs_column: bool,
 }
 
 /// A text, and the number of its row.
@@ -86,23 +95,46 @@ impl Kind {
             (Self::YesOrNo, _) => yes_or_no(text).map(Json::Bool),
             (Self::Nested, _) => nested(text),
             (Self::DecimalText(_), Cell::Typed(Json::Number(digits))) => {
-                Some(digits.as_str().into())
+                Some(Json::String(in_digits(digits)))
             }
+            (Self::Date(style), Cell::Typed(Json::Number(_))) => style.read(text).map(Json::String),
             (_, Cell::Typed(value)) => Some(value.clone()),
             (Self::Own, _) => None,
             (Self::Boolean, _) => Some(Json::Bool(text.eq_ignore_ascii_case("true"))),
             (Self::Number(decimal), _) => stated_number(text, decimal).map(Json::Number),
-            (Self::DecimalText(decimal), _) => stated_number(text, decimal).map(Json::String),
-            (Self::Date(order), _) => date(text, order).map(Json::String),
+            (Self::DecimalText(decimal), _) => decimal_text(text, decimal).map(Json::String),
+            (Self::Date(style), _) => style.read(text).map(Json::String),
         };
         Some(typed.unwrap_or_else(|| text.into()))
+    }
+
+    /// The value that earlier releases made of the cell. `is_string` says that the schema asks for a string.
+    pub(super) fn earlier_json(self, cell: &Cell, is_string: bool) -> Option<Json> {
+        match (self, cell) {
+            (Self::DecimalText(decimal), Cell::Text(text, _)) => {
+                stated_number(text, decimal).map(Json::String)
+            }
+            (Self::Date(style), Cell::Text(text, _)) => match plain_date(text, style.order) {
+                Some(day) => Some(Json::String(day)),
+                None if is_number(text) && !is_string => Self::Number(Decimal::Point).json(cell),
+                None => Self::Text.json(cell),
+            },
+            (Self::Date(_), _) => if is_string { Self::Text } else { Self::Own }.json(cell),
+            _ => self.json(cell),
+        }
     }
 }
 
 impl Doubt {
     fn of((row, value): Text<'_>, what: &str) -> Self {
         let why = format!("row {row}: {value:?} {what}");
-        Self { why, may_be_number: false, may_be_empty: is_missing(value), orders: Vec::new() }
+        Self {
+            why,
+            may_be_number: false,
+            may_be_empty: is_missing(value),
+            orders: Vec::new(),
+            needs_column: false,
+        }
     }
 
     fn or_date(text: Text<'_>, what: &str, orders: &[DateOrder]) -> Self {
@@ -134,10 +166,10 @@ pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doub
                 "is a text, and the values above it are not",
             );
             doubt.may_be_number = cells.iter().all(|(_, cell)| is_stated_number(cell.shown()));
-            if let Kind::Date(order) = earlier
-                && cells.iter().all(|(_, cell)| date(cell.shown(), order).is_some())
+            if let Kind::Date(style) = earlier
+                && cells.iter().all(|(_, cell)| style.read(cell.shown()).is_some())
             {
-                doubt.orders.push(order);
+                doubt.orders.push(style.order);
             }
             return Err(doubt);
         }
@@ -163,7 +195,7 @@ pub(super) fn kind_of_type(
         FieldType::String => {
             let is_formatted =
                 cells.iter().any(|it| matches!(it.1, Cell::Text(_, Origin::Formatted)));
-            if is_formatted && !hints.is_date {
+            if is_formatted {
                 return Ok(Kind::Text);
             }
             check_not_day_numbers(cells, hints)?;
@@ -202,17 +234,6 @@ pub(super) fn nested(text: &str) -> Option<Json> {
     json::parse(text.as_bytes(), Strictness::Strict).ok().map(Json::of)
 }
 
-/// Whether only `--date` shows that these texts are dates and no codes.
-pub(super) fn may_be_codes(texts: &[Text<'_>], meaning: Meaning) -> bool {
-    matches!(orders_of(texts)[..], [order] if versions(texts, order, meaning).is_some())
-}
-
-/// The orders in which all texts are dates.
-pub(super) fn orders_of(texts: &[Text<'_>]) -> Vec<DateOrder> {
-    let of_all = |order: &DateOrder| texts.iter().all(|(_, text)| date(text, *order).is_some());
-    DateOrder::ALL.into_iter().filter(|order| !texts.is_empty() && of_all(order)).collect()
-}
-
 pub(super) fn is_missing(text: &str) -> bool {
     MISSING.iter().any(|it| it.eq_ignore_ascii_case(text))
 }
@@ -246,7 +267,7 @@ fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
     }
     match (&texts[..], &formatted[..], &numbers[..]) {
         ([], ..) => return Ok(Kind::Own),
-        (_, [_, ..], []) if !hints.is_date => return Ok(Kind::Text),
+        (_, [_, ..], []) => return Ok(Kind::Text),
         _ => {}
     }
     check_no_error(&texts)?;
@@ -276,9 +297,7 @@ fn check_not_day_numbers(cells: &[(u64, &Cell)], hints: Hints) -> Result<(), Dou
         && hints.meaning == Meaning::Date
         && cells.iter().all(is_serial)
     {
-        let what =
-            "may be a date as a spreadsheet counts it: format the column as dates, and save again";
-        return Err(Doubt::or_number((*row, first.shown()), what));
+        return Err(Doubt::or_number((*row, first.shown()), SERIAL));
     }
     Ok(())
 }
@@ -433,76 +452,4 @@ fn equal_numbers(texts: &[Text<'_>], decimal: Decimal) -> Option<Doubt> {
         let what = || format!("and {other:?} would be the same number");
         (other != *text).then(|| Doubt::or_number((*row, text), &what()))
     })
-}
-
-/// The kind of a column of dates; `None` for others.
-fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
-    let is_rewritten =
-        |text: &str| DateOrder::ALL.iter().any(|it| date(text, *it).is_some_and(|it| it != text));
-    // Times with fractions of a second stay texts, unless dates above them are rewritten.
-    let first = texts.iter().find(|(_, text)| !fraction(text).is_empty() || is_rewritten(text));
-    if first.is_some_and(|(_, text)| !fraction(text).is_empty()) && !hints.is_date {
-        return Ok(None);
-    }
-    let possible = orders_of(texts);
-    match (hints.date, &possible[..], first) {
-        (Some(stated), ..) if possible.contains(&stated) => return Ok(Some(Kind::Date(stated))),
-        (Some(_), [DateOrder::YearMonthDay], _)
-            if hints.keeps_timestamps && texts.iter().all(|it| it.1.get(4..5) == Some("-")) =>
-        {
-            return Ok(None);
-        }
-        (Some(_), [_, ..], Some(text)) => {
-            return Err(Doubt::or_date(
-                *text,
-                "is a date in another order than that of --date",
-                &possible,
-            ));
-        }
-        (_, [order, others @ ..], _) => {
-            let differs =
-                |text: &str| others.iter().any(|it| date(text, *it) != date(text, *order));
-            if let Some(text) = texts.iter().find(|(_, text)| differs(text)) {
-                return Err(Doubt::or_date(*text, "can mean two days", &possible));
-            }
-            return versions(texts, *order, hints.meaning)
-                .map_or(Ok(Some(Kind::Date(*order))), Err);
-        }
-        (_, [], _) => {}
-    }
-    let orders =
-        DateOrder::ALL.into_iter().filter(|it| hints.date.is_none_or(|stated| stated == *it));
-    // One text among dates would change all assets that were made from the column before.
-    let changes = |text: &str| orders.clone().any(|it| date(text, it).is_some_and(|it| it != text));
-    let is_date = |text: &str| orders.clone().any(|it| date(text, it).is_some());
-    if !texts.iter().any(|(_, text)| changes(text)) {
-        return Ok(None);
-    }
-    Err(match texts.iter().find(|(_, text)| !is_date(text)) {
-        Some(text) => Doubt::of(*text, "is no date, and others are"),
-        None => Doubt::of(texts[0], "has its day, month and year in another order than others"),
-    })
-}
-
-/// The doubt about dates that may be identifiers, as `10.2.2019` is under the name `firmware`.
-fn versions(texts: &[Text<'_>], order: DateOrder, meaning: Meaning) -> Option<Doubt> {
-    let has_part = |text: &str, is_it: fn(&str) -> bool| text.split('.').any(is_it);
-    let is_only_date =
-        |text: &str| text.contains(':') || has_part(text, |part| part.starts_with('0'));
-    // The versions of a list share their first parts, and days spread over the month.
-    let days: HashSet<u8> =
-        texts.iter().filter_map(|it| it.1.split('.').next()?.parse().ok()).collect();
-    let is_spread = days.len() > 2 && days.iter().any(|day| *day > 12);
-    let mut rewritten = texts.iter().filter(|it| date(it.1, order).as_deref() != Some(it.1));
-    // Shelves and files are numbered like `12-3-2019`.
-    let is_code =
-        |(_, text): &&Text<'_>| !text.contains(':') && text.split('-').any(|part| part.len() == 1);
-    let doubtful = match meaning {
-        Meaning::Date => None,
-        Meaning::Identifier => rewritten.next(),
-        _ if texts.iter().any(|it| is_code(&it)) => texts.iter().find(is_code),
-        _ if is_spread || texts.iter().any(|(_, text)| is_only_date(text)) => None,
-        _ => texts.iter().find(|(_, text)| has_part(text, |part| part.len() == 1)),
-    };
-    Some(Doubt::or_date(*doubtful?, "may be a version or a code", &[order]))
 }

@@ -190,6 +190,10 @@ impl Parsed {
     pub fn terms(&self) -> Option<&Terms> {
         Some(&self.reserved()?.terms)
     }
+    /// When the asset that it creates expires, in milliseconds since 1970.
+    pub fn expires_ms(&self) -> Option<u64> {
+        crate::class::Figures::decode(self.reserved()?.figures?).expires_ms
+    }
     /// Whether it has salt. An erased transaction has none.
     pub fn is_salted(&self) -> bool {
         self.is_salted

@@ -2,7 +2,7 @@
 
 mod moves;
 
-use std::{collections::HashSet, convert::Infallible};
+use std::collections::HashSet;
 
 use cairn_feed::{Block, Transaction};
 use cairn_ledger::{
@@ -12,8 +12,6 @@ use cairn_ledger::{
     ids::{Height, OutputReference, PublicKey},
     json::{self, Strictness, Value},
     recovery::is_recovery,
-    registry::Registry,
-    rules::{OutputState, Reads, View},
     terms::{Declares, Subject, Terms},
     transaction::{Operation, Parsed},
 };
@@ -224,7 +222,7 @@ impl Builder {
             (Operation::Create, None, None) => {
                 rows.assets
                     .push(&[&id, height, time, signers, &class, &version, &data, &NULL, &NULL]);
-                if let Some(expires_ms) = expiry(parsed) {
+                if let Some(expires_ms) = parsed.expires_ms() {
                     rows.expiries.push(&[&id, height, &Timestamp(expires_ms)]);
                 }
                 "create"
@@ -312,19 +310,6 @@ impl Builder {
             }
         }
     }
-}
-
-/// When the asset of a CREATE expires. Its entries of the registry say so also if its data is erased.
-fn expiry(create: &Parsed) -> Option<u64> {
-    create.register_terms()?.register.as_ref()?.expires_field.as_ref()?;
-    let own_entries = |_: &Reads| {
-        let mut view = View::default();
-        view.outputs
-            .extend(create.entries().iter().map(|(key, it)| (*key, OutputState::Spent(*it))));
-        Ok::<_, Infallible>(view)
-    };
-    let Ok(figures) = Registry::with(own_entries, |it| it.figures(&View::default(), create.id()));
-    figures.expires_ms
 }
 
 fn distinct<T: Ord>(items: impl IntoIterator<Item = T>) -> Vec<T> {

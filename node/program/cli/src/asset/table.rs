@@ -25,10 +25,13 @@ pub(super) fn read(file: &Path, options: &Options) -> Result<Plan, Failure> {
         let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
         Failure::general(format!("{}: {doubts}", file.display()))
     })?;
+    for warning in &plan.warnings {
+        note!("warning: {}", harmless(warning));
+    }
     Ok(Plan { header: plan.header.as_deref().map(harmless), ..plan })
 }
 
-/// The shares of a cell. The table has decided what separates its decimals, so it is spelled as in JSON.
+/// The shares of a cell. The table has decided what separates its decimals, so it has digits and perhaps a point.
 pub(super) fn shares_in(text: &str, decimals: Decimals) -> Result<u64, String> {
     let shares = if decimals.is_zero() { text.parse().ok() } else { decimals.shares(text).ok() };
     shares.filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| match decimals.is_zero() {

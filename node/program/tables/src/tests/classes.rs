@@ -6,8 +6,11 @@ pub(super) const SCHEMA: &str = r#"{"properties": {
     "serial": {"type": "string"}, "found": {"type": "string", "title": "Date"}, "grade": {"enum": ["1", "2"]},
     "code": {"type": ["number", "null"]}, "isCut": {"type": "boolean"}, "tags": {"type": "array"},
     "price": {"type": ["number", "string", "null"], "format": "decimal"},
-    "either": {"type": ["string", "number"]}, "size": {"additionalProperties": {"type": "string"}}
-}}"#;
+    "either": {"type": ["string", "number"]}, "size": {"additionalProperties": {"type": "string"}},
+    "cents": {"type": "string", "format": "decimal", "pattern": "^\\d+\\.\\d{2}$"},
+    "local": {"type": "string", "pattern": "^\\d\\d\\.\\d\\d\\.\\d{4}$"},
+    "bike": {"properties": {"frame_no": {"type": "string"}}}, "remark": {"type": ["string", "null"]}
+}, "required": ["remark"]}"#;
 
 #[test]
 fn cells_get_the_types_of_the_schema() {
@@ -18,6 +21,12 @@ fn cells_get_the_types_of_the_schema() {
         ("code;either\n007;5\n8,5;6",       "--class x", Ok("{code:7,either:5} {code:8.5,either:6}")),
         ("serial;price\nA;1.234,50\nB;0,1234567890123456789", "--class x", Ok("{price:'1234.50',serial:'A'} {price:'0.1234567890123456789',serial:'B'}")),
         ("found;tags\n31.12.2026;[1]",      "--class x", Ok("{found:'2026-12-31',tags:[1]}")),
+        ("serial;price\nA;12.00\nB;1e3",    "--class x", Ok("{price:'12.00',serial:'A'} {price:'1000',serial:'B'}")),
+        ("serial;cents\nA;12\nB;1,5",       "--class x", Ok("{cents:'12.00',serial:'A'} {cents:'1.50',serial:'B'}")),
+        ("serial;cents\nA;0.1255",          "--class x", Ok("{cents:'0.1255',serial:'A'}")),
+        ("serial;local\nA;31.12.2026",      "--class x", Ok("{local:'31.12.2026',serial:'A'}")),
+        ("serial;Bike.Frame no\nA;17",      "--class x", Ok("{bike:{frame_no:'17'},serial:'A'}")),
+        ("serial;remark\nA;\nB;",           "--class x", Ok("{remark:null,serial:'A'} {remark:null,serial:'B'}")),
         ("a;b\n1;2",       "--class x --field a=size.a", Ok("{b:2,size:{a:'1'}}")),
         ("serial;found\nA;1/2/2026",        "--class x", Err("can mean two days")),
         ("serial;found\nA;46342",           "--class x", Err("may be a date")),
@@ -42,6 +51,8 @@ fn owner_and_amount_are_no_data_unless_a_field_asks_for_them() {
         ("a;to;code\n1;007;1200.00",              "--class x",     r#"{"a":1,"code":1200}"#),
         ("a;to;code\n1;007;1200",                 "--field to=b",  r#"{"a":1,"b":"007"}"#),
         (r#"[{"a":1.50,"to":"007","code":1200}]"#, "",             r#"{"a":1.50}"#),
+        (r#"[{"a":1,"to":"007","code":1.2E3}]"#,   "",             r#"{"a":1}"#),
+        (r#"[{"a":1,"to":"007","code":1200.0}]"#,  "",             r#"{"a":1}"#),
     ];
     for (file, more, data) in table {
         let asset = &plan(file.as_bytes(), &format!("{flags} {more}")).unwrap().assets[0];

@@ -287,6 +287,68 @@ fn flags_decide_only_what_is_doubtful() {
 }
 
 #[test]
+fn the_dates_of_exports_are_read_or_stop_the_import() {
+    let (named, zoned) = ("--date x=month-day-year", "x\n2026-03-24 21:08:01+01");
+    #[rustfmt::skip]
+    check_texts(&[
+        ("x\n3/24/2026 9:08:01 PM",            named, Ok("{x:'2026-03-24T21:08:01'}")),
+        ("x\n3/24/2026 9:08:01 PM\n3/2/2026",  "",    Ok("{x:'2026-03-24T21:08:01'} {x:'2026-03-02'}")),
+        ("x\n3/2/2026 9:08 PM",                "",    Err("two days")),
+        ("x\n2-Jan-2026\n3 March 2026",        "",    Ok("{x:'2026-01-02'} {x:'2026-03-03'}")),
+        (zoned,                                "",    Ok("{x:'2026-03-24T21:08:01+01:00'}")),
+        (zoned,                "--date day-month-year", Ok("{x:'2026-03-24T21:08:01+01:00'}")),
+        ("x\n2-Jan-2026\nsold",                "",    Err("\"sold\" is no date")),
+        ("x\nsold\n2-Jan-2026",                "",    Ok("{x:'sold'} {x:'2-Jan-2026'}")),
+        ("x\nNULL\n2-Jan-2026",                "",    Err("--empty")),
+        ("x\n2026-03-24\nsold",                named, Err("row 3…is no date in the order month-day-year…--text")),
+        ("x\nQ1 2026",                         named, Err("is no date")),
+        ("x\n46095",                           named, Err("as a spreadsheet counts")),
+        ("x\n24/3/2026 9:08 PM",               named, Err("another order…--date 'x=day-month-year'")),
+        ("x\n3/24/26\n2026-03-25",             named, Ok("{x:'2026-03-24'} {x:'2026-03-25'}")),
+        ("x\n3/24/26",         "--date month-day-year", Ok("{x:'2026-03-24'}")),
+        ("x\n3/24/45",                         named, Err("two centuries…month-day-year,1950")),
+        ("x\n3/24/45",  "--date x=month-day-year,1950", Ok("{x:'2045-03-24'}")),
+        ("x\n24-Mar-26",                       "",    Err("century is open…--date 'x=day-month-year'")),
+        ("bought\n24.03.26",                   "",    Err("century is open…--date 'bought=day-month-year'")),
+        ("x\n1.2.10",          "--date day-month-year", Ok("{x:'1.2.10'}")),
+        ("x\n20260324",      "--date x=year-month-day", Ok("{x:'2026-03-24'}")),
+        ("x\n20260324",        "--date year-month-day", Ok("{x:20260324}")),
+        (r#"[{"x":"3/24/2026"}]"#,             named, Err("--date is for tables")),
+    ]);
+}
+
+#[test]
+fn what_stays_text_or_is_guessed_has_a_warning() {
+    #[rustfmt::skip]
+    let table = [
+        ("a,sold\nA,3/24/2026 9:08 CST", "",                           Some("stay text")),
+        ("a,x\nA,3/24/26",               "",                           Some("stay text")),
+        ("a,x\nA,3/24/26",               "--text x",                   None),
+        ("a,x\nA,3/24/26",               "--date x=month-day-year",    Some("1969 to 2029")),
+        ("a,x\nA,3/24/2026",             "--date x=month-day-year",    None),
+        ("a,x\nA,B",                     "--date month-day-year",      Some("no effect")),
+    ];
+    for (text, flags, expected) in table {
+        let warnings =
+            super::plan(text.as_bytes(), &format!("--header 1 {flags}")).unwrap().warnings;
+        assert_eq!(warnings.len(), usize::from(expected.is_some()), "{text} {flags}: {warnings:?}");
+        assert!(expected.is_none_or(|it| warnings[0].contains(it)), "{warnings:?}");
+    }
+}
+
+#[test]
+fn a_row_knows_the_asset_that_earlier_releases_made_of_it() {
+    let text = b"found;price;x\n3/24/2026 9:08 PM;12.00;24.03.2026\n2026-03-24;12.50;25.03.2026";
+    let assets = super::plan(text, "--class x --date found=month-day-year").unwrap().assets;
+    let earlier =
+        Vec::from_iter(assets.iter().map(|it| it.earlier.as_ref().map(|it| it.data.as_str())));
+    assert_eq!(
+        earlier,
+        [Some(r#"{"found":"3/24/2026 9:08 PM","price":"12","x":"2026-03-24"}"#), None]
+    );
+}
+
+#[test]
 fn rare_spellings_need_no_flag() {
     #[rustfmt::skip]
     check_texts(&[
@@ -302,7 +364,7 @@ fn rare_spellings_need_no_flag() {
 #[test]
 fn an_added_row_changes_no_earlier_asset() {
     let values = "true|NULL|12|007|1.5|1,5|1.234|.5|+2.50|1,25,000|Desk|12E45|2026-01-02|2026-01-02 10:00|\
-        2026-01-02 10:00:00.5|25.12.2026|01/02/2026|12/25/2026";
+        2026-01-02 10:00:00.5|25.12.2026|01/02/2026|12/25/2026|2-Jan-2026|2026-01-02 10:00Z|25/12/26";
     let values: Vec<&str> = values.split('|').collect();
     let lines = ["", "--date day-month-year --decimal comma"]
         .map(|flags| (flags, super::options(&format!("--header 1 --separator none {flags}"))));

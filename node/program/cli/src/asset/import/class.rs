@@ -27,7 +27,7 @@ use crate::{
 pub(super) struct TargetClass {
     pub(super) rules: Class,
     pub(super) register: RegisterRules,
-    /// The outline of the data's schema, with a property for each unique field.
+    /// The outline of the data's schema, with a property for each field that a rule of the class names.
     pub(super) schema: Json,
     /// The rules of the earlier versions. Only a class without unique fields needs them, to find its rows.
     earlier: Vec<RegisterRules>,
@@ -49,25 +49,16 @@ impl TargetClass {
         } else {
             client.library().class_version(name, rules.version).map_err(failure)?.unwrap_or(version)
         };
-        let object = |it: &Json| {
-            if matches!(it, Json::Object(_)) { it.clone() } else { Json::Object(Vec::new()) }
-        };
         let register_of = |version| client.library().register_rules(name, version).map_err(failure);
         let register = register_of(rules.version)?;
         let earlier = (1..rules.version).filter(|_| rules.unique.is_empty()).map(register_of);
         let earlier = earlier.collect::<Result<_, _>>()?;
         let given = object(&json_of(&version.definition)["data_schema"]);
-        let outlined = serde_json::from_str(&given.to_string()).map(|it| outline(&it));
-        let mut schema = outlined.map_or(given, Json::from);
-        let mut properties = object(&schema["properties"]);
-        for field in
-            rules.unique.iter().flat_map(|it| UniqueField::new(it, register.compare).paths())
-        {
-            if properties[outermost(field)].is_null() {
-                properties.set(outermost(field), object(&schema["additionalProperties"]));
-            }
-        }
-        schema.set("properties", properties);
+        let outlined = serde_json::from_str(&given.to_string()).map(|mut it| {
+            add_types_of_constants(&mut it);
+            outline(&it)
+        });
+        let schema = with_named_fields(outlined.map_or(given, Json::from), &rules, &register);
         Ok(Self { rules, register, schema, earlier, chain })
     }
 
@@ -181,6 +172,57 @@ impl TargetClass {
             }
         }
     }
+}
+
+fn object(schema: &Json) -> Json {
+    if matches!(schema, Json::Object(_)) { schema.clone() } else { Json::Object(Vec::new()) }
+}
+
+/// An outline keeps only the types of alternatives, and those of a list of codes have none.
+fn add_types_of_constants(schema: &mut serde_json::Value) {
+    match schema {
+        serde_json::Value::Object(members) => {
+            if members.get("const").is_some_and(|it| it.is_string()) {
+                members.entry("type").or_insert_with(|| "string".into());
+            }
+            members.values_mut().for_each(add_types_of_constants);
+        }
+        serde_json::Value::Array(all) => all.iter_mut().for_each(add_types_of_constants),
+        _ => {}
+    }
+}
+
+/// Adds the fields that only a rule of the class spells, so that columns find them.
+fn with_named_fields(mut schema: Json, rules: &Class, register: &RegisterRules) -> Json {
+    let unique = rules.unique.iter().flat_map(|it| UniqueField::new(it, register.compare).paths());
+    let sealed = rules.sealed.iter().filter_map(|it| it.field.strip_prefix("data."));
+    for path in unique.chain(sealed).chain(register.conserved_field.as_deref()) {
+        add_field(&mut schema, path, None);
+    }
+    if let Some(path) = &register.expires_field {
+        add_field(&mut schema, path, Some("date"));
+    }
+    let required = schema["required"].clone();
+    for name in required.elements().iter().filter_map(Json::as_str) {
+        add_field(&mut schema, name, None);
+    }
+    schema
+}
+
+fn add_field(schema: &mut Json, path: &str, format: Option<&str>) {
+    let name = outermost(path);
+    let mut properties = object(&schema["properties"]);
+    let mut field = match &properties[name] {
+        Json::Null => object(&schema["additionalProperties"]),
+        listed => object(listed),
+    };
+    match (path.split_once('.'), format) {
+        (Some((_, rest)), _) => add_field(&mut field, rest, format),
+        (None, Some(format)) => field.set("format", format),
+        (None, None) => {}
+    }
+    properties.set(name, field);
+    schema.set("properties", properties);
 }
 
 /// The first name of a path.

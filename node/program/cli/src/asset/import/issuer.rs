@@ -11,7 +11,10 @@ use cairn_ledger::{
     register::RegisterTerms,
     signature::SigningKey,
     terms::Terms,
-    transaction::build::{self, BuildError, Share},
+    transaction::{
+        build::{self, BuildError, Share},
+        claimed_id,
+    },
 };
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};
@@ -60,6 +63,8 @@ pub(super) struct Draft<'a> {
     shares: Vec<Share>,
     /// How many equal rows are above it. Equal rows become different assets.
     copy: u64,
+    /// The row as earlier releases have read it, if that differs.
+    pub(super) earlier: Option<Box<Self>>,
 }
 
 impl<'a> Issuer<'a> {
@@ -98,18 +103,24 @@ impl<'a> Issuer<'a> {
     /// The rows with a valid owner and amount. The others are added to `faults`.
     pub(super) fn drafts<'p>(&self, assets: &'p [Asset], faults: &mut Faults) -> Vec<Draft<'p>> {
         let mut copies = BTreeMap::<_, u64>::new();
+        let mut earlier_copies = BTreeMap::<_, u64>::new();
         let draft = |asset: &'p Asset| {
             let shares = self.shares(asset).map_err(|why| faults.add(asset.row, why)).ok()?;
             let owner = asset.owner.as_ref().map(|_| owners(&shares[0].condition));
-            let count = copies.entry((&asset.data, owner, shares[0].amount)).or_default();
-            *count += 1;
-            Some(Draft { asset, shares, copy: *count - 1 })
+            let next = |copies: &mut BTreeMap<_, u64>, of: &'p Asset| {
+                let count = copies.entry((&of.data, owner.clone(), shares[0].amount)).or_default();
+                *count += 1;
+                Draft { asset: of, shares: shares.clone(), copy: *count - 1, earlier: None }
+            };
+            let earlier = next(&mut earlier_copies, asset.earlier.as_deref().unwrap_or(asset));
+            let earlier = asset.earlier.is_some().then(|| Box::new(earlier));
+            Some(Draft { earlier, ..next(&mut copies, asset) })
         };
         assets.iter().filter_map(draft).collect()
     }
 
     pub(super) fn sign(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Repeatable, Failure> {
-        let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
+        let Draft { asset: Asset { row, data, .. }, shares, copy, .. } = draft;
         let failed = |why: String| Failure::general(format!("row {row}: {why}"));
         let clear = terms.add_to(&self.metadata).and_then(|metadata| {
             build::prepare_create(data, &metadata, shares, &[self.key.public()])
@@ -125,6 +136,14 @@ impl<'a> Issuer<'a> {
             write.ids.extend(earlier.ids);
             write.keys.extend(earlier.keys);
         }
+        // The earlier reading may be no valid transaction, and then no asset has it.
+        if let Some(Ok(earlier)) = draft.earlier.as_ref().map(|it| self.sign(it, terms)) {
+            for one in [&write.signed, &earlier.signed] {
+                write.ids.extend(claimed_id(one).filter(|_| earlier.ids.is_empty()));
+            }
+            write.ids.extend(earlier.ids);
+            write.keys.extend(earlier.keys);
+        }
         Ok(write)
     }
 
@@ -137,7 +156,7 @@ impl<'a> Issuer<'a> {
 
     /// The transaction of a row in clear, and without salt.
     pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Vec<u8>, Failure> {
-        let Draft { asset: Asset { row, data, .. }, shares, copy } = draft;
+        let Draft { asset: Asset { row, data, .. }, shares, copy, .. } = draft;
         let again = self.key_of_copy(*copy);
         let key = again.as_ref().unwrap_or(&self.key);
         let made = terms.add_to(&self.metadata).and_then(|metadata| {

@@ -1,6 +1,6 @@
 //! Checks each row, and finds what the ledger has for it, before anything is written.
 
-use cairn_base::exit::Failure;
+use cairn_base::{clock, exit::Failure};
 use cairn_client::{
     Repeatable,
     api::{Report, TransactionStatus, erasures::Erased},
@@ -11,7 +11,7 @@ use cairn_ledger::{
     json::Strictness,
     transaction::{self, claimed_id},
 };
-use cairn_tables::json::Json;
+use cairn_tables::{json::Json, named_rows};
 
 use super::{
     WINDOW,
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     asset::{cells, table::Faults},
-    console::progress::Progress,
+    console::{print::harmless, progress::Progress},
     context::client::{Client, failure, json_of},
 };
 
@@ -54,6 +54,7 @@ impl Survey<'_> {
         faults: &mut Faults,
     ) -> Result<(), Failure> {
         let (progress, mut done) = (Progress::items("comparing", rows.len() as u64), 0);
+        let (now_ms, mut expired) = (clock::unix_ms(), Vec::new());
         for window in rows.chunks_mut(WINDOW) {
             let holders = self.holders(window)?;
             let writes =
@@ -61,8 +62,12 @@ impl Survey<'_> {
             let found = self.committed(&writes)?.into_iter().zip(holders).zip(writes);
             for ((draft, existing), ((same, holder), write)) in window.iter_mut().zip(found) {
                 let checked = match transaction::parse(write.signed.into(), Strictness::Strict) {
-                    Ok(_) => {
-                        *existing = self.existing(draft, same, holder)?;
+                    Ok(parsed) => {
+                        *existing = self.existing_in_any_reading(draft, same, holder)?;
+                        if existing.is_none() && parsed.expires_ms().is_some_and(|it| it <= now_ms)
+                        {
+                            expired.push(draft.asset.row);
+                        }
                         // An asset of an earlier version need not fit the current schema.
                         let class = self.class.filter(|_| existing.is_none());
                         class.map_or(Ok(()), |class| class.check_data(&draft.asset.data))
@@ -77,6 +82,14 @@ impl Survey<'_> {
             }
         }
         progress.done();
+        let field = self.class.and_then(|it| it.register.expires_field.as_deref());
+        if let Some(field) = field.filter(|_| !expired.is_empty()) {
+            note!(
+                "warning: {}: by its field `{}`, the asset is expired already, so it can get no other owner",
+                named_rows(&expired),
+                harmless(field)
+            );
+        }
         Ok(())
     }
 
@@ -107,7 +120,10 @@ impl Survey<'_> {
         {
             // Without salt, the row has another id under each version.
             for version in 1..=class.rules.version {
-                write.ids.extend(claimed_id(&self.issuer.unsalted(draft, &class.terms(version))?));
+                let terms = class.terms(version);
+                write.ids.extend(claimed_id(&self.issuer.unsalted(draft, &terms)?));
+                let earlier = draft.earlier.as_ref().map(|it| self.issuer.unsalted(it, &terms));
+                write.ids.extend(earlier.and_then(|it| claimed_id(&it.ok()?)));
             }
         }
         Ok(write)
@@ -148,6 +164,23 @@ impl Survey<'_> {
         }
         let last = client.library().record(id).map_err(failure)?;
         Ok((last.revision > 1).then(|| last.data.map(|it| cells::readable(&json_of(&it)))))
+    }
+
+    /// An asset that an earlier release has made of the row does not differ from it.
+    fn existing_in_any_reading(
+        &self,
+        draft: &Draft<'_>,
+        same: Option<Report>,
+        holder: Option<TransactionId>,
+    ) -> Result<Option<Existing>, Failure> {
+        let differs = |it: &Existing| !it.differences.is_empty();
+        let found = self.existing(draft, same.clone(), holder)?;
+        let Some(earlier) = draft.earlier.as_ref().filter(|_| found.as_ref().is_some_and(differs))
+        else {
+            return Ok(found);
+        };
+        let as_earlier = self.existing(earlier, same, holder).ok().flatten();
+        Ok(as_earlier.filter(|it| !differs(it)).or(found))
     }
 
     /// `same` was made of this very row, and `holder` has one of its unique values.

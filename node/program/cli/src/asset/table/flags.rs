@@ -42,8 +42,9 @@ pub(crate) struct ReadingFlags {
     /// The decimal mark, if the file is ambiguous
     #[arg(long, value_parser = one_of(DECIMALS))]
     decimal: Option<Decimal>,
-    /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year
-    #[arg(long, value_name = "[COLUMN=]ORDER", allow_hyphen_values = true)]
+    /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year. Years of two
+    /// digits are the hundred from YEAR on
+    #[arg(long, value_name = "[COLUMN=]ORDER[,YEAR]", allow_hyphen_values = true)]
     date: Vec<StatedOrder>,
     /// The row with the names of the columns, if the file does not show it
     #[arg(long, value_name = "ROW", value_parser = number::within(1, u64::MAX))]
