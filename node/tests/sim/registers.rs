@@ -40,7 +40,7 @@ const REFUSALS: &str = "FROZEN ASSET_EXPIRED AUTHORITY_SIGNER AUTHORITY_POWER RE
 const OBJECTIONS: &str =
     "Frozen FrozenReceiver Expired ExpiredIssue NotAuthority NoPower OldAsset RestTaken
     StaleRevision ChangedRead Unrevised Number Shares Gain VoucherSplit NotCustodian StaysHome
-    ValueHeld ClaimNumber NoConsent FrozenSigner NoEditors NotEditor Dismissed Escrowed Published Retired";
+    ValueHeld ClaimNumber NoConsent FrozenIssuer NoEditors NotEditor Dismissed Escrowed Published Retired";
 
 #[test]
 fn registers_hold_under_stale_clients_liars_moves_and_erasure() {
@@ -75,7 +75,7 @@ fn each_planted_bug_of_registers_is_found() {
         (Plant::EditorsOverOldRecords, &["NoEditors"]),
         (Plant::LaterSealIgnored, &["Published"]),
         (Plant::AuthorityWithoutConsent, &["NoConsent"]),
-        (Plant::FrozenIssues, &["FrozenSigner"]),
+        (Plant::FrozenIssues, &["FrozenIssuer"]),
     ];
     let earlier = bugs.into_iter().map(|it| (REGISTERS, it));
     for (first, (bug, signs)) in earlier.chain(later_bugs.map(|it| (OF_PROTOCOL_5, it))) {

@@ -45,14 +45,20 @@ pub(super) enum Objection {
     LateMove,
     Conflict,
     NoConsent,
-    FrozenSigner,
+    FrozenIssuer,
+    FrozenAdministrator,
+    FrozenCustodian,
     /// An edit of a record whose owner has not accepted editors.
     NoEditors,
     NotEditor,
     Dismissed,
+    /// A dismissed editor transfers a record that it owns.
+    GivenAway,
     /// A record with editors goes into escrow.
     Escrowed,
-    /// A field that the current version seals is in clear.
+    /// A field is in clear that the named version seals.
+    Unsealed,
+    /// The same for a field that only a later version seals.
     Published,
     /// A handover of a retired asset.
     Retired,
@@ -66,7 +72,11 @@ impl Objection {
             Self::EscrowEarly => "ESCROW_LOCKED",
             Self::EscrowLate => "ESCROW_EXPIRED",
             Self::FormerVersion => "CLASS_VERSION",
-            Self::Frozen | Self::FrozenReceiver | Self::FrozenSigner => "FROZEN",
+            Self::Frozen
+            | Self::FrozenReceiver
+            | Self::FrozenIssuer
+            | Self::FrozenAdministrator
+            | Self::FrozenCustodian => "FROZEN",
             Self::Expired | Self::ExpiredIssue => "ASSET_EXPIRED",
             Self::NotAuthority | Self::NoConsent => "AUTHORITY_SIGNER",
             Self::NoPower | Self::OldAsset | Self::RestTaken => "AUTHORITY_POWER",
@@ -80,8 +90,12 @@ impl Objection {
             Self::StaysHome => "MOVE_ASSET",
             Self::LateMove => "MOVE_DEADLINE",
             Self::Conflict => "GROUP_CONFLICT",
-            Self::NoEditors | Self::NotEditor | Self::Dismissed | Self::Escrowed => "RECORD_EDITOR",
-            Self::Published => "CLASS_SEALED",
+            Self::NoEditors
+            | Self::NotEditor
+            | Self::Dismissed
+            | Self::GivenAway
+            | Self::Escrowed => "RECORD_EDITOR",
+            Self::Unsealed | Self::Published => "CLASS_SEALED",
             Self::Retired => "OUTPUT_RETIRED",
         }
     }
@@ -175,7 +189,10 @@ impl Model {
                     (Objection::FormerVersion, *version != self.version(*kind) + 1),
                     // Version 2 only adds powers.
                     (Objection::NoConsent, self.is_living && *version > 2 && !has_consent),
-                    (Objection::FrozenSigner, self.is_stopped(*kind, *signer) && !has_consent),
+                    (
+                        Objection::FrozenAdministrator,
+                        self.is_stopped(*kind, *signer) && !has_consent,
+                    ),
                 ]
             }
             Deed::Create { asset, to, parents, .. } => {
@@ -187,7 +204,7 @@ impl Model {
                 let whole: u64 = parents.iter().map(|it| self.assets[it].weight).sum();
                 vec![
                     (Objection::FormerVersion, asset.version != self.version(asset.kind)),
-                    (Objection::FrozenSigner, self.is_stopped(asset.kind, *signer)),
+                    (Objection::FrozenIssuer, self.is_stopped(asset.kind, *signer)),
                     (Objection::Shares, asset.kind.has_one_share() && to.amount != 1),
                     (Objection::FrozenReceiver, self.is_frozen(asset, receivers(to))),
                     (Objection::Gain, !parents.is_empty() && parts > whole),
@@ -202,7 +219,7 @@ impl Model {
                 vec![
                     (Objection::FormerVersion, *version != self.version(*kind)),
                     (Objection::FrozenReceiver, self.is_frozen(&self.assets[id], about)),
-                    (Objection::FrozenSigner, self.is_stopped(*kind, *signer)),
+                    (Objection::FrozenIssuer, self.is_stopped(*kind, *signer)),
                     (Objection::ExpiredIssue, self.is_expired(&self.assets[id])),
                 ]
             }
@@ -252,7 +269,7 @@ impl Model {
         vec![
             (Objection::NotCustodian, is_out_of_reach || !(is_owner || is_custodian)),
             (Objection::Retired, self.outputs.values().all(|(asset, _)| *asset != id)),
-            (Objection::FrozenSigner, self.is_frozen(&self.assets[&id], [About::Key(signer)])),
+            (Objection::FrozenCustodian, self.is_frozen(&self.assets[&id], [About::Key(signer)])),
         ]
     }
 
@@ -262,7 +279,8 @@ impl Model {
         let (asset, current) = (&self.assets[id], self.version(Kind::Car));
         let needs_editor = self.has_editors(asset) && act.is_none();
         let may_keep = !needs_editor && *named <= asset.version;
-        let is_editor = editors(current).contains(&signer);
+        let is_editor = current >= EDITORS_FROM && editors(current).contains(&signer);
+        let is_sealed = asset.version.max(*named) >= EDITORS_FROM;
         let was_editor = editors(asset.version).contains(&signer);
         let names_keeper = revision.and_then(|it| it.document).is_some_and(|it| it.names_keeper);
         vec![
@@ -272,10 +290,13 @@ impl Model {
                 acceptance.is_some() && (*named != current || asset.version == current),
             ),
             (Objection::Number, acceptance.is_some_and(|it| it != self.next_acceptance(*id))),
-            (Objection::Published, names_keeper && current >= EDITORS_FROM),
-            (Objection::NoEditors, *is_edit && !needs_editor),
+            (Objection::Unsealed, names_keeper && is_sealed),
+            (Objection::Published, names_keeper && !is_sealed && current >= EDITORS_FROM),
+            (Objection::NoEditors, *is_edit && !needs_editor && is_editor),
+            (Objection::NotEditor, *is_edit && !needs_editor && !is_editor),
             (Objection::NotEditor, needs_editor && revision.is_some() && !is_editor && !was_editor),
-            (Objection::Dismissed, needs_editor && !is_editor && was_editor),
+            (Objection::Dismissed, needs_editor && revision.is_some() && !is_editor && was_editor),
+            (Objection::GivenAway, needs_editor && revision.is_none() && !is_editor && was_editor),
             (Objection::Escrowed, needs_editor && matches!(outputs[0].owner, Owner::Escrow { .. })),
         ]
     }
