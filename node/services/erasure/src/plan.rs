@@ -15,12 +15,17 @@ use cairn_ledger::{
     erasure::{Erasure, Ground, Request, Target, mark_of, refused_names},
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
+    register::Series,
     registry::Registry,
     rules::{OutputState, Reads, View},
     terms::Subject,
     transaction::parse_stored,
 };
-use cairn_query::{LIST_MAX, unreadable};
+use cairn_query::{
+    LIST_MAX,
+    registers::{entry_of, last_of},
+    unreadable,
+};
 use cairn_store::{Spent, StoreError};
 use serde_json::value::RawValue;
 
@@ -229,7 +234,14 @@ impl Planner<'_> {
             if ground == Ground::Owner {
                 target.outputs = self.outputs_of(target.asset)?;
             }
-            let before_ms = (ground == Ground::Retention).then_some(block_ms + 1);
+            let mut before_ms = None;
+            if ground == Ground::Retention {
+                let Some(start_ms) = self.period_start_ms(&target, block_ms, registry)? else {
+                    reasons.push("it is the present revision of a record, whose period of retention has not begun".to_owned());
+                    continue;
+                };
+                before_ms = Some(start_ms + 1);
+            }
             let request = Request { ground, signers: self.signers, before_ms, time_ms };
             if request.check(registry, &view, &target).is_err() {
                 let is_allowed = match ground == Ground::Retention {
@@ -242,12 +254,6 @@ impl Planner<'_> {
                         format!("the class `{}` does not allow the ground `{ground}`", class.name)
                     }
                 });
-                continue;
-            }
-            if ground == Ground::Retention
-                && registry.is_present_revision(&view, target.asset, target.transaction)
-            {
-                reasons.push("it is the present revision of a record, whose period of retention has not begun".to_owned());
                 continue;
             }
             if self.is_frozen(&class.name, target.asset, ground, registry)? {
@@ -264,6 +270,27 @@ impl Planner<'_> {
                 .then(|| format!("the class `{}` has no rule for erasure", class.name)),
         );
         Ok(Err(reasons.join("; ")))
+    }
+
+    /// When the period of retention of a target begins: with its block, or with the revision that has replaced it.
+    fn period_start_ms(
+        &self,
+        target: &Target,
+        block_ms: u64,
+        registry: &mut Registry<'_>,
+    ) -> Result<Option<u64>, StoreError> {
+        let (query, series) = (&self.eraser.query, Series::Revisions(target.asset));
+        if registry.is_present_revision(&View::default(), target.asset, target.transaction) {
+            return Ok(None);
+        }
+        let Some(place) = query.committed_at(&target.transaction, self.as_of)? else {
+            return Ok(Some(block_ms));
+        };
+        let own =
+            last_of(&*self.eraser.store, series, place)?.filter(|it| it.id == target.transaction);
+        let next =
+            own.map(|it| entry_of(&*self.eraser.store, series, it.number + 1)).transpose()?;
+        next.flatten().map_or(Ok(block_ms), |it| query.time_of(it.place.height)).map(Some)
     }
 
     /// Whether a freeze stops the signers from erasing an asset's data on a ground.

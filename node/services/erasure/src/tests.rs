@@ -473,6 +473,10 @@ fn the_period_of_a_revision_begins_when_it_is_replaced() {
     assert_eq!(expire(created_ms + 7000), [true, false]);
     let replaced_ms = world.commit(&second).header.time_ms;
     assert_eq!(expire(replaced_ms + 4000), [true, true]);
+    let request =
+        PlanRequest { transactions: vec![claimed_id(&second).unwrap()], ..PlanRequest::default() };
+    let plan = world.eraser.plan(&request, world.eraser.query.height()).unwrap();
+    assert!(plan.items[0].reason.as_ref().unwrap().contains("present revision"));
     assert_eq!(expire(replaced_ms + 7000), [false, true]);
     let deleted_ms = world.commit(&deletion).header.time_ms;
     assert_eq!(expire(deleted_ms + 4000), [false, true]);
