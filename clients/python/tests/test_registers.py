@@ -18,7 +18,7 @@ from uuid import UUID, uuid4
 import httpx
 import pytest
 from pydantic import BaseModel, ConfigDict, Field, HttpUrl, create_model
-from test_federation import LATER, patient
+from test_federation import LATER, URLS, patient
 from test_shards import CAIRN, LIST, dev
 
 from cairn_client import (
@@ -26,6 +26,7 @@ from cairn_client import (
     AsyncRecordTransaction,
     Client,
     Create,
+    Erase,
     Escrow,
     Insufficient,
     InvalidAnswer,
@@ -34,6 +35,7 @@ from cairn_client import (
     PaymentError,
     ReaderKeys,
     RecordTransaction,
+    RegisterWarning,
     Rejected,
     ShardError,
     Shards,
@@ -41,6 +43,8 @@ from cairn_client import (
     Swap,
     Transfer,
     Transient,
+    Trust,
+    attachment,
     transport,
 )
 from cairn_client.canonical import Json
@@ -65,11 +69,10 @@ def url(shards: Shards) -> str:
 
 
 @pytest.fixture(scope="module")
-def client(url: str) -> Iterator[Client]:
-    with patient(url) as client:
-        client.declare_class({"name": "note", "records": True}, alice)
-        client.declare_class({"name": "eur", "decimals": 2, "authority": AUTHORITY}, alice)
-        yield client
+def client(shards: Shards) -> Client:
+    shards.first.declare_class({"name": "note", "records": True}, alice)
+    shards.first.declare_class({"name": "eur", "decimals": 2, "authority": AUTHORITY}, alice)
+    return shards.first
 
 
 def note(client: Client, **data: object) -> str:
@@ -115,8 +118,8 @@ def twice(url: str, monkeypatch: pytest.MonkeyPatch) -> Client:
     return patient([url, url.replace("127.0.0.1", "localhost")])
 
 
-def test_the_page_runs(url: str) -> None:
-    exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{url!r}, retries=100"), {})  # noqa: S102
+def test_the_page_runs() -> None:
+    exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{URLS[0]!r}, retries=100"), {})  # noqa: S102
 
 
 @pytest.fixture(scope="module")
@@ -160,13 +163,13 @@ def test_a_later_version_keeps_the_rules_and_lists_dropped_powers(client: Client
     client.declare_class({"name": "deed", "version": 2, "unique": ["no"], **owners}, alice)
     assert client.current_class("deed")["authority"]["may"] == ["freeze", "reassign", "withdraw"]
     fewer = {"authority": {"keys": [clerk.public], "may": ["freeze"]}, "custody": None}
-    assert client.change_class("deed", fewer, alice) and not client.change_class("deed", fewer, alice)
+    assert client.change_class("deed", fewer, alice, judge) and not client.change_class("deed", fewer, alice)
     now = client.current_class("deed")
     assert (now["authority"]["dropped"], now["compare"]) == (["reassign", "withdraw"], "exact")
     assert "custody" not in now
     with pytest.raises(ValueError, match="never returns"):
         client.change_class("deed", {"authority": AUTHORITY}, alice)
-    assert client.change_class("deed", {"authority": None}, alice)
+    assert client.change_class("deed", {"authority": None}, alice, clerk)
     assert client.current_class("deed")["authority"]["dropped"] == ["freeze", "reassign", "withdraw"]
     assert not client.change_class("deed", {"authority": None}, alice)
 
@@ -248,6 +251,7 @@ def test_one_validator_falsifies_neither_a_scale_nor_a_record_nor_a_freeze(
     lie(monkeypatch, url, "/freezes", lambda it: it | {"frozen": True})
     lie(monkeypatch, url, "records/", lambda it: it | {"data": {"n": 1000}})
     assert both.to_shares(money, "1") == 100
+    lie(monkeypatch, url, "links", lambda _: {"links": []})
     assert both.freeze(money, judge, reason="r")
     assert both.transact(lambda it: it.get(id)["data"], alice) == ({"n": 1}, [])
     lie(monkeypatch, url, "records/", lambda it: it | {"revision_id": other})
@@ -292,7 +296,8 @@ def test_the_authority_takes_a_part_once_or_all_or_an_escrow(client: Client) -> 
     for missing in ({"amount": None}, {"spend": None}):
         with pytest.raises(ValueError):
             client.withdraw(money, judge, **missing, **order)
-    client.reassign(money, judge, to=bob.public, **order)
+    with pytest.warns(RegisterWarning, match=f"keeps escrows .* {escrow.id}:0 \\(10 shares"):
+        client.reassign(money, judge, to=bob.public, **order)
     with pytest.raises(Insufficient, match="owns no shares"):
         client.reassign(money, judge, to=bob.public, **order)
     held = OutputReference(escrow.id, 0)
@@ -320,7 +325,7 @@ def test_a_split_keeps_the_rules_and_a_custodian_hands_over(client: Client) -> N
     assert client.resolve("stone/a+3") == parts[2].id
 
 
-def test_an_update_takes_at_most_three_requests(
+def test_an_update_takes_at_most_four_requests(
     client: Client, url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client.declare_class({"name": "boat", "records": True, "unique": ["hull"]}, alice)
@@ -329,7 +334,7 @@ def test_an_update_takes_at_most_three_requests(
     paths: list[str] = []
     honest = transport._response
     monkeypatch.setattr(transport, "_response", lambda it, *rest: paths.append(it.path) or honest(it, *rest))
-    for id, revision, hull, requests in [(known, 2, "A", 2), (other, 1, "B", 3), (known, 3, "C", 3)]:
+    for id, revision, hull, requests in [(known, 2, "A", 3), (other, 1, "B", 4), (known, 3, "C", 4)]:
         paths.clear()
         client.update_record(id, revision, {"hull": hull, "n": 2}, alice)
         assert len(paths) == requests, paths
@@ -412,6 +417,79 @@ def test_a_transaction_reads_its_own_changes(client: Client) -> None:
     assert client.record(id)["data"] == {"n": 1, "km": 5, "fuel": "diesel"}
     with pytest.raises(PaymentError, match="is deleted"):
         client.transact(lambda it: (it.delete(id), it.get(id)), alice)
+
+
+def test_a_transaction_with_a_missing_await_commits_nothing(client: Client, url: str) -> None:
+    source, target = note(client, n=20), note(client, n=0)
+    tasks = []
+
+    async def add(transaction: AsyncRecordTransaction) -> None:
+        transaction.set(target, {"n": (await transaction.get(target))["data"]["n"] + 20})
+
+    async def move(transaction: AsyncRecordTransaction, has_begun: bool) -> None:
+        transaction.set(source, {"n": 0})
+        tasks.append(asyncio.create_task(add(transaction)))
+        if has_begun:
+            await asyncio.sleep(0)
+
+    async def run(has_begun: bool) -> None:
+        async with AsyncClient(url, retries=100) as own:
+            with pytest.raises(TypeError, match="nothing is committed"):
+                await own.transact(lambda it: move(it, has_begun), alice)
+            await asyncio.gather(tasks.pop(), return_exceptions=True)
+
+    for has_begun in (False, True):
+        asyncio.run(run(has_begun))
+    with pytest.raises(TypeError, match="`yield`"):
+        client.transact(lambda it: (yield it.delete(source)), alice)
+    client.current_height()
+    assert [client.record(it)["revision"] for it in (source, target)] == [1, 1]
+
+
+def test_editors_change_several_records_together(client: Client) -> None:
+    client.declare_class({"name": "file", "records": True, "editors": {"keys": [clerk.address]}}, alice)
+    ids = [client.create(Create({"n": it}, class_="file"), alice).asset for it in range(2)]
+    _, sent = client.transact(lambda it: [it.set(id, {"n": 7}) for id in ids], bob, clerk)
+    assert [client.record(it.asset)["signers"] for it in sent] == 2 * [[clerk.public]]
+    assert (
+        client.update_record(ids[0], 2, {"n": 8}, alice, clerk) and client.balance(alice.public, ids[0]) == 1
+    )
+    with pytest.warns(RegisterWarning, match="adds freeze, reassign, withdraw only for new assets"):
+        client.change_class("file", {"authority": AUTHORITY}, alice)
+
+
+def test_a_file_of_an_asset_that_is_no_longer_valid_has_warnings(client: Client, tmp_path: Path) -> None:
+    client.declare_class({"name": "cert", "expires_field": "until", "authority": AUTHORITY}, alice)
+    trust = Trust(json.dumps(client.get("trust")))
+    (tmp_path / "cert.pdf").write_text("cert")
+    file = attachment(tmp_path / "cert.pdf")
+
+    def cert(until: str) -> Create:
+        return Create({"until": until}, class_="cert", files=[file])
+
+    valid, expired, forged, stolen = (
+        client.create(cert(f"{year}-12-31"), alice).asset for year in (2999, 2020, 2999, 2999)
+    )
+    client.withdraw(forged, judge, from_=alice.public, reason="forged")
+    part = client.split(Transfer(stolen, retire=1), [cert("2999-12-31")], alice)[1].id
+    with pytest.warns(RegisterWarning, match=f"does not stop the parts of {stolen}: {part}"):
+        client.freeze(stolen, judge, reason="stolen")
+    with pytest.warns(RegisterWarning):
+        found = {it.proven.transaction_id: " ".join(it.warnings) for it in client.verify_file(file, trust)}
+    assert found[valid] == "" and "has expired at 2021-01-01T00:00:00Z" in found[expired]
+    assert "is withdrawn" in found[forged] and "'forged'" in found[forged]
+    assert "is frozen" in found[stolen] and f"is made from {stolen}, which is frozen" in found[part]
+
+
+def test_a_handover_falls_under_the_class_and_ends_with_a_withdrawal(client: Client) -> None:
+    rules = {"custody": True, "authority": AUTHORITY, "erasure": {"by": ["issuer"]}}
+    client.declare_class({"name": "crate", **rules}, alice)
+    crate = client.create(Create(class_="crate"), alice).asset
+    handover = client.hand_over(crate, alice, to=bob.public, data={"driver": "a name"})
+    assert client.erase(Erase(transactions=[handover.id]), alice)
+    client.withdraw(crate, judge, from_=alice.public, reason="r")
+    with pytest.raises(PaymentError, match="is withdrawn or retired"):
+        client.hand_over(crate, bob, to=clerk.public)
 
 
 def test_fields_that_are_unique_together_need_compare(client: Client) -> None:

@@ -16,7 +16,20 @@ from hypothesis import strategies as st
 from sqlalchemy.ext.mutable import MutableDict
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from cairn_client import Client, Create, SigningKey, Threshold, Transfer, address_of, public_key
+from cairn_client import (
+    Client,
+    Create,
+    Escrow,
+    NotFound,
+    PaymentError,
+    Rejected,
+    SigningKey,
+    Threshold,
+    Transfer,
+    address_of,
+    public_key,
+)
+from cairn_client.canonical import canonical
 
 KEY = SigningKey.generate()
 REFUSED = object()
@@ -164,3 +177,50 @@ def test_addresses_are_those_of_the_vectors():
         assert (public_key(it["address"]), address_of(it["key"])) == (it["key"], it["address"].lower())
     for it in vectors["invalid"]:
         refuses(public_key, it["address"])
+
+
+class IonType(enum.Enum):
+    BOOL, INT, SYMBOL = range(3)
+
+
+def of_ion(base, ion_type, value):
+    """A stand-in for a value of `amazon.ion.simpleion`, which is a subclass with the attribute `ion_type`."""
+    return type("IonPy", (base,), {"ion_type": ion_type})(value)
+
+
+class ScalarBoolean(int):
+    """A stand-in for that of ruamel.yaml."""
+
+
+class Repeating(dict):
+    """A stand-in for an Ion struct with a field twice, of which `[]` gives the last."""
+
+    def __len__(self):
+        return 2
+
+
+def test_the_values_of_other_readers_keep_their_meaning():
+    values = [
+        of_ion(int, IonType.BOOL, 1),
+        of_ion(int, IonType.INT, 1),
+        of_ion(tuple, IonType.SYMBOL, ("red", None, None)),
+        ScalarBoolean(0),
+    ]
+    assert canonical(values) == b'[true,1,"red",false]'
+    refuses(client.create, Create(Repeating(a=1)), KEY)
+
+
+def test_an_error_names_the_remedy():
+    with pytest.raises(ValueError, match="`resolve`"):
+        client.balance(KEY.public, "points/Town points")
+    with pytest.raises(NotFound, match="there is no asset 0000"):
+        client.balance(KEY.public, "0" * 64)
+    coin = client.create(Create(to={KEY.public: 2}), KEY).asset
+    held = client.transfer(
+        Transfer(coin, escrow=Escrow(SigningKey.generate().public, 1, "2099-01-01T00:00Z")), KEY
+    )
+    with pytest.raises(Rejected, match="ESCROW_LOCKED.*2099-01-01T00:00:00Z"):
+        client.cancel(held.id, KEY)
+    with pytest.raises(PaymentError, match="`reverse`"):
+        client.refund(client.transfer(Transfer(coin, to={KEY.public: 1}), KEY).id, KEY)
+    assert str(Rejected("has passed (4070908800000 ms since 1970)")) == "has passed (2099-01-01T00:00:00Z)"

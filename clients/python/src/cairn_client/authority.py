@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NotRequired, TypedDict, Unpack
 
+from . import cautions
 from .addresses import public_key
 from .canonical import Json, checked_id
 from .conditions import Condition, all_of, checked_condition, keys_of
@@ -14,8 +15,10 @@ from .errors import Insufficient, PaymentError
 from .freezing import no_power
 from .idempotency import use_of
 from .keys import Signer
+from .links import check_only_shard
 from .records import revision_terms
 from .rivals import until_first
+from .rules import stays_at_home
 from .sending import Sent
 from .session import Session
 from .standing import standing
@@ -159,13 +162,24 @@ def nothing_held(act: Act) -> Insufficient:
 
 
 def _perform(session: Session, act: Act, keys: Sequence[Signer]) -> Flow[list[Sent]]:
+    yield from _check_reach(session, act)
     if not (done := (yield from perform_if_held(session, act, keys))):
         raise nothing_held(act)
+    if act.takes_all:
+        yield from cautions.warn(cautions.of_left_outputs(session, act.asset, act.from_))
     return done
+
+
+def _check_reach(session: Session, act: Act) -> Flow[None]:
+    if act.takes_all:
+        yield from session.chain_for_registers()
+        if not stays_at_home((yield from standing(session, act.asset))["rules"]):
+            yield from check_only_shard(session, f"all shares of {act.from_}")
 
 
 def _prepare(session: Session, act: Act, given: Sequence[str]) -> Flow[Prepared]:
     signers = [public_key(it) for it in given]
+    yield from _check_reach(session, act)
     if sent := (yield from earlier(session, act, signers[0])):
         raise PaymentError(f"it is committed already, as {sent.id}", "IDEMPOTENCY_KEY_USED")
     if not (prepared := (yield from _next(session, act, signers))):
@@ -208,5 +222,5 @@ def _taken(session: Session, act: Act, most: int) -> Flow[list[Unspent]]:
     if total(held) < act.amount:
         raise Insufficient(f"{act.from_} has only {total(held)} shares of {act.asset}")
     if total(largest) < act.amount:
-        raise PaymentError(f"the shares lie in so many outputs that one act takes at most {total(largest)}")
+        raise PaymentError(f"one act takes at most {total(largest)} shares, which lie in many outputs")
     return covering(largest, act.amount)

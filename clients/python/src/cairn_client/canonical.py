@@ -4,12 +4,14 @@ import json
 import math
 import re
 from collections.abc import Mapping
+from enum import Enum
 from hashlib import sha3_256
 from json.encoder import encode_basestring
 from typing import Any
 
 Json = dict[str, Any]
 
+_PLAIN_TYPES = frozenset({list, int, float, bool, type(None)})
 _ESCAPES = {code: f"\\u{code:04X}" for code in range(32)} | {
     ord(letter): json.dumps(letter)[1:-1] for letter in '"\\\b\f\n\r\t'
 }
@@ -67,7 +69,8 @@ def digest(value: object, *, as_written: bool = False) -> str:
 def checked_id(text: str) -> str:
     """The text, if it has the form of an id."""
     if not is_id(text):
-        raise ValueError(f"{text!r} is no id: 64 hexadecimal digits in lower case")
+        hint = "`resolve` gives the id for a name, and `resolve_for_change` that of a record to change"
+        raise ValueError(f"{text!r} is no id: 64 hexadecimal digits in lower case; {hint}")
     return text
 
 
@@ -82,7 +85,13 @@ def _write(value: object, as_written: bool) -> str:
             if all(isinstance(name, str) for name in value):
                 raise
             raise TypeError("the keys of a JSON object must be strings") from None
+        if len(members) != len(value):
+            raise ValueError(f"this {type(value).__name__} has a name twice: write its values as a list")
         return "{" + ",".join(members) + "}"
+    if type(value) not in _PLAIN_TYPES:
+        value = _meaning(value)
+        if isinstance(value, str):
+            return _quoted(value)
     if isinstance(value, (list, tuple)):
         return "[" + ",".join([_write(it, as_written) for it in value]) + "]"
     match value:
@@ -95,6 +104,23 @@ def _write(value: object, as_written: bool) -> str:
         case int() | float():
             return json.dumps(value)
     raise TypeError(f"JSON has no {type(value).__name__}: write it as a string")
+
+
+def _meaning(value: Any) -> object:
+    """`bool` has no subclasses, so the readers of Ion and YAML give booleans as subclasses of `int`."""
+    ion_type = getattr(getattr(value, "ion_type", None), "name", None)
+    if isinstance(value, int) and (ion_type == "BOOL" or _is_named_boolean(value)):
+        return bool(value)
+    # A symbol is a tuple of its text and its place in a table.
+    if ion_type == "SYMBOL" and isinstance(value, tuple):
+        if value[0] is None:
+            raise ValueError("an Ion symbol lacks its text: read it with its symbol table")
+        return value[0]
+    return value
+
+
+def _is_named_boolean(value: int) -> bool:
+    return not isinstance(value, Enum) and type(value).__name__.endswith(("Bool", "Boolean"))
 
 
 def _quoted(text: str) -> str:

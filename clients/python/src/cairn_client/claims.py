@@ -29,11 +29,18 @@ def claims_of(
     body = {"class": class_["name"], "data": _unique_values(class_, data, sealed)} | (
         {"record": record} if record else {}
     )
-    height = (yield from session.current_height()) if is_current else session.height
-    route = with_query("claims", {"min_height": height})
-    answer = last_answer((yield from session.request(route, canonical(body, as_written=True))))
-    with answer_of(answer.url):
-        return [int(it) for it in answer.json()["claims"]]
+    if is_current:
+        yield from session.current_height()
+    return (yield from _ask(session, body))
+
+
+def next_claim(session: Session, class_: Json, field: str, values: Json) -> Flow[int]:
+    """The number with which a new record would take these values, by their paths, in one unique field."""
+    # The route needs a value in each field.
+    fillers = {path: "0" for it in class_["unique"] for path in paths_in(it, class_)}
+    claims = yield from _ask(session, {"class": class_["name"], "data": _nested(fillers | values)})
+    with answer_of(session.url):
+        return claims[list(class_["unique"]).index(field)]
 
 
 def has_same_values(class_: Json, former: Json | None, data: Json, sealed: Collection[str]) -> bool:
@@ -42,6 +49,13 @@ def has_same_values(class_: Json, former: Json | None, data: Json, sealed: Colle
         return True
     values = canonical(_unique_values(class_, data, sealed))
     return former is not None and canonical(_unique_values(class_, former, ())) == values
+
+
+def _ask(session: Session, body: Json) -> Flow[list[int]]:
+    route = with_query("claims", {"min_height": session.height})
+    answer = last_answer((yield from session.request(route, canonical(body, as_written=True))))
+    with answer_of(answer.url):
+        return [int(it) for it in answer.json()["claims"]]
 
 
 def _unique_values(class_: Json, data: Json | None, sealed: Collection[str]) -> Json:
@@ -54,9 +68,16 @@ def _unique_values(class_: Json, data: Json | None, sealed: Collection[str]) -> 
         if isinstance(value, dict | list):
             raise ValueError(f"{path} must be an integer or a string, because it is unique")  # noqa: TRY004
         if value is not None:
-            *outer, name = path.split(".")
-            parent = wanted
-            for it in outer:
-                parent = parent.setdefault(it, {})
-            parent[name] = value
-    return wanted
+            wanted[path] = value
+    return _nested(wanted)
+
+
+def _nested(values: Json) -> Json:
+    data: Json = {}
+    for path, value in values.items():
+        *outer, name = path.split(".")
+        parent = data
+        for it in outer:
+            parent = parent.setdefault(it, {})
+        parent[name] = value
+    return data

@@ -3,6 +3,7 @@
 from . import (
     authority,
     batches,
+    cautions,
     certified_reads,
     creation,
     custody,
@@ -22,6 +23,7 @@ from . import (
     receipts,
     record_transactions,
     records,
+    reversals,
     sealing,
     sending,
     splits,
@@ -53,6 +55,8 @@ class Client(Transport):
     prepare_transfer = blocking(payments.prepare_transfer)
     claim = blocking(payments.claim)
     refund = blocking(payments.refund)
+    cancel = blocking(payments.cancel)
+    reverse = blocking(reversals.reverse)
     attest = blocking(attest)
     revoke = blocking(payments.revoke)
     bind = blocking(exchange.bind)
@@ -94,6 +98,7 @@ class Client(Transport):
     balance = blocking(reads.balance)
     asset = blocking(reads.asset)
     resolve = blocking(names.resolve)
+    resolve_for_change = blocking(names.resolve_for_change)
     search = blocking(search)
     supply = blocking(reads.supply)
     account_statement = blocking(reads.account_statement)
@@ -122,11 +127,13 @@ class Client(Transport):
     withdraw = blocking(authority.withdraw)
     prepare_reassignment = blocking(authority.prepare_reassignment)
     prepare_withdrawal = blocking(authority.prepare_withdrawal)
+    left_by = blocking(cautions.left_by)
     hand_over = blocking(custody.hand_over)
     record = blocking(records.record)
     count_records = blocking(records.count_records)
     update_record = blocking(records.update_record)
     delete_record = blocking(records.delete_record)
+    accept_rules = blocking(records.accept_rules)
     prepare_update = blocking(records.prepare_update)
     prepare_deletion = blocking(records.prepare_deletion)
     record_history = blocking_items(records.record_history)
@@ -156,6 +163,8 @@ class AsyncClient(AsyncTransport):
     prepare_transfer = awaitable(payments.prepare_transfer)
     claim = awaitable(payments.claim)
     refund = awaitable(payments.refund)
+    cancel = awaitable(payments.cancel)
+    reverse = awaitable(reversals.reverse)
     attest = awaitable(attest)
     revoke = awaitable(payments.revoke)
     bind = awaitable(exchange.bind)
@@ -197,6 +206,7 @@ class AsyncClient(AsyncTransport):
     balance = awaitable(reads.balance)
     asset = awaitable(reads.asset)
     resolve = awaitable(names.resolve)
+    resolve_for_change = awaitable(names.resolve_for_change)
     search = awaitable(search)
     supply = awaitable(reads.supply)
     account_statement = awaitable(reads.account_statement)
@@ -225,11 +235,13 @@ class AsyncClient(AsyncTransport):
     withdraw = awaitable(authority.withdraw)
     prepare_reassignment = awaitable(authority.prepare_reassignment)
     prepare_withdrawal = awaitable(authority.prepare_withdrawal)
+    left_by = awaitable(cautions.left_by)
     hand_over = awaitable(custody.hand_over)
     record = awaitable(records.record)
     count_records = awaitable(records.count_records)
     update_record = awaitable(records.update_record)
     delete_record = awaitable(records.delete_record)
+    accept_rules = awaitable(records.accept_rules)
     prepare_update = awaitable(records.prepare_update)
     prepare_deletion = awaitable(records.prepare_deletion)
     record_history = async_items(records.record_history)

@@ -8,12 +8,12 @@ from functools import partial
 from typing import Any
 from urllib.parse import quote
 
-from . import reads
+from . import cautions, reads
 from .addresses import public_key
 from .canonical import Json, copied_object, is_id
 from .claims import claims_of
 from .conditions import all_of
-from .definitions import check_fields, lacks_compare, later_part, normalised
+from .definitions import check_fields, lacks_compare, later_part, normalised, part_of_protocol_5
 from .demands import confirmed_current
 from .effects import Flow, Sleep
 from .errors import CairnError, NotFound, PaymentError, Pruned, Transient
@@ -85,10 +85,18 @@ def template(
 
 
 def declare_class(session: Session, definition: Json, key: Signer, *more: Signer) -> Flow[Sent]:
-    """Sign and send a version of a class. Repeating the call adds nothing."""
+    """Sign and send a version of a class. Repeating the call adds nothing.
+
+    The present authority signs too if the version changes its keys or its threshold, or drops a power.
+    """
     keys = [key, *more]
     prepared = yield from prepare_class(session, definition, *(it.public for it in keys))
-    return (yield from sign_and_send(session, prepared, keys))
+    try:
+        sent = yield from sign_and_send(session, prepared, keys)
+    finally:
+        session.recent_versions.clear()
+    yield from cautions.warn(cautions.of_class(session, prepared.data or {}))
+    return sent
 
 
 def prepare_class(session: Session, definition: Json, signer: str, *more: str) -> Flow[Prepared]:
@@ -112,8 +120,12 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
         )
     if data["version"] == 1:
         data = {"administrators": signers, "issuers": signers} | data
+        if data.get("compare") == "looks":
+            data["compare"] = yield from _newest_looks(session, data["name"])
     if part := later_part(data):
         yield from session.chain_for_registers(part)
+    if part := part_of_protocol_5(data):
+        yield from session.chain_for_registers(part, 5)
     return (yield from declaration(session, "class", data, signers))
 
 
@@ -156,14 +168,28 @@ def _class_of(session: Session, asset: Create) -> Flow[Json]:
         except Pruned:
             name = (yield from reads.class_of_asset(session, asset.issue)).get("name")
         if name is None:
-            raise PaymentError(f"{asset.issue} has no class, so its supply is fixed", "SUPPLY_FIXED")
+            remedy = "to issue more later, create an asset in a class with `reissuable`"
+            raise PaymentError(
+                f"{asset.issue} has no class, so its supply is fixed: {remedy}", "SUPPLY_FIXED"
+            )
     if name is None:
         return {}
     current = yield from session.shared.run(("class", name), partial(newest_class, session, name))
-    # A further issue is sealed by the version of its asset.
+    # The seals of a further issue are confirmed with those of its asset.
     if asset.issue is None and (asset.data or asset.metadata):
         current = yield from confirmed_current(session, name, current)
     return current | {"name": name}
+
+
+def _newest_looks(session: Session, name: str) -> Flow[str]:
+    """From protocol 5 on, `looks` also makes hyphens alike. A repeated declaration stays as it was."""
+    yield from session.chain_for_registers("`compare` in a class")
+    if not (yield from session.has_protocol(5, is_current=True)):
+        return "looks"
+    with suppress(NotFound):
+        if (yield from reads.listed_class(session, name)).get("compare") == "looks":
+            return "looks"
+    return "looks2"
 
 
 def _former(session: Session, definition: Json) -> Flow[Json]:

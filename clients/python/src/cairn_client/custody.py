@@ -7,13 +7,14 @@ from .addresses import public_key
 from .canonical import copied_object
 from .creation import sign_and_send
 from .effects import Flow
+from .errors import PaymentError
 from .keys import Signer
 from .response import answer_of
 from .sending import Sent
 from .session import Session
 from .standing import standing
 from .statements import numbered
-from .wallet import Wallet
+from .wallet import only_output
 
 
 def hand_over(
@@ -31,11 +32,15 @@ def hand_over(
     now = yield from standing(session, asset)
     if now["custodian"] == to and (yield from session.agreed(has_it, "the custodian")):
         return None
+    if not (output := (yield from only_output(session, asset))):
+        raise PaymentError(f"asset {asset} is withdrawn or retired", "OUTPUT_RETIRED")
+    is_newer = yield from session.has_protocol(5)
     with answer_of(session.url):
         handover = {"number": now["handovers"] + 1, "custodian": to}
-        if now["custodian"] not in signers and (rows := (yield from Wallet(session, asset).rows(key.public))):
-            handover["owned_in"] = rows[0]["transaction_id"]
-    prepared = yield from numbered(
-        session, {"about": {"asset": asset}, "custody": handover}, content, signers
-    )
+        terms = {"about": {"asset": asset}, "custody": handover}
+        if is_newer or now["custodian"] not in signers:
+            handover["owned_in"] = output["transaction_id"]
+        if is_newer and now["class"]:
+            terms["custody_class"] = {"name": now["class"]["name"], "version": now["class"]["version"]}
+    prepared = yield from numbered(session, terms, content, signers)
     return (yield from sign_and_send(session, prepared, keys))

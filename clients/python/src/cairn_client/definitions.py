@@ -72,6 +72,20 @@ def check_fields(definition: Json, current: Json) -> None:
             )
 
 
+def refuses_envelope(definition: Json, path: str) -> bool:
+    """Whether the schema gives a field a type that is no object."""
+    return isinstance(found := _look_up(definition, path), dict) and not _allows(found, "object")
+
+
+def part_of_protocol_5(definition: Json) -> str | None:
+    """The name of a part that needs protocol 5."""
+    if "editors" in definition:
+        return "`editors` in a class"
+    return (
+        f"`compare: {definition['compare']}`" if definition.get("compare") in ("looks2", "compact") else None
+    )
+
+
 def lacks_compare(definition: Json) -> str | None:
     """A unique field of a new class that has the syntax of `compare`, and that no schema lists by that name."""
     fields = () if definition.get("compare") or definition["version"] > 1 else definition.get("unique") or ()

@@ -2,15 +2,20 @@
 
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from . import reads
 from .canonical import Json
+from .definitions import refuses_envelope
 from .effects import Flow
 from .errors import InvalidAnswer, Transient
-from .response import STORE_UNAVAILABLE
+from .fields import fields_of
+from .response import STORE_UNAVAILABLE, answer_of
 from .session import Session, with_query
+from .standing import standing
 from .transaction import TERMS
 
+# The readers of each path.
 Demands = dict[str, list[str]]
 
 _REMEMBERED_MAX = 10_000
@@ -18,18 +23,61 @@ _REMEMBERED_MAX = 10_000
 _CURRENT_FOR_S = 60
 
 
+@dataclass(frozen=True)
+class Version:
+    """The demands of one version of a class. Without a class it has no name."""
+
+    name: str | None
+    number: int
+    demands: Demands
+
+    @classmethod
+    def of(cls, definition: Json) -> "Version":
+        demands = {it["field"]: it.get("readers", []) for it in definition.get("sealed") or []}
+        return cls(definition.get("name"), definition.get("version", 1), demands)
+
+
 def demands_of(session: Session, content: Json) -> Flow[Demands]:
-    """The readers of each path. An asset keeps the version of its class, so the answer never changes."""
+    """A write of an existing asset seals what its own version demands, and what the current one does."""
     terms = (content["metadata"] or {}).get(TERMS, {})
     if not (asset := content["asset"].get("id") or terms.get("issue")):
-        return (yield from _of_version(session, terms["class"])) if "class" in terms else {}
-    try:
-        return (yield from _remembered(session, asset, lambda: _of_asset(session, asset)))
-    except Transient as error:
-        if error.code != STORE_UNAVAILABLE:
-            raise
-    # This is not remembered, because the asset may not exist yet.
-    return _demands_in((yield from reads.class_of_asset(session, asset)))
+        return (yield from version_of(session, terms["class"])).demands if "class" in terms else {}
+    own = yield from _own_version(session, asset)
+    if (name := own.name) is None:
+        return {}
+    current = session.recent_versions.get(name) or (
+        yield from session.shared.run(("recent", name), lambda: _recent_version(session, name))
+    )
+    yield from check_sealable(session, own, current, content)
+    return combined(own, current)
+
+
+def combined(own: Version, current: Version) -> Demands:
+    """An outer field comes first, and so covers the fields within it."""
+    paths = sorted(own.demands | current.demands, key=len)
+    return {path: own.demands.get(path, []) + current.demands.get(path, []) for path in paths}
+
+
+def check_sealable(session: Session, own: Version, current: Version, content: Json) -> Flow[None]:
+    """The schema of an earlier version takes an envelope only where it seals, or allows an object."""
+    if not (paths := sorted((current.demands.keys() - own.demands.keys()) & fields_of(content).keys())):
+        return
+    listed = yield from session.read(f"classes/{own.name}", version=own.number)
+    with answer_of(session.url):
+        path = next((it for it in paths if refuses_envelope(listed["definition"], it)), None)
+    if path and not (yield from _has_accepted(session, content["asset"].get("id"), current)):
+        remedy = "; a record takes the current schema from protocol 5 on" if path.startswith("data.") else ""
+        raise ValueError(
+            f"`{path}` is sealed by version {current.number} of the class, but this asset keeps the schema of "
+            f"version {own.number}, which takes no sealed value there: leave the field out{remedy}"
+        )
+
+
+def check_chain_of_proofs(session: Session, asset: str) -> Flow[None]:
+    """The id of an asset proves its chain, so it exposes a proof by an invented federation."""
+    origin = (yield from reads.creation(session, asset)) if session.names_chain else None
+    if origin and origin.terms.get("chain") != (yield from session.chain_for_terms()):
+        raise InvalidAnswer(f"{session.url} has reported another chain than that of {asset}")
 
 
 def confirmed_current(session: Session, name: str, listed: Json) -> Flow[Json]:
@@ -54,41 +102,58 @@ def confirmed_current(session: Session, name: str, listed: Json) -> Flow[Json]:
     return found
 
 
-def _remembered(session: Session, name: str, read: Callable[[], Flow[Demands]]) -> Flow[Demands]:
-    def unless_known() -> Flow[Demands]:
+def version_of(session: Session, reference: Json) -> Flow[Version]:
+    """One validator alone could add a reader, or hide a demand to get the value in clear."""
+    name, number = reference["name"], reference["version"]
+    path = with_query(f"classes/{name}", {"version": number})
+
+    def read(at: Session) -> Flow[Version]:
+        definition = (yield from reads.current_if_absent(at, path))["definition"]
+        return Version.of({**definition, "name": name, "version": number})
+
+    return (
+        yield from _remembered(session, path, lambda: session.agreed(read, f"version {number} of {name}"))
+    )
+
+
+def _has_accepted(session: Session, asset: str | None, version: Version) -> Flow[bool]:
+    return (
+        asset is not None and (yield from standing(session, asset)).get("accepted_version") == version.number
+    )
+
+
+def _recent_version(session: Session, name: str) -> Flow[Version]:
+    remembered = session.recent_versions
+    current = yield from confirmed_current(session, name, (yield from reads.listed_class(session, name)))
+    remembered.put(name, found := Version.of(current))
+    return found
+
+
+def _own_version(session: Session, asset: str) -> Flow[Version]:
+    try:
+        return (yield from _remembered(session, asset, lambda: _of_asset(session, asset)))
+    except Transient as error:
+        if error.code != STORE_UNAVAILABLE:
+            raise
+    # This is not remembered, because the asset may not exist yet.
+    return Version.of((yield from reads.class_of_asset(session, asset)))
+
+
+def _remembered(session: Session, name: str, read: Callable[[], Flow[Version]]) -> Flow[Version]:
+    def unless_known() -> Flow[Version]:
         remembered = session.demands
         if (found := remembered.get(name)) is None:
             remembered.put(name, found := (yield from read()))
         return found
 
-    known = session.demands.get(name)
-    return (yield from session.shared.run(("demands", name), unless_known)) if known is None else known
+    return session.demands.get(name) or (yield from session.shared.run(("demands", name), unless_known))
 
 
-def _of_asset(session: Session, asset: str) -> Flow[Demands]:
+def _of_asset(session: Session, asset: str) -> Flow[Version]:
     if not (origin := (yield from reads.creation(session, asset))):
-        return _demands_in((yield from reads.class_of_asset(session, asset)))
+        return Version.of((yield from reads.class_of_asset(session, asset)))
     if "class" not in origin.terms:
-        return {}
-    demands = yield from _of_version(session, origin.terms["class"])
-    # The id of the asset proves its chain, so it exposes a proof by an invented federation.
-    if session.names_chain and origin.terms.get("chain") != (yield from session.chain_for_terms()):
-        raise InvalidAnswer(f"{session.url} has reported another chain than that of {asset}")
-    return demands
-
-
-def _of_version(session: Session, reference: Json) -> Flow[Demands]:
-    """One validator alone could add a reader, or hide a demand to get the value in clear."""
-    name, version = reference["name"], reference["version"]
-    path = with_query(f"classes/{name}", {"version": version})
-
-    def demands(at: Session) -> Flow[Demands]:
-        return _demands_in((yield from reads.current_if_absent(at, path))["definition"])
-
-    return (
-        yield from _remembered(session, path, lambda: session.agreed(demands, f"version {version} of {name}"))
-    )
-
-
-def _demands_in(definition: Json) -> Demands:
-    return {it["field"]: it.get("readers", []) for it in definition.get("sealed") or []}
+        return Version.of({})
+    version = yield from version_of(session, origin.terms["class"])
+    yield from check_chain_of_proofs(session, asset)
+    return version

@@ -1,13 +1,19 @@
 """Errors. An invalid argument is a `ValueError` or a `TypeError` instead."""
 
+import re
+from datetime import UTC, datetime
 from typing import Self
+
+
+class RegisterWarning(UserWarning):
+    """A call has succeeded, but an asset is no longer valid, or an act or a rule does less than it seems to."""
 
 
 class CairnError(Exception):
     """`code` is a stable code of the API, and `field` the path of the invalid field."""
 
     def __init__(self, message: str, code: str | None = None, field: str | None = None) -> None:
-        super().__init__(message)
+        super().__init__(re.sub(r"\b([0-9]{1,14}) ms since 1970", _time_in, message))
         self.code, self.field = code, field
 
 
@@ -71,3 +77,13 @@ class OutcomeUnknown(CairnError):
     id: str
     transactions: list[bytes]
     idempotency_key: str | None = None
+
+
+def time_text(unix_ms: int) -> str:
+    """RFC 3339, to the second."""
+    return datetime.fromtimestamp(unix_ms // 1000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def _time_in(found: re.Match[str]) -> str:
+    """The ledger words a refusal without a calendar."""
+    return time_text(int(found[1]))

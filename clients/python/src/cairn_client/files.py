@@ -1,12 +1,14 @@
 """Proves by receipts that committed transactions have attached a file."""
 
+import warnings
+from dataclasses import replace
 from typing import TypedDict, Unpack
 
-from . import reads
+from . import cautions, reads
 from .addresses import public_key
 from .canonical import Json
 from .effects import Flow
-from .errors import InvalidAnswer, NotFound
+from .errors import InvalidAnswer, NotFound, RegisterWarning
 from .receipts import Receipt, verify
 from .response import answer_of
 from .session import Session
@@ -27,6 +29,7 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
     """The receipts of the oldest transactions that have attached a file, without revoked statements.
 
     Anybody can attach any file, so name the `asset` or the `signer`. With both, statements about the asset count too.
+    If the asset is withdrawn, deleted, expired or frozen, it warns with a `RegisterWarning`.
     """
     if not isinstance(file, dict):
         raise TypeError("the file is a result of attachment(path)")
@@ -52,7 +55,7 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
         for id in ids:
             found = yield from reads.transaction(session, id)
             if counts(found) and not (yield from _is_revoked(session, found, trust)):
-                receipts.append((yield from verify(session, id, trust)))
+                receipts.append((yield from _receipt_of(session, found, trust)))
             if len(receipts) == _RECEIPTS_MAX:
                 return receipts
     if not receipts:
@@ -60,6 +63,14 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
             "this file was changed, revoked, or never attached for this asset and signer", "NOT_FOUND"
         )
     return receipts
+
+
+def _receipt_of(session: Session, found: Parsed, trust: Trust) -> Flow[Receipt]:
+    receipt = yield from verify(session, found.id, trust)
+    messages = yield from cautions.of_asset(session, found.terms.get("about", {}).get("asset", found.asset))
+    for message in messages:
+        warnings.warn(message, RegisterWarning, stacklevel=1)
+    return replace(receipt, warnings=tuple(messages))
 
 
 def _is_revoked(session: Session, found: Parsed, trust: Trust) -> Flow[bool]:

@@ -5,15 +5,17 @@ from dataclasses import dataclass
 from typing import cast
 from urllib.parse import quote
 
-from . import models, reads
+from . import cautions, models, reads
 from .addresses import public_key
 from .canonical import is_id
 from .creation import sign_and_send
 from .effects import Flow
 from .errors import PaymentError
 from .keys import Signer
+from .links import check_only_shard
 from .response import answer_of
 from .rivals import until_first
+from .rules import stays_at_home
 from .sending import Sent
 from .session import Session, with_query
 from .standing import standing
@@ -28,21 +30,24 @@ class Subject:
     class_: str
     asset: str | None
     key: str | None
+    is_on_one_shard: bool = False
 
 
 def freeze(
     session: Session, target: str, key: Signer, *more: Signer, reason: str, owner: str | None = None
 ) -> Flow[Sent | None]:
     """Freeze an asset, or with `owner` that key in a class. Gives `None` if it is frozen already."""
-    subject = yield from subject_of(session, target, owner)
-    return (yield from set_frozen(session, subject, True, reason, [key, *more]))
+    subject = yield from _within_reach(session, target, owner)
+    sent = yield from set_frozen(session, subject, True, reason, [key, *more])
+    yield from cautions.warn(cautions_of(session, subject))
+    return sent
 
 
 def unfreeze(
     session: Session, target: str, key: Signer, *more: Signer, reason: str, owner: str | None = None
 ) -> Flow[Sent | None]:
     """End a freeze. Gives `None` if there is none."""
-    subject = yield from subject_of(session, target, owner)
+    subject = yield from _within_reach(session, target, owner)
     return (yield from set_frozen(session, subject, False, reason, [key, *more]))
 
 
@@ -56,7 +61,7 @@ def prepare_freeze(
     frozen: bool = True,
 ) -> Flow[Prepared | None]:
     """A freeze or its end, for keys that sign apart. Gives `None` if nothing has to change."""
-    subject = yield from subject_of(session, target, owner)
+    subject = yield from _within_reach(session, target, owner)
     return (
         yield from _statement(session, subject, frozen, reason, [public_key(it) for it in (signer, *more)])
     )
@@ -77,7 +82,14 @@ def subject_of(session: Session, target: str, owner: str | None) -> Flow[Subject
     with answer_of(session.url):
         if not now["class"] or "freeze" not in now["rules"].get("authority", {}).get("may", ()):
             raise no_power("freeze", target)
-        return Subject(now["class"]["name"], target, None)
+        return Subject(now["class"]["name"], target, None, stays_at_home(now["rules"]))
+
+
+def cautions_of(session: Session, subject: Subject) -> Flow[list[str]]:
+    """What a freeze does not stop."""
+    if subject.asset:
+        return cautions.of_parts(session, subject.asset)
+    return cautions.of_frozen_issuer(session, subject.class_, str(subject.key))
 
 
 def freezes_of(session: Session, subject: Subject) -> Flow[models.Freezes]:
@@ -99,6 +111,13 @@ def set_frozen(
 def no_power(power: str, asset: str) -> PaymentError:
     why = "its class lacked that power when the asset was created, or has dropped it"
     return PaymentError(f"no authority may {power} asset {asset}: {why}", "AUTHORITY_POWER")
+
+
+def _within_reach(session: Session, target: str, owner: str | None) -> Flow[Subject]:
+    subject = yield from subject_of(session, target, owner)
+    if not subject.is_on_one_shard:
+        yield from check_only_shard(session, "the shares there")
+    return subject
 
 
 def _statement(

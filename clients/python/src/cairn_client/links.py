@@ -19,6 +19,19 @@ def links(session: Session) -> Flow[list[models.LedgerLink]]:
         return list(answer["links"])
 
 
+def check_only_shard(session: Session, what: str) -> Flow[None]:
+    """Refuse an act that has to reach every shard, unless the caller has chosen this one from a list."""
+    if session.shard:
+        return
+    yield from session.current_height()
+    with answer_of(session.url):
+        all = [it["link"] for it in (yield from links(session))]
+        others = [it["name"] for it in all if it.get("shard") and it["state"] != "closed"]
+    if others:
+        message = f"this ledger has other shards ({', '.join(others)}), so the call would not reach {what}"
+        raise ShardError(f"{message}: use `Shards` with their list; nothing was sent", "OTHER_SHARDS")
+
+
 def link(session: Session, name: str, asset: str | None = None) -> Flow[models.LedgerLink]:
     """The link with a name or the id of a chain. With an asset it has the tallies of that."""
     try:

@@ -112,6 +112,9 @@ class Standing(_Classified):
     revision_id: str | None
     deleted: bool
     as_of: int
+    accepted_version: NotRequired[int]
+    acceptances: NotRequired[int]
+    editors: NotRequired[list[str] | None]
 
 
 class Freezes(TypedDict):

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextvars import copy_context
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any
 
 from . import reads
@@ -17,7 +17,7 @@ from .chains import CHOICES_MAX, CONFLICT_PAUSE_MAX_S, Order, Payer, too_many_co
 from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
 from .effects import Flow, Sleep, call
-from .errors import OutcomeUnknown, PaymentError, Rejected, Transient
+from .errors import Insufficient, OutcomeUnknown, PaymentError, Rejected, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, derived, has_data, protection_of
@@ -119,14 +119,30 @@ def remembers(session: Session, transfer: Transfer, keys: Sequence[str]) -> bool
     return bool(payer and not transfer.spend and 0 < amount <= total(payer.remembered(session)))
 
 
-def claim(session: Session, escrow: str, receiver: Signer, metadata: Json | None = None) -> Flow[Sent]:
-    """Take the shares that a transaction has put in escrow for this key."""
-    return _release(session, escrow, (receiver, "receiver"), metadata)
+def claim(
+    session: Session,
+    escrow: str,
+    receiver: Signer,
+    metadata: Json | None = None,
+    *,
+    amount: int | None = None,
+) -> Flow[Sent]:
+    """Take the shares that a transaction has put in escrow for this key. Beyond `amount`, they go back."""
+    kept = None if amount is None else checked_amount(amount)
+    held = yield from _escrows_of(session, escrow, receiver.public, "receiver")
+    return (yield from _release(session, held, kept, receiver, metadata))
 
 
 def refund(session: Session, escrow: str, sender: Signer, metadata: Json | None = None) -> Flow[Sent]:
     """Take the shares of an escrow back, from its deadline on."""
-    return _release(session, escrow, (sender, "sender"), metadata)
+    held = yield from _escrows_of(session, escrow, sender.public, "sender")
+    return (yield from _release(session, held, None, sender, metadata))
+
+
+def cancel(session: Session, escrow: str, party: Signer, metadata: Json | None = None) -> Flow[Sent]:
+    """Give an escrow back to its sender: as the receiver before the deadline, or as the sender from then on."""
+    held = yield from _escrows_of(session, escrow, party.public, "sender", "receiver")
+    return (yield from _release(session, held, 0, party, metadata))
 
 
 def revoke(session: Session, statement: str, issuer: Signer, *more: Signer) -> Flow[Sent]:
@@ -302,16 +318,45 @@ def _send_named(
     return (yield from once.run(sign_and_send(session, protection.apply(clear, salt), keys)))
 
 
-def _release(session: Session, id: str, party: tuple[Signer, str], metadata: Json | None) -> Flow[Sent]:
-    signer, role = party
-    key, maker = signer.public, (yield from reads.transaction(session, id))
-    spent = []
-    for escrow in maker.terms.get("escrow", []):
+@dataclass(frozen=True)
+class _Held:
+    """An output in escrow, as one of its parties spends it."""
+
+    asset: str
+    spent: Unspent
+    sender: str
+
+
+def _escrows_of(session: Session, id: str, key: str, *roles: str) -> Flow[list[_Held]]:
+    maker = yield from reads.transaction(session, id)
+    if "escrow" not in maker.terms:
+        message = (
+            f"{key} is not the {roles[0]} of an escrow: {id} has none, and `reverse` pays a payment back"
+        )
+        raise PaymentError(message, "NO_ESCROW")
+    held = []
+    for escrow in maker.terms["escrow"]:
         owners, amount = maker.outputs[escrow["output"]]
-        if key in keys_of(owners) and (key == escrow["receiver"]) == (role == "receiver"):
-            spent.append(Unspent(OutputReference(maker.id, escrow["output"]), key, amount))
-    if not spent:
-        raise PaymentError(f"{key} is not the {role} of an escrow of {maker.id}")
-    clear = Prepared.transfer(maker.asset, own_metadata(metadata), spent, change(spent, 0))
+        if key in keys_of(owners) and ("receiver" if key == escrow["receiver"] else "sender") in roles:
+            sender = next(it for it in keys_of(owners) if it != escrow["receiver"])
+            held.append(
+                _Held(maker.asset, Unspent(OutputReference(id, escrow["output"]), key, amount), sender)
+            )
+    if not held:
+        raise PaymentError(f"{key} is not the {' or '.join(roles)} of an escrow of {id}", "NO_ESCROW")
+    return held
+
+
+def _release(
+    session: Session, held: list[_Held], kept: int | None, signer: Signer, metadata: Json | None
+) -> Flow[Sent]:
+    """The signer keeps so many shares, by default all, and the rest goes to the senders."""
+    spent = [it.spent for it in held]
+    kept = total(spent) if kept is None else kept
+    if kept > total(spent):
+        raise Insufficient(f"the escrow has only {total(spent)} shares")
+    rests = change([replace(it.spent, condition=it.sender) for it in held], kept)
+    shares = [Share(signer.public, kept), *rests] if kept else rests
+    clear = Prepared.transfer(held[0].asset, own_metadata(metadata), spent, shares)
     protection = yield from protection_of(session, clear.body, {}, signer)
     return (yield from _send_named(session, clear, protection, [signer]))

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from .canonical import Json, canonical, digest, parse
-from .demands import demands_of
+from .demands import Demands, demands_of
 from .effects import Flow
 from .envelope import READERS_MAX, Readers, check_of, padded, readers_of, seal_fields
 from .fields import envelopes_of, fields_of, with_fields, without_terms
@@ -65,7 +65,10 @@ class Protection:
         return canonical(fields_of(opened)) == canonical(values)
 
 
-def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | None) -> Flow[Protection]:
+def protection_of(
+    session: Session, content: Json, seal: Seal, signer: Signer | None, demands: Demands | None = None
+) -> Flow[Protection]:
+    """A revision brings its `demands`. Those of any other write follow from its content."""
     # The copy keeps later changes of the caller's data out of the comparison.
     content = parse(canonical(content, as_written=True))
     for path in envelopes_of(content):
@@ -74,7 +77,8 @@ def protection_of(session: Session, content: Json, seal: Seal, signer: Signer | 
     wanted = named_readers(seal, values)
     # Before the demands, because another call may meanwhile forget the chain that they are from.
     chain = yield from session.chain_for_terms()
-    demands = (yield from demands_of(session, content)) if values else {}
+    if demands is None:
+        demands = (yield from demands_of(session, content)) if values else {}
     for path, demanded in demands.items():
         if (around := covering(path, wanted)) or path in values:
             wanted.setdefault(around or path, set()).update(demanded)

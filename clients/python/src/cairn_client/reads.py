@@ -160,7 +160,10 @@ def class_of_asset(session: Session, asset: str) -> Flow[Json]:
 
 def balance(session: Session, /, owner: str, asset: str, **query: object) -> Flow[int]:
     """The amount of an asset that a key owns alone."""
-    page = yield from get(session, _account(owner, "balances"), asset_id=checked_id(asset), **query)
+    try:
+        page = yield from get(session, _account(owner, "balances"), asset_id=checked_id(asset), **query)
+    except NotFound as error:
+        raise NotFound(f"there is no asset {asset}: {error}", error.code) from error
     with answer_of(session.url):
         return int(page["items"][0]["own"])
 

@@ -16,10 +16,11 @@ _TX_DUPLICATE, _BODY_DUPLICATE, _EXPIRED = 29, 50, 52
 
 @dataclass(frozen=True)
 class Receipt:
-    """A verified receipt. `json` is its file."""
+    """A verified receipt. `json` is its file. `verify_file` says in `warnings` if its asset is no longer valid."""
 
     proven: Proven
     json: bytes
+    warnings: tuple[str, ...] = ()
 
     @property
     def is_committed(self) -> bool:

@@ -26,6 +26,10 @@ class Recent(Generic[K, V]):
         entry = self._entries.get(key)
         return entry[0] if entry and time.monotonic() < entry[1] else None
 
+    def clear(self) -> None:
+        with self.lock:
+            self._entries.clear()
+
     def put(self, key: K, value: V) -> None:
         with self.lock:
             self._entries[key] = value, time.monotonic() + self._age_max

@@ -4,29 +4,33 @@ They read at one height, and the ledger commits their changes only if all record
 at those revisions. So they are serializable, apart from what they find by a filter.
 """
 
+import inspect
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from . import models, reads, records
 from .canonical import Json, checked_id, copied_object
-from .creation import Create, sign_and_send, template
-from .effects import Flow, Invoke, T, call
+from .creation import Create, template
+from .effects import Flow, Invoke, Sleep, T, call
 from .exchange import bind
 from .keys import Signer
 from .records import DOCUMENT, Change, Data
 from .response import answer_of
 from .rivals import until_first
 from .seal_paths import Seal
-from .sending import Sent, send_group
+from .sending import Sent, send, send_group, sign
 from .session import Session
 from .transport import AsyncTransport, Transport, awaitable, blocking
 
 _RECORDS_MAX = 16
 # The deadline of a group, from the moment when it is signed.
 _GROUP_WITHIN_S = 120
+_UNFINISHED = (
+    "the function has returned before its work was done, so nothing is committed: await all that it does"
+)
 
 
 @dataclass
@@ -35,6 +39,28 @@ class _Attempt:
     read: dict[str, models.Record] = field(default_factory=dict)
     changes: dict[str, Change] = field(default_factory=dict)
     inserts: list[Create] = field(default_factory=list)
+    # One element for each `get` that has not returned. Threads can append to a list without a lock.
+    open_reads: list[str] = field(default_factory=list)
+    has_ended: bool = False
+    is_incomplete: bool = False
+
+    def check_open(self) -> None:
+        if self.has_ended:
+            self.is_incomplete = True
+            raise TypeError("this transaction has ended: the function must await all that it does")
+
+    def begin_read(self, id: str) -> None:
+        self.check_open()
+        self.open_reads.append(id)
+
+    def end(self, result: object) -> None:
+        parts = result if isinstance(result, list | tuple) else [result]
+        self.has_ended = True
+        self.is_incomplete |= bool(self.open_reads) or any(map(inspect.iscoroutine, parts))
+
+    def check_complete(self) -> None:
+        if self.is_incomplete:
+            raise TypeError(_UNFINISHED)
 
 
 class _Changes:
@@ -42,16 +68,27 @@ class _Changes:
 
     _attempt: _Attempt
 
-    def set(self, id: str, data: Data, *, metadata: Data | None = None, seal: Seal | None = None) -> None:
+    def set(
+        self,
+        id: str,
+        data: Data,
+        *,
+        metadata: Data | None = None,
+        seal: Seal | None = None,
+        keep_version: bool = False,
+    ) -> None:
         """Replace the whole data of a record."""
-        self._attempt.changes[checked_id(id)] = records.new_data(data, metadata, seal)
+        self._attempt.check_open()
+        self._attempt.changes[checked_id(id)] = records.new_data(data, metadata, seal, keep_version)
 
     def delete(self, id: str, *, metadata: Data | None = None, seal: Seal | None = None) -> None:
         """Delete a record."""
+        self._attempt.check_open()
         self._attempt.changes[checked_id(id)] = records.deletion(metadata, seal)
 
     def insert(self, record: Create) -> None:
         """Create a record, which the first key issues."""
+        self._attempt.check_open()
         self._attempt.inserts.append(replace(record, data=copied_object("data", record.data)))
 
 
@@ -63,6 +100,7 @@ class RecordTransaction(_Changes):
 
     def get(self, id: str) -> models.Record:
         """A record as it was when this attempt began, with the data that this attempt has set."""
+        self._attempt.begin_read(id)
         return blocking(_get)(self._client, self._attempt, id)
 
 
@@ -72,8 +110,10 @@ class AsyncRecordTransaction(_Changes):
     def __init__(self, client: AsyncTransport, attempt: _Attempt) -> None:
         self._client, self._attempt = client, attempt
 
-    async def get(self, id: str) -> models.Record:
-        return await awaitable(_get)(self._client, self._attempt, id)
+    def get(self, id: str) -> Coroutine[Any, Any, models.Record]:
+        # A coroutine function would not count a read that nobody awaits.
+        self._attempt.begin_read(id)
+        return awaitable(_get)(self._client, self._attempt, id)
 
 
 def transact(
@@ -84,6 +124,8 @@ def transact(
     After a conflict it runs `work` again, so that must have no other effects. Gives its last result, and the
     transactions: the changed records in the order of their ids, then the new ones.
     """
+    if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
+        raise TypeError("a function with `yield` does nothing when it is called: return its result instead")
     return blocking(_transact)(client, lambda it: work(RecordTransaction(client, it)), [key, *more])
 
 
@@ -102,14 +144,23 @@ def _transact(
     def run() -> Flow[tuple[Any, list[Sent]]]:
         attempt = _Attempt((yield from session.current_height()))
         result = yield Invoke(lambda: work(attempt))
-        return result, (yield from _commit(session, attempt, keys))
+        attempt.end(result)
+        # A task that the function has only created starts now.
+        yield Sleep(0)
+        attempt.check_complete()
+        return result, (
+            yield from records.explained(session, attempt.changes, _commit(session, attempt, keys))
+        )
 
     yield from session.chain_for_registers()
-    return (yield from until_first(run))
+    return (yield from until_first(run, records.OVERTAKEN))
 
 
 def _get(session: Session, attempt: _Attempt, id: str) -> Flow[models.Record]:
-    found = yield from _read(session, attempt, id)
+    try:
+        found = yield from _read(session, attempt, id)
+    finally:
+        attempt.open_reads.remove(id)
     if (change := attempt.changes.get(id)) is not None:
         if change.data is None:
             raise records.deleted(id)
@@ -153,10 +204,15 @@ def _commit(session: Session, attempt: _Attempt, keys: Sequence[Signer]) -> Flow
             raise ValueError("a transaction inserts only records: name a class with `records` in `class_`")
         members.append(protection.apply(clear.with_terms(unchanged=unchanged) if unchanged else clear))
         unchanged = []
-    if len(members) < 2:
-        return [(yield from sign_and_send(session, members[0], keys))] if members else []
+    if not members:
+        return []
+    if len(members) == 1:
+        signed = yield from sign(members[0], keys)
+        attempt.check_complete()
+        return [(yield from send(session, signed))]
     group = yield from bind(session, members, int(time.time() + _GROUP_WITHIN_S) * 1000)
     yield from call(group.sign, *keys)
+    attempt.check_complete()
     return (yield from send_group(session, group.signed()))
 
 

@@ -8,11 +8,22 @@ from typing import Any, cast
 
 from . import models, reads
 from .addresses import public_key
+from .blank import with_least_metadata
 from .canonical import Json, checked_id, copied_object
 from .claims import claims_of, has_same_values
-from .creation import sign_and_send
-from .effects import Flow, Items
-from .errors import Insufficient, NotFound, PaymentError, Pruned, Rejected, Transient
+from .conditions import Condition, condition_of
+from .creation import newest_class, sign_and_send
+from .demands import (
+    Demands,
+    Version,
+    check_chain_of_proofs,
+    check_sealable,
+    combined,
+    confirmed_current,
+    version_of,
+)
+from .effects import Flow, Items, T
+from .errors import CairnError, Insufficient, NotFound, PaymentError, Pruned, Rejected, Transient
 from .fields import envelopes_of, fields_of
 from .keys import Signer
 from .protection import protection_of
@@ -25,11 +36,13 @@ from .session import Session, with_query
 from .standing import standing
 from .terms import own_metadata
 from .transaction import TERMS, OutputReference, Prepared, Share, Unspent
-from .wallet import Wallet
+from .wallet import Wallet, only_output
 
 # The member of the metadata that has the data of a revision.
 DOCUMENT = "document"
 Data = Mapping[str, Any]
+# The codes after which a revision that is built again can succeed.
+OVERTAKEN = CONFLICTS | {"CLASS_VERSION"}
 
 
 @dataclass(frozen=True)
@@ -39,6 +52,7 @@ class Change:
     data: Json | None
     metadata: Json
     seal: Seal
+    keeps_version: bool = False
 
 
 @dataclass(frozen=True)
@@ -50,12 +64,15 @@ class _Last:
     data: Json | None
     class_: Json
     terms: Json
+    owners: Condition
+    # The version of the class that checks a revision which does not name the current one.
+    accepted: int
 
 
-def new_data(data: Data, metadata: Data | None, seal: Seal | None) -> Change:
+def new_data(data: Data, metadata: Data | None, seal: Seal | None, keep_version: bool = False) -> Change:
     if data is None:
         raise TypeError("the data of a revision is a dict: there is another call that deletes a record")
-    return replace(deletion(metadata, seal), data=copied_object("data", data))
+    return replace(deletion(metadata, seal), data=copied_object("data", data), keeps_version=keep_version)
 
 
 def deletion(metadata: Data | None, seal: Seal | None) -> Change:
@@ -108,9 +125,13 @@ def update_record(
     *more: Signer,
     metadata: Data | None = None,
     seal: Seal | None = None,
+    keep_version: bool = False,
 ) -> Flow[Sent]:
-    """Replace the whole data, if `revision` is still the last one. So of two equal updates one fails."""
-    return _send(session, (id, revision), new_data(data, metadata, seal), [key, *more])
+    """Replace the whole data, if `revision` is still the last one. So of two equal updates one fails.
+
+    The owners sign, or an editor. With `keep_version` the data obeys the record's schema, not the current one.
+    """
+    return _send(session, (id, revision), new_data(data, metadata, seal, keep_version), [key, *more])
 
 
 def delete_record(
@@ -135,10 +156,11 @@ def prepare_update(
     *more: str,
     metadata: Data | None = None,
     seal: Seal | None = None,
+    keep_version: bool = False,
 ) -> Flow[Prepared]:
     """An update without signatures, for `bind` or `Prepared.sign`."""
     owners = [public_key(it) for it in (owner, *more)]
-    return revision_of(session, (id, revision), new_data(data, metadata, seal), owners)
+    return revision_of(session, (id, revision), new_data(data, metadata, seal, keep_version), owners)
 
 
 def prepare_deletion(
@@ -165,28 +187,81 @@ def revision_of(
     id, number = _checked(last)
     yield from session.chain_for_registers()
     yield from session.current_height()
-    wallet, spent = Wallet(session, id, owners), []
-    with suppress(Insufficient):
-        spent = yield from wallet.choose(1)
-    now = yield from standing(session, id)
-    if not now["class"] or not now["rules"].get("records"):
-        raise _no_record(id)
-    if now["revision"] != number:
-        message = f"the last revision of {id} is {now['revision']}, and not {number}: read it again"
-        raise Rejected(f"REVISION_CONFLICT: {message}", "REVISION_CONFLICT", "revision")
-    if not spent:
-        message = f"these keys do not own {id}, or it is in escrow"
-        raise deleted(id) if now["deleted"] else PaymentError(message, "NOT_OWNER")
-    wallet.check_change(spent, [Share(spent[0].condition, 1)])
+    now = yield from _standing_at(session, id, number)
+    terms = revision_terms(now) | ({"unchanged": list(unchanged)} if unchanged else {})
+    try:
+        if (editors := now.get("editors")) is None:
+            spent = yield from _owned(session, id, owners)
+            holder = spent.condition
+        else:
+            spent, holder, terms["edit"] = yield from _edited(session, id, owners, editors)
+    except PaymentError:
+        # A rival may have deleted the record meanwhile.
+        yield from _standing_at(session, id, number)
+        raise
     former = None if change.data is None else (yield from _unless_pruned(session, id, number))
     with answer_of(session.url):
-        data = former["data"] if former else None
-    terms = revision_terms(now) | ({"unchanged": list(unchanged)} if unchanged else {})
-    return (
-        yield from _next_revision(
-            session, _Last(id, spent[0], data, now["rules"] | now["class"], terms), change
-        )
-    )
+        class_ = now["rules"] | (now["class"] or {})
+        accepted = now.get("accepted_version") or class_["version"]
+        found = _Last(id, spent, former["data"] if former else None, class_, terms, holder, accepted)
+    return (yield from _next_revision(session, found, change))
+
+
+def accept_rules(
+    session: Session,
+    id: str,
+    key: Signer,
+    *more: Signer,
+    version: int | None = None,
+    metadata: Data | None = None,
+) -> Flow[Sent | None]:
+    """As its owners, put a record under the editors, the authority and the erasers of the current version.
+
+    It fails if that is not `version`. Gives `None` if the record is under them already.
+    Metadata that the class requires is blank by default.
+    """
+    keys, given = [key, *more], own_metadata(metadata)
+
+    def attempt() -> Flow[Sent | None]:
+        chain = yield from session.chain_for_registers("accepting the rules of a later version", 5)
+        yield from session.current_height()
+        now = yield from _standing_at(session, id, None)
+        with answer_of(session.url):
+            created_with = now["class"] or {}
+            name = created_with["name"]
+        wanted = version or (yield from newest_class(session, name))["version"]
+        if (now.get("accepted_version") or created_with["version"]) == wanted:
+            return None
+        spent = yield from _owned(session, id, [it.public for it in keys])
+        accept = {"class": name, "version": wanted, "number": now.get("acceptances", 0) + 1}
+        terms = {TERMS: {"chain": chain, "accept": accept}}
+
+        def send(own: Json | None, seal: Seal) -> Flow[Sent]:
+            clear = Prepared.transfer(id, (own or {}) | terms, [spent], [Share(spent.condition, 1)])
+            protection = yield from protection_of(session, clear.body, seal, None)
+            return (yield from sign_and_send(session, protection.apply(clear), keys))
+
+        return (yield from with_least_metadata(session, id, given, {}, send))
+
+    return until_first(attempt)
+
+
+def explained(session: Session, ids: Collection[str], write: Flow[T]) -> Flow[T]:
+    """Adds to a refusal by the schema that the current version may allow the data."""
+    try:
+        return (yield from write)
+    except Rejected as error:
+        if error.code != "CLASS_SCHEMA":
+            raise
+        refusal = error
+    with suppress(CairnError):
+        for id in () if (yield from session.has_protocol(5)) else ids:
+            own = (yield from standing(session, id))["class"]
+            if own and (yield from reads.listed_class(session, own["name"]))["version"] > own["version"]:
+                hint = f"{id} keeps the schema of version {own['version']}, and a later one needs protocol 5"
+                refusal = Rejected(f"{refusal}; {hint}", refusal.code, refusal.field)
+                break
+    raise refusal
 
 
 def revision_terms(now: models.Standing) -> Json:
@@ -208,6 +283,47 @@ def _checked(last: tuple[str, int]) -> tuple[str, int]:
     if type(number) is not int:
         raise TypeError(f"a revision is the int that the record had when it was read, not {number!r}")
     return id, number
+
+
+def _standing_at(session: Session, id: str, number: int | None) -> Flow[models.Standing]:
+    """The standing of a record that is not deleted, if this is its last revision."""
+    now = yield from standing(session, id)
+    if not now["class"] or not now["rules"].get("records"):
+        raise _no_record(id)
+    if number not in (None, now["revision"]):
+        message = f"the last revision of {id} is {now['revision']}, and not {number}: read it again"
+        raise Rejected(f"REVISION_CONFLICT: {message}", "REVISION_CONFLICT", "revision")
+    if now["deleted"]:
+        raise deleted(id)
+    return now
+
+
+def _owned(session: Session, id: str, owners: Sequence[str]) -> Flow[Unspent]:
+    wallet = Wallet(session, id, owners)
+    try:
+        [spent] = yield from wallet.choose(1)
+    except Insufficient:
+        hint = "the editors of a later version apply once its owner has called `accept_rules`"
+        raise PaymentError(f"these keys do not own {id}, or it is in escrow; {hint}", "NOT_OWNER") from None
+    wallet.check_change([spent], [Share(spent.condition, 1)])
+    return spent
+
+
+def _edited(
+    session: Session, id: str, keys: Sequence[str], editors: Sequence[str]
+) -> Flow[tuple[Unspent, Condition, Json]]:
+    """The output as an editor spends it, its owners, and the term `edit`. The ledger checks both."""
+    if not (editor := next((it for it in keys if it in editors), None)):
+        raise PaymentError(
+            f"only an editor of its class revises {id}, and these keys are none", "RECORD_EDITOR"
+        )
+    if not (row := (yield from only_output(session, id))):
+        raise deleted(id)
+    with answer_of(session.url):
+        if not row["condition"]["details"]:
+            raise Pruned(f"the nested condition of {id} is pruned", "PRUNED")
+        spent = Unspent(OutputReference(row["transaction_id"], row["output_index"]), editor, 1)
+        return spent, condition_of(row["condition"]["details"]), {"from": row["public_keys"]}
 
 
 def _last_in_output(session: Session, last: tuple[str, int], owner: str) -> Flow[_Last | None]:
@@ -241,14 +357,16 @@ def _last_in_output(session: Session, last: tuple[str, int], owner: str) -> Flow
         return None
     rules, class_ = origin.terms["register"], origin.terms["class"]
     terms = {"register": rules, "revision": {"number": number + 1, "class": class_}}
-    return _Last(id, Unspent(output, owner, 1), data, rules | class_, terms)
+    return _Last(id, Unspent(output, owner, 1), data, rules | class_, terms, owner, class_["version"])
 
 
 def _next_revision(session: Session, last: _Last, change: Change) -> Flow[Prepared]:
     # The paths that the caller and the class seal are those of a creation.
     content = {"asset": {"id": last.id, "data": change.data}, "metadata": change.metadata}
-    protection = yield from protection_of(session, content, change.seal, None)
-    terms = last.terms | {"chain": protection.chain, "salt": secrets.token_hex(32)}
+    version, demands = yield from _version_for(session, last, change, content)
+    protection = yield from protection_of(session, content, change.seal, None, demands)
+    revision = last.terms["revision"] | {"class": last.terms["revision"]["class"] | {"version": version}}
+    terms = last.terms | {"revision": revision, "chain": protection.chain, "salt": secrets.token_hex(32)}
     if change.data is None:
         metadata = change.metadata | {TERMS: terms | {"retire": 0}}
     else:
@@ -259,8 +377,25 @@ def _next_revision(session: Session, last: _Last, change: Change) -> Flow[Prepar
             )
         metadata = change.metadata | {DOCUMENT: change.data, TERMS: terms}
     readers = {_in_revision(path): it for path, it in protection.readers.items()}
-    clear = Prepared.transfer(last.id, metadata, [last.output], [Share(last.output.condition, 1)])
+    clear = Prepared.transfer(last.id, metadata, [last.output], [Share(last.owners, 1)])
     return replace(protection, readers=readers).apply(clear)
+
+
+def _version_for(session: Session, last: _Last, change: Change, content: Json) -> Flow[tuple[int, Demands]]:
+    """The version of the class that a revision names, and the fields that it seals."""
+    name, created_with = last.class_["name"], last.class_["version"]
+    # Before protocol 5 the ledger does not notice that a lagging validator has hidden a new seal.
+    can_follow = yield from session.has_protocol(5, is_current=True)
+    listed = yield from session.shared.run(("class", name), lambda: newest_class(session, name))
+    current = Version.of((yield from confirmed_current(session, name, listed)))
+    version, demands = current.number, current.demands
+    if current.number != created_with and (change.keeps_version or not can_follow):
+        own = yield from version_of(session, {"name": name, "version": last.accepted})
+        if not can_follow:
+            yield from check_sealable(session, own, current, content)
+        version, demands = created_with, combined(own, current)
+    yield from check_chain_of_proofs(session, last.id)
+    return version, demands
 
 
 def _check_still_sealed(last: _Last, values: Json, sealed: Collection[str]) -> None:
@@ -295,15 +430,20 @@ def _listed(session: Session, path: str, query: Json) -> Items[models.Record]:
 
 
 def _send(session: Session, last: tuple[str, int], change: Change, keys: Sequence[Signer]) -> Flow[Sent]:
+    return explained(session, [last[0]], _revise(session, last, change, keys))
+
+
+def _revise(session: Session, last: tuple[str, int], change: Change, keys: Sequence[Signer]) -> Flow[Sent]:
     owners = [it.public for it in keys]
-    if listed := (yield from _last_in_output(session, last, owners[0])):
+    # Only the standing has the version that the owner has accepted.
+    if not change.keeps_version and (listed := (yield from _last_in_output(session, last, owners[0]))):
         try:
             return (
                 yield from sign_and_send(session, (yield from _next_revision(session, listed, change)), keys)
             )
         except Rejected as error:
-            # The validator may have lagged.
-            if error.code not in CONFLICTS | {"CLASS_UNIQUE"}:
+            # The validator may have lagged, or another of the keys is the editor.
+            if error.code not in OVERTAKEN | {"CLASS_UNIQUE", "RECORD_EDITOR"}:
                 raise
 
     def attempt() -> Flow[Sent]:
@@ -311,4 +451,4 @@ def _send(session: Session, last: tuple[str, int], change: Change, keys: Sequenc
         return (yield from sign_and_send(session, prepared, keys))
 
     # The rival may have changed only the owner.
-    return (yield from until_first(attempt, CONFLICTS - {"REVISION_CONFLICT"}))
+    return (yield from until_first(attempt, OVERTAKEN - {"REVISION_CONFLICT"}))

@@ -5,7 +5,7 @@ from .canonical import Json
 
 # Those that a transaction repeats in its term `register`, and all.
 _REPEATED = ("records", "compare", "expires_field", "conserved_field")
-_MEMBERS = (*_REPEATED, "authority", "decimals", "one_share", "custody")
+_MEMBERS = (*_REPEATED, "authority", "decimals", "one_share", "custody", "editors")
 
 
 def rules_in(definition: Json) -> Json:
@@ -18,6 +18,11 @@ def repeated(definition: Json) -> Json | None:
     return {name: it for name, it in rules_in(definition).items() if name in _REPEATED} or None
 
 
+def stays_at_home(rules: Json) -> bool:
+    """Whether an asset never leaves the shard that created it."""
+    return any(map(rules.get, ("records", "custody", "expires_field")))
+
+
 def following(definition: Json, former: Json) -> Json:
     """A definition with the rules of the former version that it does not name, and with the dropped powers."""
     rules = rules_in(rules_in(former) | definition)
@@ -26,12 +31,24 @@ def following(definition: Json, former: Json) -> Json:
         rules["authority"] = {"keys": [], "may": []}
     if "authority" in rules:
         rules["authority"] = _authority(rules["authority"], before or {})
+    if "editors" in rules:
+        rules["editors"] = _editors(rules["editors"])
+    if (rules.get("compare"), former.get("compare")) == ("looks", "looks2"):
+        rules["compare"] = "looks2"
     return {name: it for name, it in definition.items() if name not in _MEMBERS} | rules
 
 
 def paths_in(field: str, definition: Json) -> list[str]:
     """The paths of an element of `unique`. Only with `compare` does it have a syntax."""
     return field.removesuffix("?").split("+") if definition.get("compare") else [field]
+
+
+def _editors(given: object) -> Json:
+    if not isinstance(given, dict) or not isinstance(given.get("keys", []), list):
+        raise ValueError('editors are such as {"keys": [public_key]} or {"issuers": True}')  # noqa: TRY004
+    return {name: it for name, it in given.items() if it} | (
+        {"keys": sorted(set(map(public_key, given["keys"])))} if given.get("keys") else {}
+    )
 
 
 def _authority(given: object, before: Json) -> Json:

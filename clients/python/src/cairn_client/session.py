@@ -21,6 +21,7 @@ from .verifier import Expected, Trust
 
 if TYPE_CHECKING:
     from .chains import Payer
+    from .demands import Version
     from .idempotency import Lookup
     from .sending import Write
 
@@ -36,6 +37,8 @@ _LIST_MAX = 500
 _TAKEN_S = 60
 # How long a proof is preferred to the word of a node that has failed.
 _FAILED_S = 30
+# For so long a payment may miss that another program has made its class seal a field.
+_RECENT_VERSION_S = 2
 _PROOF_AGE_MAX_MS = 60_000
 _UNCERTIFIED = ("status", "moves", "links", "erasures")
 
@@ -70,7 +73,7 @@ class Session:
         self.trust: Trust | None = None
         self.names_chain = False
         self._failed = Recent[str, bool](len(self.urls), _FAILED_S)
-        self._has_registers = False
+        self._protocol = 1
         self._chain: str | None = None
         self._reset_rules()
         self.reset_queues()
@@ -78,7 +81,8 @@ class Session:
 
     def _reset_rules(self) -> None:
         """New containers, so that a read that is still under way fills the old ones."""
-        self.demands = Recent[str, dict[str, list[str]]](10_000)
+        self.demands: Recent[str, Version] = Recent(10_000)
+        self.recent_versions: Recent[str, Version] = Recent(10_000, _RECENT_VERSION_S)
         # By name: the current version of a class, and the time of its confirmation.
         self.current_classes: dict[str, tuple[Json, float]] = {}
         self.decimals: dict[str, int] = {}
@@ -90,7 +94,14 @@ class Session:
         self.lookups: Queue[Lookup] = Queue()
         self.payers: Registry[Payer] = Registry()
         self._lock = Lock()
-        for it in (self.demands, self.creations, self.taken, self.ancestors, self._failed):
+        for it in (
+            self.demands,
+            self.recent_versions,
+            self.creations,
+            self.taken,
+            self.ancestors,
+            self._failed,
+        ):
             it.lock = RLock()
 
     def advance_to(self, height: int) -> None:
@@ -264,20 +275,26 @@ class Session:
             self._chain = chain
         return chain
 
-    def has_registers(self) -> Flow[bool]:
-        """Whether the chain has protocol 4. One that lacks it is asked each time, because it can be upgraded."""
-        if not self._has_registers:
-            status = yield from self.read("status")
+    def has_protocol(self, protocol: int, *, is_current: bool = False) -> Flow[bool]:
+        """Whether the chain has it, or a later one. One that lacks it is asked each time: it can be upgraded."""
+        if self._protocol < protocol:
+            status = yield from self.read("status", current=is_current or None)
             with answer_of(self.url):
-                self._has_registers = status.get("protocol", 1) >= 4
-        return self._has_registers
+                self._protocol = max(self._protocol, int(status.get("protocol", 1)))
+        return self._protocol >= protocol
 
-    def chain_for_registers(self, what: str = "this") -> Flow[str]:
-        """The id of the chain. Fails before protocol 4."""
-        if not (yield from self.has_registers()):
+    def has_registers(self) -> Flow[bool]:
+        """Whether the chain has protocol 4, and so the rules of registers."""
+        return self.has_protocol(4)
+
+    def chain_for_registers(self, what: str = "this", protocol: int = 4) -> Flow[str]:
+        """The id of the chain. Fails before this protocol."""
+        if not (yield from self.has_protocol(protocol)):
             yield from self.current_height()
-            if not (yield from self.has_registers()):
-                message = f"{what} needs protocol 4, which this chain lacks: its members can upgrade it"
+            if not (yield from self.has_protocol(protocol)):
+                message = (
+                    f"{what} needs protocol {protocol}, which this chain lacks: its members can upgrade it"
+                )
                 raise PaymentError(f"{message}; nothing was sent", "NO_REGISTERS")
         return (yield from self.chain_for_terms())
 
@@ -304,7 +321,7 @@ class _Proving(Session):
         self.height, self.trust = session.height, session.trust
         self._client = session
 
-    def has_registers(self) -> Flow[bool]:
+    def has_protocol(self, protocol: int, *, is_current: bool = False) -> Flow[bool]:
         """No proof has the protocol. The routes of registers answer in any."""
         yield from ()
         return True

@@ -49,7 +49,7 @@ class Wallet:
                 if error.code != STORE_UNAVAILABLE:
                     raise
             raise Insufficient(
-                f"{'+'.join(self.keys)} has only {total(held)} of {self.asset}, and {amount} are needed"
+                f"{'+'.join(self.keys)} has only {total(held)} shares of {self.asset}, and {amount} are needed"
             )
         if shuffle and len(self.keys) == 1:
             random.shuffle(held)
@@ -191,6 +191,13 @@ class Wallet:
         return all(key in self.keys for key in keys_of(output.condition))
 
 
+def only_output(session: Session, asset: str) -> Flow[Json | None]:
+    """The unspent output of an asset with one share, whoever owns it."""
+    page = yield from session.read("outputs", asset_id=asset, spent=False, limit=1)
+    with answer_of(session.url):
+        return next(iter(page["items"]), None)
+
+
 def unproven(it: Unspent) -> PaymentError:
     message = f"{it.output.transaction_id} is erased or pruned: name a further node that confirms its outputs"
     return PaymentError(message, "UNPROVEN_OUTPUT")
@@ -208,7 +215,7 @@ def change(spent: Sequence[Unspent], amount: int) -> list[Share]:
         rests[it.condition] += it.amount - taken
         amount -= taken
     if amount:
-        raise Insufficient(f"the named outputs have only {total(spent)}")
+        raise Insufficient(f"the named outputs have only {total(spent)} shares")
     return [Share(*it) for it in (+rests).items()]
 
 

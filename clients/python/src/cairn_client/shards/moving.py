@@ -232,7 +232,7 @@ def _check_at_rest(shards: ShardSet, asset: str, keys: list[str]) -> Flow[None]:
 
 
 def _scattered(spread: Spread) -> ShardError:
-    held = ", ".join(f"{amount} on {it.shard}" for it, amount in spread.items())
+    held = ", ".join(f"{amount} shares on {it.shard}" for it, amount in spread.items())
     return ShardError(
         f"the keys have {held}: name the shard to take them from, or move them to one", "SCATTERED"
     )

@@ -55,6 +55,13 @@ def resolve(shards: ShardSet, name: str) -> Flow[str]:
     return (yield from names.resolve_in(shards.all, name))
 
 
+def resolve_for_change(shards: ShardSet, name: str) -> Flow[str]:
+    """The same for a record that is to be updated or deleted. It fails if another record has had the name."""
+    record = yield from resolve(shards, name)
+    yield from names.check_never_reused((yield from locate(shards, record))[0], name, record)
+    return record
+
+
 def transfer(shards: ShardSet, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[OnShard[Sent]]:
     """Pay where the keys have enough, or else at the home. A keyed payment or a retirement is always made there."""
     home, asset = yield from locate(shards, transfer.asset)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import wraps
 from typing import Concatenate, Unpack
 
-from .. import authority, freezing, models, records
+from .. import authority, cautions, freezing, models, records
 from ..authority import Act, Taking, act_of, new_owner
 from ..canonical import is_id
 from ..conditions import Condition
@@ -126,6 +126,8 @@ def _set_frozen(
                 local = yield from _on(shard, subject)
                 if sent := (yield from freezing.set_frozen(shard, local, frozen, reason, keys)):
                     done.append(shard.answered(sent))
+                if frozen:
+                    yield from cautions.warn(freezing.cautions_of(shard, local))
         except CairnError as error:
             errors.append(error)
     if errors:
@@ -159,4 +161,6 @@ def _perform(shards: ShardSet, act: Act, keys: Sequence[Signer]) -> Flow[list[On
         done += map(shard.answered, (yield from authority.perform_if_held(shard, acts[shard], keys)))
     if not done:
         raise authority.nothing_held(act)
+    for shard in shards.all if act.takes_all else ():
+        yield from cautions.warn(cautions.of_left_outputs(shard, acts[shard].asset, act.from_))
     return done

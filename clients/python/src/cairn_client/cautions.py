@@ -1,0 +1,134 @@
+"""Words the warnings about assets that are no longer valid, and about acts that leave something out."""
+
+import time
+import warnings
+
+from . import models, reads
+from .addresses import public_key
+from .canonical import Json, checked_id
+from .effects import Flow
+from .errors import CairnError, NotFound, Pruned, RegisterWarning, time_text
+from .response import answer_of
+from .session import Session
+from .standing import standing
+from .wallet import Wallet
+
+# A warning names at most so many parts or outputs, and looks at so many ancestors of an asset.
+_NAMED_MAX = 20
+
+
+def warn(cautions: Flow[list[str]]) -> Flow[None]:
+    """For a call that has succeeded, which a failed read must not turn into an error."""
+    try:
+        messages = yield from cautions
+    except CairnError as error:
+        messages = [f"the call has succeeded, but what it leaves out is unknown: {error}"]
+    for message in messages:
+        warnings.warn(message, RegisterWarning, stacklevel=1)
+
+
+def of_asset(session: Session, asset: str) -> Flow[list[str]]:
+    """Whether an asset is withdrawn, deleted, expired or frozen, or is made from a frozen one."""
+    now = yield from standing(session, asset)
+    found = []
+    with answer_of(session.url):
+        if withdrawal := (yield from _withdrawal(session, asset, now)):
+            found.append(withdrawal)
+        elif now["deleted"]:
+            found.append(f"record {asset} is deleted")
+        if (expiry := now["expires_ms"]) is not None and expiry <= time.time() * 1000:
+            found.append(f"asset {asset} has expired at {time_text(expiry)}")
+        if now["frozen_by"]:
+            found.append(f"asset {asset} is frozen by {now['frozen_by']}")
+        if (yield from session.has_registers()):
+            found += yield from _of_ancestors(session, asset)
+    return found
+
+
+def left_by(session: Session, asset: str, owner: str) -> Flow[list[models.Output]]:
+    """The escrows and joint outputs of a key, which `reassign` and `withdraw` take only with `spend`."""
+    owner = public_key(owner)
+    yield from session.current_height()
+    with answer_of(session.url):
+        rows = yield from Wallet(session, checked_id(asset)).rows(owner)
+        return [
+            reads.exact(it) for it in rows if (it["condition"]["details"] or {}).get("public_key") != owner
+        ]
+
+
+def of_left_outputs(session: Session, asset: str, owner: str) -> Flow[list[str]]:
+    left = yield from left_by(session, asset, owner)
+    names = [f"{it['transaction_id']}:{it['output_index']} ({it['amount']} shares)" for it in left]
+    message = f"{owner} keeps escrows or joint outputs of {asset}: {_listed(names)}; take each with `spend`"
+    return [message] if left else []
+
+
+def of_parts(session: Session, asset: str) -> Flow[list[str]]:
+    try:
+        page = yield from session.read("assets", parent=asset, limit=_NAMED_MAX + 1)
+    except (NotFound, Pruned):
+        return []
+    with answer_of(session.url):
+        parts = [str(it["id"]) for it in page["items"]]
+    return [f"the freeze does not stop the parts of {asset}: {_listed(parts)}; freeze each"] if parts else []
+
+
+def of_frozen_issuer(session: Session, class_: str, key: str) -> Flow[list[str]]:
+    if (yield from session.has_protocol(5)):
+        return []
+    if key not in (yield from reads.listed_class(session, class_)).get("issuers", ()):
+        return []
+    return [f"before protocol 5 a frozen key still issues: remove {key} from the issuers of {class_}"]
+
+
+def of_class(session: Session, definition: Json) -> Flow[list[str]]:
+    """What a version that has just been declared does not bring about."""
+    name, found = definition["name"], []
+    has_retention = definition.get("records") and (definition.get("erasure") or {}).get("retention_seconds")
+    if has_retention and not (yield from session.has_protocol(5)):
+        found.append(
+            f"before protocol 5 anybody can erase the present data of {name} after its retention period"
+        )
+    if definition["version"] > 1 and (powers := _powers_in(definition)):
+        listed = yield from session.read(f"classes/{name}", version=definition["version"] - 1)
+        with answer_of(session.url):
+            added = sorted(powers - _powers_in(listed["definition"]))
+        if added:
+            message = f"version {definition['version']} of {name} adds {', '.join(added)} only for new assets"
+            found.append(f"{message}: from protocol 5 on, the owner of a record agrees with `accept_rules`")
+    return found
+
+
+def _powers_in(definition: Json) -> set[str]:
+    """Those that an existing record gets only with the signature of its owner."""
+    if not definition.get("records"):
+        return set()
+    erasers = (f"erasure by {it}" for it in (definition.get("erasure") or {}).get("by", ()))
+    return {*definition.get("authority", {}).get("may", ()), *erasers, *(definition.keys() & {"editors"})}
+
+
+def _withdrawal(session: Session, asset: str, now: models.Standing) -> Flow[str | None]:
+    if "authority" not in now["rules"] or (found := (yield from reads.asset(session, asset)))["holders"]:
+        return None
+    last = yield from reads.transaction(session, found["last_transaction"]["id"])
+    if last.terms.get("authority", {}).get("act") != "withdraw":
+        return None
+    reason = f", for the reason {last.metadata['reason']!r}" if "reason" in last.metadata else ""
+    return f"asset {asset} is withdrawn by its authority in {last.id}{reason}"
+
+
+def _of_ancestors(session: Session, asset: str) -> Flow[list[str]]:
+    line, found = [asset], []
+    # The list grows while it is read.
+    for child in line:
+        origin = yield from reads.creation(session, child)
+        for parent in origin.terms.get("parents", ()) if origin else ():
+            if parent not in line and len(line) <= _NAMED_MAX:
+                line.append(parent)
+                if freeze := (yield from standing(session, parent))["frozen_by"]:
+                    found.append(f"asset {asset} is made from {parent}, which is frozen by {freeze}")
+    return found
+
+
+def _listed(names: list[str]) -> str:
+    return ", ".join(names[:_NAMED_MAX]) + (" and more" if len(names) > _NAMED_MAX else "")

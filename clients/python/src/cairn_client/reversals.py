@@ -1,0 +1,144 @@
+"""Pays a payment back once, as its receiver or as the authority of its class."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from . import reads
+from .addresses import public_key
+from .authority import reassign
+from .canonical import Json
+from .conditions import Condition, keys_of
+from .effects import Flow
+from .errors import PaymentError, Pruned, Rejected
+from .idempotency import use_of
+from .keys import Signer
+from .payments import Transfer, transfer
+from .sending import Sent
+from .session import Session
+from .standing import standing
+from .terms import key_of, own_metadata
+from .transaction import Parsed, Share
+
+
+@dataclass(frozen=True)
+class _Reversal:
+    payment: Parsed
+    receiver: str
+    returned: Share
+
+    @property
+    def text(self) -> str:
+        """The receiver's idempotency key, and the authority's reason."""
+        return f"reversal of {self.payment.id}"
+
+    @property
+    def key_of_authority(self) -> str:
+        return f"{self.text} to {self.receiver}"
+
+
+def reverse(
+    session: Session,
+    payment: str,
+    key: Signer,
+    *more: Signer,
+    metadata: Json | None = None,
+    owner: str | None = None,
+) -> Flow[Sent]:
+    """Pay back all that a receiver got in a transfer. Repeating the call adds nothing.
+
+    The receiver signs, or else the authority, which names one of several receivers in `owner`.
+    """
+    own = own_metadata(metadata)
+    reversal = yield from _reversal_of(
+        session, payment, key.public, None if owner is None else public_key(owner)
+    )
+    asset, (payer, amount) = reversal.payment.asset, reversal.returned
+    yield from session.current_height()
+    authority = ((yield from standing(session, asset))["authority"] or {}).get("keys", [])
+    if key.public not in (reversal.receiver, *authority):
+        raise _not_reversible(
+            payment, f"{key.public} has received nothing in it, and is no key of an authority"
+        )
+    if earlier := (yield from _earlier(session, reversal, authority)):
+        return earlier
+    if key.public != reversal.receiver:
+        if own:
+            raise ValueError("the reversal by an authority has only its reason: leave out `metadata`")
+        [sent] = yield from reassign(
+            session,
+            asset,
+            key,
+            *more,
+            to=payer,
+            from_=reversal.receiver,
+            amount=amount,
+            reason=reversal.text,
+            idempotency_key=reversal.key_of_authority,
+        )
+        return sent
+    back = Transfer(asset, to=[reversal.returned], metadata=own, idempotency_key=reversal.text)
+    try:
+        return (yield from transfer(session, replace(back, metadata=own | {"reverses": payment}), key, *more))
+    except Rejected as error:
+        if error.code != "CLASS_SCHEMA":
+            raise
+    return (yield from transfer(session, back, key, *more))
+
+
+def _reversal_of(session: Session, id: str, signer: str, owner: str | None) -> Flow[_Reversal]:
+    payment = yield from reads.transaction(session, id)
+    if payment.operation != "TRANSFER" or payment.terms.keys() & {"authority", "revision", "move"}:
+        raise _not_reversible(id, "it is a creation, an act of an authority, a revision or a move")
+    payer = yield from _payer_of(session, payment)
+    unpaid = {payment.terms.get("retire"), *(it["output"] for it in payment.terms.get("escrow", ()))}
+    received = Counter[str]()
+    for at, (condition, amount) in enumerate(payment.outputs):
+        if at not in unpaid and condition != payer and isinstance(condition, str):
+            received[condition] += amount
+    if not received:
+        raise _not_reversible(id, "it has paid no other single key; `cancel` ends an escrow")
+    if owner is None and signer not in received and len(received) > 1:
+        raise _not_reversible(
+            id, "it has several receivers: one of them signs, or the authority names `owner`"
+        )
+    receiver = owner or (signer if signer in received else next(iter(received)))
+    if receiver not in received:
+        raise _not_reversible(id, f"{receiver} has received nothing in it")
+    return _Reversal(payment, receiver, Share(payer, received[receiver]))
+
+
+def _payer_of(session: Session, payment: Parsed) -> Flow[Condition]:
+    """The owner of its inputs. For the claim of an escrow it is the sender."""
+    owners = {tuple(it["owners_before"]) for it in payment.body["inputs"]}
+    if len(owners) > 1:
+        raise _not_reversible(payment.id, "it has several payers")
+    keys, first = owners.pop(), payment.spends[0]
+    try:
+        maker = yield from reads.transaction(session, first.transaction_id)
+    except Pruned:
+        # A claim pays its own signer first, and joint owners have a condition that only the maker shows.
+        if len(keys) > 1 or payment.outputs[0].condition == keys[0]:
+            raise
+        return str(keys[0])
+    condition = maker.outputs[first.output_index].condition
+    for escrow in maker.terms.get("escrow", ()):
+        if escrow["output"] == first.output_index:
+            return next(it for it in keys_of(condition) if it != escrow["receiver"])
+    return condition
+
+
+def _earlier(session: Session, reversal: _Reversal, authority: Sequence[str]) -> Flow[Sent | None]:
+    """A receiver could use the key for something else, so only a transaction that pays back counts."""
+    names = [(reversal.receiver, reversal.text), *((it, reversal.key_of_authority) for it in authority)]
+    for payer, text in names:
+        if use := (yield from use_of(session, {"payer": payer, "key": key_of(text)})):
+            made, sent = use
+            is_paid = made.asset == reversal.payment.asset and reversal.returned in made.outputs
+            if is_paid and not made.terms.keys() & {"retire", "move"}:
+                return sent
+    return None
+
+
+def _not_reversible(payment: str, why: str) -> PaymentError:
+    return PaymentError(f"{payment} cannot be reversed: {why}", "NOT_REVERSIBLE")
