@@ -1,15 +1,17 @@
 // Reassignments and withdrawals: transfers that the authority of a class signs in place of the owners.
+import { cautionsOfLeftOutputs, warned } from './cautions.js'
 import { allOf, bareCondition, type Condition, conditionOf, keysOf, uriOf } from './conditions.js'
 import { PaymentError } from './errors.js'
 import { checkedReason, noPower } from './freezes.js'
 import { useOf } from './idempotency.js'
 import { bareKey, type PublicKey, publicKeys, type Signer } from './keys.js'
+import { checkOnlyShard } from './links.js'
 import { checkOptions, ownMembers } from './options.js'
 import { earlierDespite } from './payer.js'
 import { Prepared } from './prepared.js'
 import { madeOutputs, type Reads, unproven } from './reads.js'
 import { contended } from './records.js'
-import { repeatedRules } from './registers.js'
+import { repeatedRules, staysAtHome } from './registers.js'
 import { covering } from './selection.js'
 import { type Sent, sentOf, signAndSend } from './sending.js'
 import { idempotencyKey, randomSalt } from './terms.js'
@@ -56,6 +58,15 @@ export function checkedReassignment(given: Reassignment): Act {
   return act
 }
 
+/** An act on one ledger. Its last transaction warns of the outputs that it has left. */
+export async function perform(client: Reads, act: Act, signers: Signer[]): Promise<Sent[]> {
+  await checkReach(client, act)
+  const all = await actIfHeld(client, act, signers)
+  const last = all.pop()
+  if (!last) throw nothingHeld(act)
+  return [...all, takesAll(act) ? await warned(last, cautionsOfLeftOutputs(client, act.asset, act.from)) : last]
+}
+
 /** Returns no transaction if the owner has nothing. */
 export async function actIfHeld(client: Reads, act: Act, signers: Signer[]): Promise<Sent[]> {
   const [keys, all] = [publicKeys(signers), [] as Sent[]]
@@ -76,6 +87,7 @@ export async function actIfHeld(client: Reads, act: Act, signers: Signer[]): Pro
 
 /** The first transaction of an act. */
 export async function prepareAct(client: Reads, act: Act, keys: PublicKey[]): Promise<Prepared> {
+  await checkReach(client, act)
   const earlier = await earlierAct(client, act, keys)
   if (earlier) throw new PaymentError(`the act is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
   return (await nextAct(client, act, keys)) ?? Promise.reject(nothingHeld(act))
@@ -117,8 +129,14 @@ export function nothingHeld({ from, asset }: Act): PaymentError {
   return new PaymentError(message, { code: 'INSUFFICIENT' })
 }
 
-function takesAll({ amount, spend }: Act): boolean {
+export function takesAll({ amount, spend }: Act): boolean {
   return amount === undefined && spend === undefined
+}
+
+async function checkReach(client: Reads, act: Act): Promise<void> {
+  if (!takesAll(act)) return
+  await client.chainForRegisters()
+  if (!staysAtHome((await client.standing(act.asset)).rules)) await checkOnlyShard(client, `all shares of ${act.from}`)
 }
 
 async function nextAct(client: Reads, act: Act, keys: PublicKey[]): Promise<Prepared | undefined> {

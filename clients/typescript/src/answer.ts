@@ -81,6 +81,12 @@ export class Answer {
     }
   }
 
+  /** The same with numbers as they were written, and with amounts as text. */
+  exact<T>(): T {
+    this.json()
+    return parseExact(this.text) as T
+  }
+
   /** The committed transaction in a report. An erased one is the word of this validator. */
   transaction(): Signed {
     const { id, status } = this.json<Api['Report']>()

@@ -1,5 +1,7 @@
 // The numbers under which a record takes its unique values.
 import type { Api } from './api.js'
+import type { ClassDefinition } from './create.js'
+import { withFields } from './fields.js'
 import { canonical, isObject } from './json.js'
 import type { Protection } from './protection.js'
 import type { Reads } from './reads.js'
@@ -28,14 +30,28 @@ export async function claimsOf(client: Reads, wanted: Wanted, protection: Protec
   // An update without the term keeps its values.
   if (wanted.formerHash && wanted.formerHash === uniqueHash(rules, wanted.data)) return undefined
   const data = only(wanted.data, paths) ?? {}
-  const body = canonical({ class: wanted.class.name, record: wanted.record, data }, 'written')
-  const query = { min_height: wanted.formerHash ? client.http.state.seenHeight : await client.currentHeight() }
-  return (await client.http.request({ path: 'claims', query, body })).json<Api['Claims']>().claims
+  if (!wanted.formerHash) await client.currentHeight()
+  return ask(client, { class: wanted.class.name, record: wanted.record, data })
+}
+
+/** The number with which a new record would take these values, one for each path of a unique field. */
+export async function nextClaim(client: Reads, definition: ClassDefinition, field: string, values: unknown[]) {
+  const own = uniquePaths({ ...definition, unique: [field] }).map((it) => `data.${it}`)
+  // The route needs a value in each field.
+  const all = uniquePaths(definition).map((it) => `data.${it}`)
+  const { asset } = withFields({ asset: { data: {} }, metadata: null }, all, (it) => values[own.indexOf(it)] ?? '0')
+  const claims = await ask(client, { class: definition.name, data: asset.data })
+  return Number(claims[definition.unique?.indexOf(field) ?? 0])
 }
 
 /** Equal if two revisions have the same unique values, as they are written. */
 export function uniqueHash(rules: RegisterRules & { unique?: string[] }, data: object | null): string {
   return hashOf(canonical(only(data, uniquePaths(rules))))
+}
+
+async function ask({ http }: Reads, wanted: { class: string; record?: string; data: object }): Promise<number[]> {
+  const request = { path: 'claims', query: { min_height: http.state.seenHeight }, body: canonical(wanted, 'written') }
+  return (await http.request(request)).json<Api['Claims']>().claims
 }
 
 /** What lies at these paths of a value. */

@@ -1,6 +1,7 @@
 import { checkedReassignment, checkedWithdrawal, prepareAct, type Reassignment, type Withdrawal } from './acts.js'
 import type { Api } from './api.js'
 import { sendAll } from './batches.js'
+import { leftBy } from './cautions.js'
 import { type Certification, type CertifiedRead, certifiedItems, fetchCertified } from './certified.js'
 import { resendAncestors } from './chain.js'
 import { type ClassDefinition, type Create, creationOf } from './create.js'
@@ -17,13 +18,13 @@ import type { SealedField } from './envelope.js'
 import { type Erase, erasureStatus, planErasure } from './erasure.js'
 import { Rejected } from './errors.js'
 import { type AttachedBy, verifyFile } from './files.js'
-import { type Freeze, type FreezeTarget, freezesOf, frozenOf, prepareFreeze } from './freezes.js'
+import { type Freeze, type FreezeTarget, freezesOf, frozenOf, prepareFreeze, withinReach } from './freezes.js'
 import { checkGroup, Group } from './group.js'
 import { Http, parted, route, type Settings } from './http.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { carryFrom, type LedgerLink, link, links, localAsset } from './links.js'
 import { awaitMove, type Moved } from './moves.js'
-import { resolve } from './names.js'
+import { checkNeverReused, resolve } from './names.js'
 import { open } from './opening.js'
 import { type Deadline, deadlineMs } from './options.js'
 import { prepareTransfer, type Transfer } from './payment.js'
@@ -113,11 +114,11 @@ export class Client extends Reads {
 
   /** A freeze for these keys of the authority to sign, or `undefined` if it is in force already. */
   async prepareFreeze(freeze: Freeze, signers: PublicKey[]): Promise<Prepared | undefined> {
-    return prepareFreeze(this, await frozenOf(this, freeze, ['reason']), true, freeze.reason, signers.map(bareKey))
+    return prepareFreeze(this, await withinReach(this, freeze), true, freeze.reason, signers.map(bareKey))
   }
 
   async prepareUnfreeze(freeze: Freeze, signers: PublicKey[]): Promise<Prepared | undefined> {
-    return prepareFreeze(this, await frozenOf(this, freeze, ['reason']), false, freeze.reason, signers.map(bareKey))
+    return prepareFreeze(this, await withinReach(this, freeze), false, freeze.reason, signers.map(bareKey))
   }
 
   /** The first transaction of a reassignment, for these keys of the authority to sign. */
@@ -134,6 +135,11 @@ export class Client extends Reads {
     return freezesOf(this, await frozenOf(this, target))
   }
 
+  /** The escrows and joint outputs of a key, which `reassign` and `withdraw` take only with `spend`. */
+  async leftBy({ asset, from }: Pick<Withdrawal, 'asset' | 'from'>): Promise<Api['Output'][]> {
+    return leftBy(this, route`${asset}`, bareKey(from))
+  }
+
   /** Makes a group of transactions without signatures. */
   async bind(members: readonly Prepared[], until: Deadline): Promise<Group> {
     return Group.bind(members, await this.chainForTerms(), deadlineMs(until))
@@ -147,6 +153,13 @@ export class Client extends Reads {
   /** The id of the only asset with a name, such as `diamond/A-17` or `kwh/P1+2027-01`. Two of several validators must agree. */
   resolve(name: string): Promise<string> {
     return resolve(name, async () => [this])
+  }
+
+  /** The same for a record that is to be updated or deleted. It throws if another record has had the name. */
+  async resolveForChange(name: string): Promise<string> {
+    const record = await this.resolve(name)
+    await checkNeverReused(this, name, record)
+    return record
   }
 
   /** The transactions with any of these words, in all blocks that this client has seen. */

@@ -145,11 +145,13 @@ async function classOf(
   const { issue, class: given } = asset
   const origin = issue && (await unlessPruned(client.transaction(issue)))
   const name = issue ? (origin ? origin.terms.class : await classOfAsset(client, issue))?.name : given
-  if (issue && !name)
-    throw new PaymentError(`asset ${issue} has no class, so its supply is fixed`, { code: 'SUPPLY_FIXED' })
+  if (issue && !name) {
+    const remedy = 'to issue more later, create an asset in a class with reissuable'
+    throw new PaymentError(`asset ${issue} has no class, so its supply is fixed: ${remedy}`, { code: 'SUPPLY_FIXED' })
+  }
   if (name === undefined) return undefined
   const listed = await sharedRead(client.http, `class ${name}`, (http) => newestClass(new Reads(http), name))
-  // A further issue is sealed by the version of its asset.
+  // The seals of a further issue are confirmed with those of its asset.
   const hasData = !issue && [asset.data, asset.metadata].some((it) => Object.keys(it ?? {}).length > 0)
   const { version, definition } = hasData ? await confirmedCurrent(client, name, listed) : listed
   const { unique, ...rules } = issue ? ({} as Partial<ClassDefinition>) : (definition as Partial<ClassDefinition>)

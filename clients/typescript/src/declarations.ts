@@ -3,13 +3,13 @@ import type { Api } from './api.js'
 import type { Client } from './client.js'
 import { allOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { beyondProtocol3, checkFields, lacksCompare, normalised } from './definitions.js'
+import { beyondProtocol3, beyondProtocol4, checkFields, lacksCompare, normalised } from './definitions.js'
 import { InvalidAnswer, PaymentError, Rejected, unlessAbsent } from './errors.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { ownMembers } from './options.js'
 import { Prepared } from './prepared.js'
-import { agreed, currentIfAbsent, Reads } from './reads.js'
+import { agreed, currentIfAbsent, hasProtocol, Reads } from './reads.js'
 import { type RegisterRules, RULES, withKeptRules } from './registers.js'
 import type { Terms } from './terms.js'
 
@@ -34,6 +34,10 @@ export async function prepareClass(client: Client, given: ClassDefinition, signe
     throw new RangeError(`+ and ? in the unique field ${unique} need compare, or a schema with that name`)
   const later = beyondProtocol3(definition)
   if (later) await client.chainForRegisters(later)
+  const newest = beyondProtocol4(definition)
+  if (newest) await client.chainForRegisters(newest, 5)
+  if (definition.compare === 'looks' && (definition.version ?? 1) === 1)
+    definition.compare = await newestLooks(client, definition.name)
   const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }
   // Defaults in a later version would silently remove the other administrators and issuers.
   return declaration(client, 'class', (definition.version ?? 1) === 1 ? { ...first, ...definition } : definition, keys)
@@ -88,6 +92,13 @@ export async function voteForPolicy(client: Client, policy: Policy, member: Sign
 export async function declaration(client: Client, declares: Terms['declares'], data: object, keys: PublicKey[]) {
   const terms = { declares, chain: await client.chainForTerms() }
   return Prepared.create(data, keys, { shares: [{ to: allOf(keys), amount: 1n }], terms })
+}
+
+/** From protocol 5 on, `looks` also makes hyphens alike. A repeated declaration stays as it was. */
+async function newestLooks(client: Client, name: string): Promise<'looks' | 'looks2'> {
+  await client.currentHeight()
+  if (!(await hasProtocol(client, 5))) return 'looks'
+  return Object((await unlessAbsent(client.class(name)))?.definition).compare === 'looks' ? 'looks' : 'looks2'
 }
 
 /** Those of the version before. One validator alone could add a key to the authority. */

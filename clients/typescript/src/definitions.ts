@@ -1,7 +1,7 @@
 // Prepares the definition of a class, and checks its sealed and unique fields against its schemas.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import type { ClassDefinition } from './create.js'
-import { canonical, copiedObject } from './json.js'
+import { canonical, copiedObject, isObject } from './json.js'
 import { bareKey } from './keys.js'
 import { ownMembers } from './options.js'
 import { outline } from './outline.js'
@@ -23,7 +23,13 @@ export function normalised(given: object): ClassDefinition {
   const definition = copiedObject('a definition', 'toJSON' in given ? given : ownMembers(given)) as ClassDefinition
   dropRemarks(definition.data_schema)
   dropRemarks(definition.metadata_schema)
-  const { erasure, authority } = definition
+  const { erasure, authority, editors } = definition
+  if (editors) {
+    if (!isObject(editors) || !Array.isArray(editors.keys ?? []))
+      throw new TypeError('editors are such as { keys: [publicKey] } or { issuers: true }')
+    editors.keys = editors.keys?.length ? [...new Set(editors.keys.map(bareKey))].sort() : undefined
+    editors.issuers ||= undefined
+  }
   if (authority) {
     if (!Array.isArray(authority.keys) || !Array.isArray(authority.may))
       throw new TypeError("an authority has keys and may, such as { keys: [publicKey], may: ['freeze'] }")
@@ -80,6 +86,18 @@ export function beyondProtocol3(definition: ClassDefinition): string | undefined
   if (keyword) return `${keyword} in this schema`
   const isLong = utf8ToBytes(canonical(definition, 'written')).length > BYTES_MAX_IN_PROTOCOL_3
   return isLong ? `a class of more than ${BYTES_MAX_IN_PROTOCOL_3} bytes` : undefined
+}
+
+/** The same for protocol 5. */
+export function beyondProtocol4({ editors, compare }: ClassDefinition): string | undefined {
+  if (editors) return 'editors in a class'
+  return compare === 'looks2' || compare === 'compact' ? `compare: ${compare}` : undefined
+}
+
+/** Whether the schema gives a field a type that is no object. */
+export function refusesEnvelope(definition: ClassDefinition, path: string): boolean {
+  const found = lookUp(definition, path)
+  return found.is === 'listed' && !allows(found.schema, 'object')
 }
 
 function pathsOf(definition: ClassDefinition, name: string): string[] {

@@ -1,8 +1,9 @@
 // The fields that the class of a write wants sealed.
 import type { Api } from './api.js'
 import type { ClassDefinition } from './create.js'
+import { refusesEnvelope } from './definitions.js'
 import { unlessStoreUnavailable } from './errors.js'
-import type { Content } from './fields.js'
+import { type Content, fieldsOf } from './fields.js'
 import type { Http } from './http.js'
 import type { PublicKey } from './keys.js'
 import { perClient, Recent } from './memory.js'
@@ -16,24 +17,38 @@ const REMEMBERED_MAX = 10_000
 /** How long a confirmed version counts as the current one, unless a validator names a later one. */
 const CURRENT_FOR_MS = 60_000
 
+/** For so long a payment may miss that another program has made its class seal a field. */
+const RECENT_FOR_MS = 2000
+
 /** The readers of each path. */
-type Demands = Record<string, PublicKey[]>
+export type Demands = Record<string, PublicKey[]>
+
+/** The demands of one version of a class. Without a class it has no name. */
+export interface Sealing {
+  name?: string
+  version: number
+  demands: Demands
+}
 
 type Version = Pick<Api['ClassVersion'], 'version' | 'definition'>
 
-/** By an asset, or a version of a class. An asset keeps its version, so they never change. */
-const rememberedBy = perClient(() => new Recent<string, Demands>(REMEMBERED_MAX))
+/** By an asset, or a version of a class. Neither ever changes. */
+const rememberedBy = perClient(() => new Recent<string, Sealing>(REMEMBERED_MAX))
+
+/** By the name of a class: the current version for payments, and the time of its reading. */
+export const recentVersionsOf = perClient(() => new Recent<string, Sealing & { since: number }>(REMEMBERED_MAX))
 
 /** By the name of a class: its current version, and the time of the confirmation. */
 const currentVersionsOf = perClient(() => new Recent<string, Version & { since: number }>(REMEMBERED_MAX))
 
 /** The current version of a class. One validator alone could list a version from before a demand. */
-export async function confirmedCurrent(client: Reads, name: string, listed: Version): Promise<Version> {
+export async function confirmedCurrent(client: Reads, name: string, listed: Version, asset?: string): Promise<Version> {
   if (client.http.state.urls.length === 1) return listed
-  return sharedRead(client.http, `current ${listed.version} ${name}`, (http) => confirm(new Reads(http), name, listed))
+  const read = (http: Http) => confirm(new Reads(http), name, listed, asset)
+  return sharedRead(client.http, `current ${listed.version} ${name}`, read)
 }
 
-async function confirm(client: Reads, name: string, listed: Version): Promise<Version> {
+async function confirm(client: Reads, name: string, listed: Version, asset?: string): Promise<Version> {
   const known = currentVersionsOf(client.http)
   const last = known.get(name)
   if (last && last.version >= listed.version && performance.now() - last.since < CURRENT_FOR_MS) return last
@@ -42,55 +57,98 @@ async function confirm(client: Reads, name: string, listed: Version): Promise<Ve
     await at.currentHeight()
     return at.class(name)
   }
-  const found = await agreed(client, `the fields that ${name} wants sealed`, current, (it) => [
+  const essenceOf = (it: Version) => [
     it.version,
     Object(it.definition).unique ?? [],
     repeatedRules(Object(it.definition)) ?? null,
-  ])
+  ]
+  const found = await agreed(client, `the fields that ${name} wants sealed`, current, essenceOf, { asset })
   known.set(name, { ...found, since: performance.now() })
   return found
 }
 
-export async function demandsOf(client: Reads, { asset, metadata }: Content): Promise<Demands> {
-  const id = asset?.id ?? metadata?.$cairn?.issue
-  if (!id) return ofVersion(client, metadata?.$cairn?.class)
-  const demands = await unlessStoreUnavailable(remembered(client, id, (at) => ofAsset(at, id)))
+/** A write of an existing asset seals what its own version demands, and what the current one does. */
+export async function demandsOf(client: Reads, content: Content): Promise<Demands> {
+  const terms = content.metadata?.$cairn
+  const id = content.asset?.id ?? terms?.issue
+  if (!id) return (await ofVersion(client, terms?.class)).demands
+  const known = await unlessStoreUnavailable(remembered(client, id, (at) => ofAsset(at, id)))
   // This is not remembered, because the asset may not exist yet.
-  return demands ?? demandsIn(await classOfAsset(client, id))
+  const own = known ?? sealingIn(await classOfAsset(client, id))
+  if (!own.name) return {}
+  const current = await recentVersion(client, own.name, id)
+  await checkSealable(client, own, current, content)
+  return combined(own, current)
 }
 
-async function ofAsset(client: Reads, id: string): Promise<Demands> {
-  const origin = await originOf(client, id)
-  if (origin) return ofVersion(client, origin.class, id)
-  // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
-  await client.voucher(id)
-  return demandsIn(await classOfAsset(client, id))
+/** An outer field comes first, and so covers the fields within it. */
+export function combined({ demands: own }: Sealing, { demands: current }: Sealing): Demands {
+  const paths = Object.keys({ ...own, ...current }).sort((left, right) => left.length - right.length)
+  return Object.fromEntries(paths.map((it) => [it, [...(own[it] ?? []), ...(current[it] ?? [])]]))
+}
+
+/** The schema of an earlier version takes an envelope only where it seals, or allows an object. */
+export async function checkSealable(client: Reads, own: Sealing, current: Sealing, content: Content): Promise<void> {
+  const paths = Object.keys(current.demands).filter((it) => !own.demands[it] && fieldsOf(content).has(it))
+  if (paths.length === 0) return
+  const { definition } = await client.class(String(own.name), { version: own.version })
+  const path = paths.find((it) => refusesEnvelope(Object(definition), it))
+  if (!path) return
+  // The owner of a record may have accepted the current version.
+  if (content.asset?.id && (await client.standing(content.asset.id)).accepted_version === current.version) return
+  const remedy = path.startsWith('data.') ? '; a record takes the current schema from protocol 5 on' : ''
+  throw new RangeError(
+    `\`${path}\` is sealed by version ${current.version} of the class, but this asset keeps the schema of ` +
+      `version ${own.version}, which takes no sealed value there: leave the field out${remedy}`,
+  )
 }
 
 /** One validator alone could add a reader, or hide a demand to get the value in clear. */
-async function ofVersion(client: Reads, reference?: ClassReference, asset?: string): Promise<Demands> {
-  if (!reference) return {}
+export async function ofVersion(client: Reads, reference?: ClassReference, asset?: string): Promise<Sealing> {
+  if (!reference) return sealingIn({})
   const { name, version } = reference
-  const read = async (at: Reads) =>
-    demandsIn(Object((await currentIfAbsent(at, () => at.class(name, { version }))).definition))
+  const read = async (at: Reads) => {
+    const { definition } = await currentIfAbsent(at, () => at.class(name, { version }))
+    return sealingIn({ ...Object(definition), name, version })
+  }
   const what = `version ${version} of ${name}`
   return remembered(client, what, (at) => agreed(at, what, read, undefined, { asset }))
 }
 
+async function recentVersion(client: Reads, name: string, asset: string): Promise<Sealing> {
+  const recent = recentVersionsOf(client.http)
+  const known = () => [recent.get(name)].find((it) => it && performance.now() - it.since < RECENT_FOR_MS)
+  const read = async (at: Reads) => {
+    const { version } = await confirmedCurrent(at, name, await at.class(name), asset)
+    const found = await ofVersion(at, { name, version }, asset)
+    recent.set(name, { ...found, since: performance.now() })
+    return found
+  }
+  return known() ?? sharedRead(client.http, `recent ${name}`, async (http) => known() ?? read(new Reads(http)))
+}
+
+async function ofAsset(client: Reads, id: string): Promise<Sealing> {
+  const origin = await originOf(client, id)
+  if (origin) return ofVersion(client, origin.class, id)
+  // A voucher has no CREATE. One that has not arrived yet must not be remembered as having no class.
+  await client.voucher(id)
+  return sealingIn(await classOfAsset(client, id))
+}
+
 /** Concurrent calls read the demands once. */
-async function remembered(client: Reads, what: string, read: (client: Reads) => Promise<Demands>): Promise<Demands> {
+async function remembered(client: Reads, what: string, read: (client: Reads) => Promise<Sealing>): Promise<Sealing> {
   const { http } = client
   // A proof holds only for its chain, and the client forgets a false one.
   const name = `${await client.chainForTerms()} ${what}`
   const known = rememberedBy(http)
   const readOnce = async (shared: Http) => {
-    const demands = known.get(name) ?? (await read(new Reads(shared)))
-    known.set(name, demands)
-    return demands
+    const sealing = known.get(name) ?? (await read(new Reads(shared)))
+    known.set(name, sealing)
+    return sealing
   }
   return known.get(name) ?? sharedRead(http, `demands ${name}`, readOnce)
 }
 
-function demandsIn({ sealed }: Partial<ClassDefinition>): Demands {
-  return Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []]))
+function sealingIn({ name, version = 1, sealed }: Partial<ClassDefinition>): Sealing {
+  return { name, version, demands: Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []])) }
 }

@@ -11,7 +11,8 @@ export class CairnError extends Error {
   readonly field?: string
 
   constructor(message: string, details: { code?: ErrorCode; field?: string; cause?: unknown } = {}) {
-    super(message, details)
+    // The ledger words a refusal without a calendar.
+    super(message?.replace(/\b(\d{1,14}) ms since 1970/g, (_, ms) => timeText(Number(ms))), details)
     this.code = details.code
     this.field = details.field
   }
@@ -82,6 +83,11 @@ export class OutcomeUnknown extends CairnError {
   }
 }
 
+/** RFC 3339, to the second. */
+export function timeText(unixMs: number): string {
+  return new Date(unixMs).toISOString().replace(/\.\d+Z$/, 'Z')
+}
+
 /** Gives `undefined` in place of the error `PRUNED`. */
 export function unlessPruned<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((error) => (hasCode(error, 'PRUNED') ? undefined : Promise.reject(error)))
@@ -102,7 +108,7 @@ export function unlessTransient<T>(read: Promise<T>): Promise<T | undefined> {
 
 /** Whether another transaction came first, so that a new attempt may succeed. */
 export function isOvertaken(error: unknown): boolean {
-  return hasCode(error, 'DOUBLE_SPEND', 'NUMBER_TAKEN', 'REVISION_CONFLICT')
+  return hasCode(error, 'DOUBLE_SPEND', 'NUMBER_TAKEN', 'REVISION_CONFLICT', 'CLASS_VERSION')
 }
 
 export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {

@@ -1,5 +1,6 @@
 // Proves by receipts that committed transactions have attached a file.
 import type { Api } from './api.js'
+import { cautionsOfAsset } from './cautions.js'
 import type { Client } from './client.js'
 import { InvalidAnswer, Rejected } from './errors.js'
 import { bareKey, type PublicKey } from './keys.js'
@@ -38,13 +39,19 @@ export async function verifyFile(
   const receipts: Receipt[] = []
   for await (const { id } of client.transactions({ file: file.sha256 })) {
     const found = await client.transaction(id)
-    if (counts(found) && !(await isRevoked(client, found, trust))) receipts.push(await client.verify(id, trust))
+    if (counts(found) && !(await isRevoked(client, found, trust))) receipts.push(await receiptOf(client, found, trust))
     if (receipts.length === RECEIPTS_MAX) break
   }
   if (receipts.length > 0) return receipts
   throw new Rejected('this file was changed, revoked, or never attached for this asset and signer', {
     code: 'NOT_FOUND',
   })
+}
+
+async function receiptOf(client: Client, found: Signed, trust: Trust): Promise<Receipt> {
+  const receipt = await client.verify(found.id, trust)
+  const warnings = await cautionsOfAsset(client, Object(found.terms.about).asset ?? found.asset)
+  return warnings.length > 0 ? { ...receipt, warnings } : receipt
 }
 
 async function isRevoked(client: Client, found: Signed, trust: Trust): Promise<boolean> {

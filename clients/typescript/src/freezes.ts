@@ -1,15 +1,17 @@
 // Freezes and handovers: statements that take the next number of a series.
 import type { Api } from './api.js'
+import { cautionsOfFrozenIssuer, cautionsOfParts, warned } from './cautions.js'
 import { allOf } from './conditions.js'
 import { PaymentError } from './errors.js'
 import { route } from './http.js'
 import { copiedObject } from './json.js'
 import { bareKey, type PublicKey, publicKeys, type Signer } from './keys.js'
+import { checkOnlyShard } from './links.js'
 import { checkOptions } from './options.js'
 import { Prepared } from './prepared.js'
-import { agreed, currentIfAbsent, type Reads } from './reads.js'
+import { agreed, currentIfAbsent, hasProtocol, onlyOutput, type Reads } from './reads.js'
 import { contended } from './records.js'
-import type { Power } from './registers.js'
+import { type Power, staysAtHome } from './registers.js'
 import { type Sent, signAndSend } from './sending.js'
 import { randomSalt, type Subject, type Terms } from './terms.js'
 
@@ -23,6 +25,7 @@ export type Freeze = FreezeTarget & { reason: string }
 export interface Frozen {
   class: string
   about: Subject
+  isOnOneShard?: boolean
 }
 
 export interface Handover {
@@ -41,7 +44,14 @@ export async function frozenOf(client: Reads, target: FreezeTarget, further: str
   if (!asset) return { class: name.toLowerCase(), about: { key: bareKey(owner) } }
   const { class: reference, rules } = await client.standing(asset)
   if (!reference || !rules.authority?.may.includes('freeze')) throw noPower('freeze', asset)
-  return { class: reference.name, about: { asset } }
+  return { class: reference.name, about: { asset }, isOnOneShard: staysAtHome(rules) }
+}
+
+/** The same for a write. It throws if other shards would not get it. */
+export async function withinReach(client: Reads, freeze: Freeze): Promise<Frozen> {
+  const what = await frozenOf(client, freeze, ['reason'])
+  if (!what.isOnOneShard) await checkOnlyShard(client, 'the shares there')
+  return what
 }
 
 export function freezesOf(client: Reads, { class: name, about }: Frozen): Promise<Api['Freezes']> {
@@ -64,7 +74,8 @@ export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean
 export function setFrozen(client: Reads, what: Frozen, frozen: boolean, reason: string, signers: Signer[]) {
   return contended(client, async (): Promise<Sent | undefined> => {
     const prepared = await prepareFreeze(client, what, frozen, reason, publicKeys(signers))
-    return prepared && signAndSend(client.http, prepared, signers)
+    const sent = prepared && (await signAndSend(client.http, prepared, signers))
+    return sent && frozen ? warned(sent, cautionsOf(client, what)) : sent
   })
 }
 
@@ -74,13 +85,19 @@ export async function handOver(client: Reads, handover: Handover, signers: Signe
   const data = copiedObject('data', handover.data)
   await client.chainForRegisters()
   await client.currentHeight()
-  const { custodian: present, handovers } = await client.standing(asset)
+  const { custodian: present, handovers, class: reference } = await client.standing(asset)
   const isCustodian = async (at: Reads) => (await at.standing(asset)).custodian === custodian
   if (present === custodian && (await agreed(client, 'the custodian', isCustodian))) return undefined
-  const query = { public_key: keys[0], asset_id: asset, spent: false }
-  const [owned] = present && keys.includes(present) ? [] : await client.outputs(query).toArray()
-  const custody = { number: handovers + 1, custodian, owned_in: owned?.transaction_id }
-  return signAndSend(client.http, await statement(client, data, { about: { asset }, custody }, keys), signers)
+  const output = await onlyOutput(client, asset)
+  if (!output) throw new PaymentError(`asset ${asset} is withdrawn or retired`, { code: 'OUTPUT_RETIRED' })
+  const isNewer = await hasProtocol(client, 5)
+  const owned_in = isNewer || !present || !keys.includes(present) ? output.transaction_id : undefined
+  const terms = {
+    about: { asset },
+    custody: { number: handovers + 1, custodian, owned_in },
+    custody_class: isNewer && reference ? { name: reference.name, version: reference.version } : undefined,
+  }
+  return signAndSend(client.http, await statement(client, data, terms, keys), signers)
 }
 
 export function checkedReason(reason: string): string {
@@ -92,6 +109,11 @@ export function checkedReason(reason: string): string {
 export function noPower(power: Power, asset: string): PaymentError {
   const why = 'its class lacked that power when the asset was created, or has dropped it'
   return new PaymentError(`no authority may ${power} asset ${asset}: ${why}`, { code: 'AUTHORITY_POWER' })
+}
+
+/** What a freeze does not stop. */
+function cautionsOf(client: Reads, { class: name, about }: Frozen): Promise<string[]> {
+  return 'asset' in about ? cautionsOfParts(client, about.asset) : cautionsOfFrozenIssuer(client, name, about.key)
 }
 
 /** It has salt, so that its data can be erased. */

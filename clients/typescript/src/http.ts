@@ -37,7 +37,7 @@ interface State {
   seenHeight: number
   chain?: string
   /** A chain never returns to an earlier protocol. */
-  hasRegisters?: boolean
+  protocol?: number
   /** Gives a client of one validator whose reads are proven. A `Client` sets it, so that `Reads` needs no verifier. */
   provenAt?: (http: Http, url: string, chain: string) => Promise<Http>
   /** Answers in place of the validators. */
@@ -112,7 +112,7 @@ export class Http {
   /** The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another. */
   forgetChain(): void {
     this.state.chain = undefined
-    this.state.hasRegisters = undefined
+    this.state.protocol = undefined
     this.failOver(this.url)
   }
 

@@ -54,6 +54,13 @@ export function checkedWrite<T extends Omit<Create, 'amount'> & { amount?: unkno
   }
 }
 
+/** A validator would call a name such as `diamond/A-17` only a malformed id. */
+export function checkNoName(asset: string): string {
+  if (!/^[\w-]+\//.test(asset)) return asset
+  const hint = 'resolve gives the id for a name, and resolveForChange that of a record to change'
+  throw new TypeError(`${asset} is no id: ${hint}`)
+}
+
 export function ownMetadata(given: unknown): object | null {
   const metadata = copiedObject('metadata', given)
   // Metadata from a customer or from another transaction could retire an output, or set a deadline.

@@ -5,6 +5,7 @@ import type { Http } from './http.js'
 import { perClient, Recent } from './memory.js'
 import { creation, type Reads } from './reads.js'
 import type { Signed } from './signed.js'
+import { hasSpellings } from './spellings.js'
 import type { Terms } from './terms.js'
 
 const ORIGINS_MAX = 10_000
@@ -20,6 +21,8 @@ export interface Summary {
   sealed: string[]
   /** Absent if the data is erased. */
   uniqueHash?: string
+  /** Whether it has a number that JavaScript would write differently. */
+  hasSpellings?: boolean
 }
 
 const originsOf = perClient(() => new Recent<string, Origin>(ORIGINS_MAX))
@@ -42,5 +45,6 @@ export function rememberOrigin(http: Http, { id, asset, terms, fields }: Signed)
 export function summaryOf(origin: Origin, data?: object | null): Summary {
   if (!data) return { sealed: [] }
   const sealed = [...envelopesOf({ asset: { data }, metadata: null }).keys()]
-  return { sealed, uniqueHash: uniqueHash({ ...origin.register, unique: origin.class?.unique }, data) }
+  const rules = { ...origin.register, unique: origin.class?.unique }
+  return { sealed, uniqueHash: uniqueHash(rules, data), hasSpellings: hasSpellings(data) }
 }

@@ -7,7 +7,15 @@ import { PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { findEarlier, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
-import { checkedWrite, checkOptions, type Deadline, deadlineMs, OF_TRANSFERS, ownMetadata } from './options.js'
+import {
+  checkedWrite,
+  checkNoName,
+  checkOptions,
+  type Deadline,
+  deadlineMs,
+  OF_TRANSFERS,
+  ownMetadata,
+} from './options.js'
 import { confirm, type Held, holdings } from './outputs.js'
 import { Prepared } from './prepared.js'
 import { hasData, Protection } from './protection.js'
@@ -63,6 +71,7 @@ export class Payment {
     const { asset, to, amount, retire, escrow } = transfer
     const [payer] = keys
     if (!asset || !payer) throw new TypeError('a transfer needs an asset and an owner')
+    checkNoName(asset)
     if ((to === undefined) !== (amount === undefined)) throw new TypeError('give both to and amount')
     const shares = [...(transfer.shares ?? [])]
     if (to !== undefined && amount !== undefined) shares.push({ to, amount: amount === 'everything' ? 1n : amount })
@@ -218,7 +227,7 @@ export class Payment {
 
   #enough(held: Unspent[]): Unspent[] {
     if (sum(held) >= (this.amount ?? 1n)) return held
-    const message = `${this.keys.join(', ')} can spend ${sum(held)} of asset ${this.transfer.asset}, not ${this.amount ?? 'any'}`
+    const message = `${this.keys.join(', ')} can spend ${sum(held)} shares of asset ${this.transfer.asset}, not ${this.amount ?? 'any'}`
     throw new PaymentError(message, { code: 'INSUFFICIENT' })
   }
 
@@ -277,7 +286,7 @@ export function tooMany({ length }: Unspent[]): PaymentError {
 export function checkFuture(deadline: Deadline): void {
   const until = deadlineMs(deadline)
   if (until > Date.now()) return
-  throw new PaymentError(`the deadline ${until}, in milliseconds since 1970, has passed`, { code: 'DEADLINE_PASSED' })
+  throw new PaymentError(`the deadline has passed: ${until} ms since 1970`, { code: 'DEADLINE_PASSED' })
 }
 
 async function read(

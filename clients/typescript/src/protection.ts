@@ -1,6 +1,6 @@
 // Salts a write, and seals the fields that the caller or the class names.
 import { utf8ToBytes } from '@noble/hashes/utils.js'
-import { demandsOf } from './demands.js'
+import { type Demands, demandsOf } from './demands.js'
 import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
 import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
 import { canonical, parseExact } from './json.js'
@@ -26,12 +26,19 @@ export class Protection {
     private readonly checker?: SigningKey,
   ) {}
 
-  static async of(client: Reads, { asset, metadata }: Content, seal: Seal = {}, signer?: Signer): Promise<Protection> {
+  /** A revision brings its `demands`. Those of any other write follow from its content. */
+  static async of(
+    client: Reads,
+    { asset, metadata }: Content,
+    seal: Seal = {},
+    signer?: Signer,
+    demands?: Demands,
+  ): Promise<Protection> {
     const content = parseExact(canonical({ asset, metadata }, 'written')) as Content
     const [moved] = envelopesOf(content).keys()
     if (moved) throw new TypeError(`${moved} is an envelope, which opens only in its own transaction: seal its value`)
     const values = fieldsOf(content)
-    const wanted = [...readersOf(values, seal, values.size > 0 ? await demandsOf(client, content) : {})]
+    const wanted = [...readersOf(values, seal, values.size > 0 ? (demands ?? (await demandsOf(client, content))) : {})]
     const keys = [...new Set(wanted.flatMap(([, it]) => [...it]))]
     const all = await Promise.all(keys.map(async (reader) => ({ reader, key: await readerKey(client, reader) })))
     const readers = new Map<string, Reader[]>()

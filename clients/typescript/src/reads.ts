@@ -16,8 +16,8 @@ import {
 import { type Http, parted, route } from './http.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey } from './keys.js'
-import { ownMembers } from './options.js'
-import { Pages } from './pages.js'
+import { checkNoName, ownMembers } from './options.js'
+import { type Page, Pages } from './pages.js'
 import type { Standing } from './registers.js'
 import { sharedRead } from './sharing.js'
 import type { Signed } from './signed.js'
@@ -38,11 +38,11 @@ export class Reads {
   }
 
   async asset(id: string, query?: Query<'assets/{id}'>): Promise<Api['AssetNow']> {
-    return this.get(route`assets/${id}`, query)
+    return this.get(route`assets/${checkNoName(id)}`, query)
   }
 
   async supply(id: string, query?: Query<'assets/{id}/supply'>): Promise<Api['SupplyAt']> {
-    return this.get(route`assets/${id}/supply`, query)
+    return this.get(route`assets/${checkNoName(id)}/supply`, query)
   }
 
   async class(name: string, query?: Query<'classes/{name}'>): Promise<Api['ClassVersion']> {
@@ -116,7 +116,7 @@ export class Reads {
   /** The last revision of a record, or the one that `revision` names. */
   async record<T = Record<string, unknown>>(id: string, query?: Query<'records/{id}'>): Promise<Revision<T>> {
     try {
-      return await currentIfAbsent(this, () => this.get(route`records/${id}`, query))
+      return await currentIfAbsent(this, () => this.get(route`records/${checkNoName(id)}`, query))
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND')) throw error
       await this.chainForRegisters()
@@ -146,7 +146,7 @@ export class Reads {
 
   /** Whether an asset is frozen or expires, and what an authority may do with it. Before protocol 4 nothing stops one. */
   async standing(asset: string, query?: Query<'assets/{id}/standing'>): Promise<Standing> {
-    const path = route`assets/${asset}/standing`
+    const path = route`assets/${checkNoName(asset)}/standing`
     if (await this.hasRegisters()) return currentIfAbsent(this, () => this.get(path, query))
     const none = { class: null, authority: null, frozen_by: null, expires_ms: null, custodian: null, revision_id: null }
     return { ...none, rules: {}, handovers: 0, revision: 0, deleted: false, as_of: this.http.state.seenHeight }
@@ -187,9 +187,15 @@ export class Reads {
     asset: string,
     query?: Omit<Query<'accounts/{key}/balances'>, 'asset_id'>,
   ): Promise<bigint> {
-    const [balance] = await this.balances(key, { ...ownMembers(query ?? {}), asset_id: route`${asset}` }).toArray()
-    if (!balance) await this.asset(asset)
-    return balance?.own ?? 0n
+    const asset_id = route`${checkNoName(asset)}`
+    try {
+      const [balance] = await this.balances(key, { ...ownMembers(query ?? {}), asset_id }).toArray()
+      if (!balance) await this.asset(asset)
+      return balance?.own ?? 0n
+    } catch (cause) {
+      if (!hasCode(cause, 'NOT_FOUND')) throw cause
+      throw new Rejected(`there is no asset ${asset}: ${(cause as Error).message}`, { code: 'NOT_FOUND', cause })
+    }
   }
 
   /** The id of the asset with this value in a unique field of a class. */
@@ -221,33 +227,42 @@ export class Reads {
       throw new ShardError(message, { code: 'SHARD_LIST' })
     }
     this.http.state.chain = chain_id
-    this.http.state.hasRegisters ||= protocol >= 4
+    this.http.state.protocol = Math.max(this.http.state.protocol ?? 0, protocol)
     return chain_id
   }
 
   /** Whether the chain has protocol 4, and so the rules of registers. */
-  async hasRegisters(): Promise<boolean> {
-    this.http.state.hasRegisters ||= (await statusFor(this, 4)).protocol >= 4
-    return this.http.state.hasRegisters
+  hasRegisters(): Promise<boolean> {
+    return hasProtocol(this, 4)
   }
 
-  /** The id of the chain. Throws `PROTOCOL` before protocol 4, and names `what` needs it. */
-  async chainForRegisters(what = 'this'): Promise<string> {
+  /** The id of the chain. Throws `PROTOCOL` before this protocol, and names `what` needs it. */
+  async chainForRegisters(what = 'this', protocol = 4): Promise<string> {
     const chain = await this.chainForTerms()
-    if (await this.hasRegisters()) return chain
+    if (await hasProtocol(this, protocol)) return chain
     await this.currentHeight()
-    if (await this.hasRegisters()) return chain
-    const message = `${what} needs protocol 4, and this chain has protocol 3: its members can upgrade it`
+    if (await hasProtocol(this, protocol)) return chain
+    const present = `this chain has protocol ${this.http.state.protocol}`
+    const message = `${what} needs protocol ${protocol}, and ${present}: its members can upgrade it`
     throw new PaymentError(message, { code: 'PROTOCOL' })
   }
 
   /** A committed transaction, which is checked against its id, or after an erasure with a second validator. */
   async transaction(id: string): Promise<Signed> {
-    const path = route`transactions/${id}`
+    const path = route`transactions/${checkNoName(id)}`
     const found = await currentIfAbsent(this, async () => transactionIn(this, path, await this.http.read(path)))
     if (found.id !== id) throw new InvalidAnswer(`the validator shows ${found.id} as transaction ${id}`)
     return found
   }
+}
+
+/** Whether the chain has it, or a later one. One that lacks it is asked each time, because it can be upgraded. */
+export async function hasProtocol(client: Reads, wanted: number): Promise<boolean> {
+  const { state } = client.http
+  if ((state.protocol ?? 0) >= wanted) return true
+  const { protocol = 1 } = await statusFor(client, wanted)
+  state.protocol = Math.max(state.protocol ?? 0, protocol)
+  return state.protocol >= wanted
 }
 
 /** A validator that has not caught up yet may not know of an upgrade to this protocol. */
@@ -423,6 +438,11 @@ export async function madeOutputs(client: Reads, asset: string, outputs: readonl
     found.push({ ...maker.output(output_index), terms: maker.terms, isUnproven })
   }
   return found
+}
+
+/** The unspent output of an asset with one share, whoever owns it. */
+export async function onlyOutput(client: Reads, asset_id: string): Promise<Api['Output'] | undefined> {
+  return (await client.get<Page<Api['Output']>>('outputs', { asset_id, spent: false, limit: 1 })).items[0]
 }
 
 async function anyUnspent(client: Reads, asset_id: string, owners: readonly PublicKey[]) {

@@ -11,6 +11,8 @@ export interface Receipt {
   proven: Api['Proof']
   /** Its file, which anyone with the trust file can verify offline. */
   text: string
+  /** From `verifyFile`: present if the asset is withdrawn, deleted, expired or frozen. */
+  warnings?: string[]
 }
 
 /** The facts of a valid certified read. */

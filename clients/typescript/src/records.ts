@@ -1,27 +1,27 @@
 // Updates and deletes records. A creation in their class makes them.
+import type { Answer } from './answer.js'
+import type { Api } from './api.js'
+import { withLeastMetadata } from './blank.js'
 import { claimsOf } from './claims.js'
 import { canSpend, conditionOf } from './conditions.js'
-import {
-  hasCode,
-  isOvertaken,
-  PaymentError,
-  Rejected,
-  unlessPruned,
-  unlessStoreUnavailable,
-  unlessTransient,
-} from './errors.js'
-import { fieldsOf } from './fields.js'
-import { route } from './http.js'
+import { newestClass } from './create.js'
+import { checkSealable, combined, confirmedCurrent, type Demands, ofVersion } from './demands.js'
+import { hasCode, isOvertaken, PaymentError, Rejected, unlessStoreUnavailable, unlessTransient } from './errors.js'
+import { type Content, fieldsOf } from './fields.js'
+import { parted, route } from './http.js'
 import { copiedObject } from './json.js'
 import { type PublicKey, publicKeys, type Signer } from './keys.js'
-import { checkOptions, ownMembers, ownMetadata } from './options.js'
+import { checkNoName, checkOptions, ownMembers, ownMetadata } from './options.js'
 import { originOf, type Summary, summaryOf } from './origins.js'
+import type { Page } from './pages.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
-import { madeOutputs, noRecord, type Reads, type Revision } from './reads.js'
+import { hasProtocol, madeOutputs, noRecord, onlyOutput, Reads, type Revision } from './reads.js'
 import { type ClassReference, type RegisterRules, type RegisterTerms, repeatedRules } from './registers.js'
 import type { Seal } from './seal-paths.js'
 import { type Sent, signAndSend } from './sending.js'
+import { sharedRead } from './sharing.js'
+import { respelled } from './spellings.js'
 import { type Metadata, randomSalt } from './terms.js'
 import type { Unspent } from './transaction.js'
 import { sleep } from './waiting.js'
@@ -40,14 +40,25 @@ export interface Deletion {
 export interface Update extends Deletion {
   /** The whole new data. */
   data: object
+  /** The data obeys the schema that the record has, not the current one. The current seals apply all the same. */
+  keepVersion?: boolean
+}
+
+export interface Acceptance {
+  record: string
+  /** The call fails if this is not the current version of the class. */
+  version?: number
+  /** Metadata that the class requires is blank by default. */
+  metadata?: object | null
 }
 
 /** An update or a deletion whose options are checked and copied. */
-export type Change = Deletion & { data?: object }
+export type Change = Deletion & Partial<Update>
 
 export function checkedDeletion(given: Deletion, further: string[] = []): Change {
   checkOptions(given, ['record', 'revision', 'metadata', 'seal', ...further])
   const change = ownMembers(given)
+  checkNoName(change.record)
   if (!Number.isSafeInteger(change.revision) || change.revision < 1)
     throw new TypeError('revision is the number of the revision that was read, from 1')
   const metadata = ownMetadata(change.metadata)
@@ -60,7 +71,8 @@ export function checkedUpdate(given: Update): Change {
   const data = copiedObject('data', given.data)
   // Data that is missing by mistake must not delete the record.
   if (!data) throw new TypeError('an update needs the whole new data, as an object')
-  return { ...checkedDeletion(given, ['data']), data }
+  // The copy has lost which numbers the caller has spelled on purpose.
+  return { ...checkedDeletion(given, ['data', 'keepVersion']), data: respelled(data, [given.data]) }
 }
 
 /** The output of a record, with the metadata that a validator lists for it. */
@@ -71,7 +83,11 @@ interface Owned extends Unspent {
 /** The last revision of a record. */
 interface Last {
   owned: Unspent
+  /** Present if an editor signs in place of the owners. */
+  edit?: { editor: PublicKey; from: PublicKey[] }
   class: ClassReference
+  /** The version of the class that checks a revision which does not name the current one. */
+  accepted: number
   rules: RegisterRules
   /** Present if the listing of the output has shown it. */
   summary?: Summary
@@ -86,28 +102,73 @@ export async function prepareChange(
   const { record, revision } = change
   await client.chainForRegisters()
   await client.currentHeight()
-  const owned = await ownedShare(client, record, owners)
-  const { class: reference, rules, revision: last, deleted } = await client.standing(record)
-  if (!reference || !rules.records) throw noRecord(record)
-  if (last !== revision) {
-    const message = `the change replaces revision ${revision}, and the last revision of ${record} is ${last}: read it again`
-    throw new Rejected(message, { code: 'REVISION_CONFLICT', field: 'metadata.$cairn.revision' })
+  const { class: reference, rules, editors, accepted_version } = await standingAt(client, record, revision)
+  const last = { class: reference, accepted: accepted_version || reference.version, rules }
+  const editor = owners.find((it) => editors?.includes(it))
+  if (editors && !editor) {
+    const message = `only an editor of its class revises ${record}, and these keys are none`
+    throw new PaymentError(message, { code: 'RECORD_EDITOR' })
   }
-  if (deleted) throw isDeleted(record)
-  if (!owned) throw new PaymentError(`these keys do not own ${record}, or it is in escrow`, { code: 'NOT_OWNER' })
-  return prepareAfter(client, { owned, class: reference, rules }, change, unchanged)
+  const spent = editor ? await edited(client, record, editor) : { owned: await ownedShare(client, record, owners) }
+  if (spent?.owned) return prepareAfter(client, { ...last, ...spent, owned: spent.owned }, change, unchanged)
+  // A rival may have deleted the record meanwhile.
+  await standingAt(client, record, revision)
+  throw notOwned(record)
 }
 
 export function changeRecord(client: Reads, change: Change, signers: Signer[]): Promise<Sent> {
   const owners = publicKeys(signers)
   let attempts = 0
   const attempt = async () => {
-    const last = attempts++ === 0 ? await lastInListing(client, change, owners) : undefined
+    const last = attempts++ === 0 && !change.keepVersion ? await lastInListing(client, change, owners) : undefined
     const prepared = last ? prepareAfter(client, last, change) : prepareChange(client, change, owners)
     return signAndSend(client.http, await prepared, signers)
   }
   // The rival may only have changed the owner, or have taken a claim.
-  return contended(client, attempt, (error) => isOvertaken(error) && !hasCode(error, 'REVISION_CONFLICT'))
+  // If the first key owns the record, another may be its editor.
+  const isRepeated = (error: unknown) =>
+    (isOvertaken(error) && !hasCode(error, 'REVISION_CONFLICT')) || (attempts === 1 && hasCode(error, 'RECORD_EDITOR'))
+  return explained(client, [change.record], contended(client, attempt, isRepeated))
+}
+
+/** Returns `undefined` if the record is under the powers of that version already. */
+export async function acceptRules(client: Reads, given: Acceptance, signers: Signer[]): Promise<Sent | undefined> {
+  checkOptions(given, ['record', 'version', 'metadata'])
+  const { record } = given
+  const mergeMetadata = ownMetadata(given.metadata)
+  const chain = await client.chainForRegisters('accepting the rules of a later version', 5)
+  const attempt = async () => {
+    await client.currentHeight()
+    const { class: reference, accepted_version, acceptances = 0 } = await standingAt(client, record)
+    const version = given.version ?? (await newestClass(client, reference.name)).version
+    if ((accepted_version || reference.version) === version) return undefined
+    const owned = await ownedShare(client, record, publicKeys(signers))
+    if (!owned) throw notOwned(record)
+    const terms = { chain, accept: { class: reference.name, version, number: acceptances + 1 } }
+    return withLeastMetadata(client, { asset: record, mergeMetadata }, async (metadata) => {
+      const clear = Prepared.transfer(record, [owned], { shares: [{ to: owned.to, amount: 1n }], metadata, terms })
+      const protection = await Protection.of(client, clear.fields)
+      return signAndSend(client.http, await protection.apply(clear), signers)
+    })
+  }
+  // A version that has come meanwhile may have powers that the owner has not seen.
+  return contended(client, attempt, (error) => isOvertaken(error) && !hasCode(error, 'CLASS_VERSION'))
+}
+
+/** Adds to a refusal by the schema that the current version may allow the data. */
+export async function explained<T>(client: Reads, records: string[], write: Promise<T>): Promise<T> {
+  const hint = async () => {
+    for (const record of (await hasProtocol(client, 5)) ? [] : records) {
+      const { class: own } = await client.standing(record)
+      if (own && (await client.class(own.name)).version > own.version)
+        return `; ${record} keeps the schema of version ${own.version}, and a later one needs protocol 5`
+    }
+    return ''
+  }
+  return write.catch(async (error) => {
+    if (hasCode(error, 'CLASS_SCHEMA')) error.message += await hint().catch(() => '')
+    throw error
+  })
 }
 
 /**
@@ -127,31 +188,61 @@ async function lastInListing(
   const origin = await unlessStoreUnavailable(originOf(client, record))
   if (!origin?.class || !origin.register?.records) return undefined
   const summary = isFirst ? origin.firstRevision : summaryOf(origin, owned.metadata?.document as object | undefined)
-  return { owned, class: origin.class, rules: origin.register, summary }
+  return { owned, class: origin.class, accepted: origin.class.version, rules: origin.register, summary }
 }
 
 async function prepareAfter(
   client: Reads,
-  { owned, class: reference, rules, summary }: Last,
-  { record, revision, data, metadata, seal }: Change,
+  last: Last,
+  change: Change,
   unchanged?: RegisterTerms['unchanged'],
 ): Promise<Prepared> {
-  const protection = await Protection.of(client, { asset: { id: record, data }, metadata: { ...metadata } }, seal)
+  const { owned, edit, class: reference, rules, summary } = last
+  const { record, revision, metadata, seal } = change
+  const readsFormer = change.data && (!summary || summary.hasSpellings)
+  const former = readsFormer ? await dataUnlessPruned(client, record, revision) : undefined
+  const data = former ? respelled(change.data, [former]) : change.data
+  const content = { asset: { id: record, data }, metadata: { ...metadata } }
+  const { version, demands } = await versionFor(client, last, change, content)
+  const protection = await Protection.of(client, content, seal, undefined, demands)
   // The revision may have been erased since the summary was made.
-  if (data && (!summary || published(summary.sealed, data, protection)))
-    await checkStillSealed(client, { record, revision, data }, protection)
+  if (data && (!summary || published(summary.sealed, data, protection))) {
+    const present = readsFormer ? former : await dataUnlessPruned(client, record, revision)
+    checkStillSealed({ record, revision, data }, present, protection)
+  }
   const wanted = { class: reference, rules, record, formerHash: summary?.uniqueHash }
   const terms = {
     chain: await client.chainForTerms(),
     salt: randomSalt(),
     retire: data ? undefined : 0,
-    revision: { number: revision + 1, class: reference },
+    revision: { number: revision + 1, class: { ...reference, version } },
     register: repeatedRules(rules),
     claims: data && (await claimsOf(client, { ...wanted, data }, protection)),
+    edit: edit && { from: edit.from },
     unchanged,
   }
+  const input = edit ? { output: owned.output, to: edit.editor } : owned
   const contents = { shares: [{ to: owned.to, amount: 1n }], metadata: { ...metadata, document: data }, terms }
-  return protection.ofRevision().apply(Prepared.transfer(record, [owned], contents))
+  return protection.ofRevision().apply(Prepared.transfer(record, [input], contents))
+}
+
+/** The version of the class that a revision names, and the fields that it seals. */
+async function versionFor(
+  client: Reads,
+  { class: { name, version: createdWith }, accepted }: Last,
+  { record, keepVersion }: Change,
+  content: Content,
+): Promise<{ version: number; demands: Demands }> {
+  const canFollow = await hasProtocol(client, 5)
+  // Before protocol 5 the ledger does not notice that a lagging validator has hidden a new seal.
+  if (!canFollow) await client.currentHeight()
+  const listed = await sharedRead(client.http, `class ${name}`, (http) => newestClass(new Reads(http), name))
+  const { version } = await confirmedCurrent(client, name, listed, record)
+  const current = await ofVersion(client, { name, version }, record)
+  if (version === createdWith || (canFollow && !keepVersion)) return current
+  const own = await ofVersion(client, { name, version: accepted }, record)
+  if (!canFollow) await checkSealable(client, own, current, content)
+  return { version: createdWith, demands: combined(own, current) }
 }
 
 /** Repeats an attempt, after growing pauses, while others come first. */
@@ -172,11 +263,26 @@ export function isDeleted(record: string): PaymentError {
   return new PaymentError(`record ${record} is deleted`, { code: 'DELETED' })
 }
 
+function notOwned(record: string): PaymentError {
+  const hint = 'the editors of a later version apply once its owner has called acceptRules'
+  return new PaymentError(`these keys do not own ${record}, or it is in escrow; ${hint}`, { code: 'NOT_OWNER' })
+}
+
+/** The standing of a record that is not deleted, if this is its last revision. */
+async function standingAt(client: Reads, record: string, revision?: number) {
+  const now = await client.standing(record)
+  if (!now.class || !now.rules.records) throw noRecord(record)
+  if (revision !== undefined && now.revision !== revision) {
+    const message = `the change replaces revision ${revision}, and the last revision of ${record} is ${now.revision}: read it again`
+    throw new Rejected(message, { code: 'REVISION_CONFLICT', field: 'metadata.$cairn.revision' })
+  }
+  if (now.deleted) throw isDeleted(record)
+  return { ...now, class: now.class }
+}
+
 /** Validators accept a field in clear that only its writer had chosen to seal. */
-async function checkStillSealed(client: Reads, update: Update, protection: Protection): Promise<void> {
-  const { record, revision, data } = update
-  const former = await revisionUnlessPruned(client, record, revision)
-  const path = published(summaryOf({}, former?.data).sealed, data, protection)
+function checkStillSealed({ revision, data }: Update, former: object | null | undefined, protection: Protection): void {
+  const path = published(summaryOf({}, former).sealed, data, protection)
   if (!path) return
   throw new RangeError(
     `\`${path.replace(/^data\./, '')}\` was sealed in revision ${revision}, and this update would publish it: ` +
@@ -191,29 +297,39 @@ function published(paths: string[], data: object, { readers }: Protection): stri
   return paths.find((it) => !isSealed(it) && (values.get(it) ?? null) !== null)
 }
 
-/** A revision, unless each validator that answers has pruned it. */
-async function revisionUnlessPruned(client: Reads, record: string, revision: number) {
-  const found = await unlessPruned(client.record(record, { revision }))
-  if (found) return found
+/** The data of a revision with its numbers as they were written, unless each validator that answers has pruned it. */
+async function dataUnlessPruned({ http }: Reads, record: string, revision: number) {
+  const path = route`records/${record}`
+  const dataIn = (answer?: Answer) => answer?.exact<Revision>().data
+  const first = await http.read(...parted(path, { revision }))
+  if (!first.isPruned) return dataIn(first)
   // The error is the last validator's. Another may keep the block, and be busy or behind.
-  const { http } = client
-  const request = { path: route`records/${record}`, query: { revision, min_height: http.state.seenHeight } }
+  const request = { path, query: { revision, min_height: http.state.seenHeight } }
   const answers = await Promise.all(http.state.urls.map((url) => unlessTransient(http.alone(url).request(request))))
   const others = answers.filter((it) => it && !it.isPruned && !it.isDown)
-  return (others.find((it) => it?.isSuccess) ?? others[0])?.json<Revision>()
+  return dataIn(others.find((it) => it?.isSuccess) ?? others[0])
 }
 
 /** The next revision goes to the condition of this output, so one with other keys is read from its transaction. */
 async function ownedShare(client: Reads, asset_id: string, owners: PublicKey[]): Promise<Owned | undefined> {
   for (const public_key of owners) {
-    for await (const output of client.outputs({ public_key, asset_id, spent: false })) {
-      const to = output.condition.details ? conditionOf(output.condition.details) : undefined
-      if (!to || output.escrow || !canSpend(to, owners)) continue
-      const metadata = output.metadata as Metadata
-      if (owners.length === 1 && to === public_key) return { output, to, amount: 1n, metadata }
-      const [made] = await madeOutputs(client, asset_id, [output])
-      return made && { ...made, metadata }
-    }
+    const answer = await client.http.read(...parted('outputs', { public_key, asset_id, spent: false, limit: 1 }))
+    const [output] = answer.exact<Page<Omit<Api['Output'], 'amount'>>>().items
+    const to = output?.condition.details ? conditionOf(output.condition.details) : undefined
+    if (!output || !to || output.escrow || !canSpend(to, owners)) continue
+    const metadata = output.metadata as Metadata
+    if (owners.length === 1 && to === public_key) return { output, to, amount: 1n, metadata }
+    const [made] = await madeOutputs(client, asset_id, [output])
+    return made && { ...made, metadata }
   }
   return undefined
+}
+
+/** The ledger checks that an editor leaves the owners as they are. */
+async function edited(client: Reads, record: string, editor: PublicKey) {
+  const output = await onlyOutput(client, record)
+  if (!output) return undefined
+  const { details } = output.condition
+  if (!details) throw new Rejected(`the nested condition of ${record} is pruned`, { code: 'PRUNED' })
+  return { owned: { output, to: conditionOf(details), amount: 1n }, edit: { editor, from: output.public_keys } }
 }

@@ -15,6 +15,13 @@ export interface Authority {
   dropped?: Power[]
 }
 
+/** Who revises and deletes the records of a class, whoever owns them. One signature is enough. */
+export interface Editors {
+  keys?: PublicKey[]
+  /** Makes each current issuer an editor. */
+  issuers?: boolean
+}
+
 /** They need protocol 4. A later version keeps those that it leaves out, and `null` ends one. */
 export interface RegisterRules {
   authority?: Authority | null
@@ -23,9 +30,11 @@ export interface RegisterRules {
   one_share?: boolean | null
   custody?: boolean | null
   /** With it, an element of `unique` can be such as `bike.serial`, `plant+month` or `plate?`. */
-  compare?: 'exact' | 'looks' | null
+  compare?: 'exact' | 'looks' | 'looks2' | 'compact' | null
   expires_field?: string | null
   conserved_field?: string | null
+  /** It needs protocol 5, and never ends. */
+  editors?: Editors | null
 }
 
 export type ClassReference = NonNullable<Api['Terms']['class']>
@@ -38,10 +47,24 @@ export interface RegisterTerms {
   authority?: { act: Power; from: PublicKey[] }
   freeze?: { class: string; number: number; frozen: boolean }
   custody?: { number: number; custodian: PublicKey; owned_in?: string }
+  custody_class?: Pick<ClassReference, 'name' | 'version'>
+  edit?: { from: PublicKey[] }
+  accept?: { class: string; version: number; number: number }
+}
+
+/** Present from protocol 5 on. */
+interface Powers {
+  /** The version of its class that gives the powers over it. */
+  accepted_version?: number
+  acceptances?: number
+  /** Who may revise the record now; null if its owner does. */
+  editors?: PublicKey[] | null
 }
 
 /** What stops an asset or can happen to it, by the rules of its class. */
-export interface Standing extends Required<Omit<Api['Standing'], 'class' | 'rules' | 'authority'>> {
+export interface Standing
+  extends Required<Omit<Api['Standing'], 'class' | 'rules' | 'authority' | keyof Powers>>,
+    Powers {
   class: ClassReference | null
   rules: RegisterRules
   /** Its present keys, and its powers over this asset. */
@@ -49,12 +72,17 @@ export interface Standing extends Required<Omit<Api['Standing'], 'class' | 'rule
 }
 
 const REPEATED = ['records', 'compare', 'expires_field', 'conserved_field'] as const
-export const RULES = [...REPEATED, 'authority', 'decimals', 'one_share', 'custody'] as const
+export const RULES = [...REPEATED, 'authority', 'decimals', 'one_share', 'custody', 'editors'] as const
 
 /** The term `register`, which repeats some rules of the class. */
 export function repeatedRules(rules: RegisterRules): RegisterRules | undefined {
   const present = REPEATED.filter((it) => rules[it])
   return present.length > 0 ? Object.fromEntries(present.map((it) => [it, rules[it]])) : undefined
+}
+
+/** Whether an asset never leaves the shard that created it. */
+export function staysAtHome({ records, custody, expires_field }: RegisterRules): boolean {
+  return Boolean(records || custody || expires_field)
 }
 
 /** The paths of all fields that the elements of `unique` name. */
@@ -69,6 +97,7 @@ export function withKeptRules<T extends RegisterRules>(definition: T, former: Re
     if (next[name] === undefined) Object.assign(next, { [name]: former[name] })
     if (([undefined, null, false, 0] as unknown[]).includes(next[name])) delete next[name]
   }
+  if (next.compare === 'looks' && former.compare === 'looks2') next.compare = 'looks2'
   if (former.authority) {
     const [{ may, dropped = [] }, own] = [former.authority, next.authority ?? { keys: [], may: [] as Power[] }]
     const lost = POWERS.filter((it) => dropped.includes(it) || (may.includes(it) && !own.may.includes(it)))

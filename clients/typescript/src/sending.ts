@@ -22,6 +22,8 @@ export interface Sent {
   index?: number
   /** Whether an earlier request or call had sent it. */
   resubmitted: boolean
+  /** Present if an act of an authority, or a class, does less than it seems to. */
+  warnings?: string[]
 }
 
 /** For so long a pending transaction may hold the inputs. */

@@ -14,23 +14,27 @@ import {
   checkedUpdate,
   contended,
   type Deletion,
+  explained,
   isDeleted,
   prepareChange,
+  type Update,
 } from './records.js'
-import { type Sent, Submission, signAndSend } from './sending.js'
+import { type Sent, Submission } from './sending.js'
+import { respelled } from './spellings.js'
 
 const RECORDS_MAX = 16
 /** The deadline of a group, from the moment when it is signed. */
 const GROUP_WITHIN_MS = 120_000
 
 type ChangeOptions = Pick<Deletion, 'metadata' | 'seal'>
+type UpdateOptions = ChangeOptions & Pick<Update, 'keepVersion'>
 
 /** One attempt of `Wallet.transact`. A later change of a record replaces an earlier one. */
 export interface RecordTransaction {
   /** A record as it was when this attempt began, with the data that this attempt has set. It throws `DELETED`. */
   get<T = Record<string, unknown>>(id: string): Promise<Revision<T>>
   /** Replaces the whole data of a record. */
-  set(id: string, data: object, options?: ChangeOptions): void
+  set(id: string, data: object, options?: UpdateOptions): void
   delete(id: string, options?: ChangeOptions): void
   /** Creates a record, which the wallet's first key issues. */
   insert(record: Create): void
@@ -60,11 +64,17 @@ export async function transact<T>(client: Client, work: Work<T>, signers: [Signe
 }
 
 class Attempt implements RecordTransaction {
+  /** Their numbers are as they were written. */
   readonly #read = new Map<string, Promise<Revision>>()
+  /** The data that `get` has returned last for each record, with the numbers as they were written. */
+  readonly #shown = new Map<string, object | null>()
   /** Their revisions are read at the commit. */
   readonly #changes = new Map<string, Change>()
   readonly #inserts: Create[] = []
+  #openReads = 0
   #hasEnded = false
+  /** Whether the work has gone on after its end. */
+  #isIncomplete = false
 
   constructor(
     private readonly client: Client,
@@ -73,13 +83,19 @@ class Attempt implements RecordTransaction {
 
   async get<T>(id: string): Promise<Revision<T>> {
     this.#checkOpen()
-    const [found, change] = [await this.#present(id), this.#changes.get(id)]
+    this.#openReads++
+    const found = await this.#present(id).finally(() => this.#openReads--)
+    const change = this.#changes.get(id)
     if (change && !change.data) throw isDeleted(id)
-    return { ...found, data: structuredClone(change?.data ?? found.data) as T }
+    const data = change?.data ?? found.data
+    this.#shown.set(id, data)
+    return { ...found, data: parse(canonical(data, 'written')) as T }
   }
 
-  set(record: string, data: object, options: ChangeOptions = {}): void {
-    this.#changes.set(record, checkedUpdate({ ...this.#options(options), record, revision: 1, data }))
+  set(record: string, data: object, options: UpdateOptions = {}): void {
+    const change = checkedUpdate({ ...this.#options(options), record, revision: 1, data })
+    const sources = [this.#shown.get(record), ...this.#shown.values()]
+    this.#changes.set(record, { ...change, data: respelled(change.data, sources) })
   }
 
   delete(record: string, options: ChangeOptions = {}): void {
@@ -88,11 +104,14 @@ class Attempt implements RecordTransaction {
 
   insert(record: Create): void {
     this.#checkOpen()
-    this.#inserts.push(checkedCreate(record))
+    const creation = checkedCreate(record)
+    this.#inserts.push({ ...creation, data: respelled(creation.data, [...this.#shown.values()]) })
   }
 
   async commit(signers: [Signer, ...Signer[]]): Promise<Sent[]> {
     this.#hasEnded = true
+    this.#isIncomplete = this.#openReads > 0
+    this.#checkComplete()
     const [client, [issuer], owners] = [this.client, signers, publicKeys(signers)]
     if (this.#changes.size + this.#inserts.length > RECORDS_MAX)
       throw new RangeError(`a transaction changes at most ${RECORDS_MAX} records`)
@@ -100,7 +119,8 @@ class Attempt implements RecordTransaction {
     const members: Prepared[] = []
     // The first member names them.
     const unchanged = () => (members.length > 0 ? [] : onlyRead.map(({ id, revision }) => ({ record: id, revision })))
-    for (const id of [...this.#changes.keys()].sort()) {
+    const ids = [...this.#changes.keys()].sort()
+    for (const id of ids) {
       const change = { ...(this.#changes.get(id) as Change), revision: (await this.#present(id)).revision }
       members.push(await prepareChange(client, change, owners, unchanged()))
     }
@@ -109,9 +129,10 @@ class Attempt implements RecordTransaction {
       if (!clear.terms.register?.records) throw new TypeError('insert takes a creation in a class of records')
       members.push(await protection.apply(clear))
     }
-    if (members.length < 2) return Promise.all(members.map((it) => signAndSend(client.http, it, signers)))
-    const group = await client.bind(members, Date.now() + GROUP_WITHIN_MS)
-    return new Submission(client.http, (await group.sign(...signers)).signed()).decided()
+    const whole = members.length > 1 ? await client.bind(members, Date.now() + GROUP_WITHIN_MS) : members[0]
+    await whole?.sign(...signers)
+    this.#checkComplete()
+    return whole ? explained(client, ids, new Submission(client.http, [whole.signed()].flat()).decided()) : []
   }
 
   async #present(id: string): Promise<Revision> {
@@ -126,14 +147,22 @@ class Attempt implements RecordTransaction {
     return found
   }
 
-  #options(given: ChangeOptions): ChangeOptions {
+  #options(given: UpdateOptions): UpdateOptions {
     this.#checkOpen()
-    checkOptions(given, ['metadata', 'seal'])
+    checkOptions(given, ['metadata', 'seal', 'keepVersion'])
     return ownMembers(given)
   }
 
   #checkOpen(): void {
-    if (this.#hasEnded) throw new TypeError('this transaction has ended: the work must await all that it does')
+    if (!this.#hasEnded) return
+    this.#isIncomplete = true
+    throw new TypeError('this transaction has ended: the work must await all that it does')
+  }
+
+  #checkComplete(): void {
+    if (!this.#isIncomplete) return
+    const remedy = 'await all that it does, with for…of or Promise.all in place of forEach'
+    throw new TypeError(`the work has returned before it was done, so nothing is committed: ${remedy}`)
   }
 }
 
@@ -144,6 +173,6 @@ async function proven(client: Reads, id: string, as_of: number): Promise<Revisio
   const isFirst = listed.revision_id === id && terms.register?.records
   if (asset !== id || listed.revision !== (isFirst ? 1 : terms.revision?.number))
     throw new InvalidAnswer(`${listed.revision_id} is not revision ${listed.revision} of record ${id}`)
-  const data = parse(canonical((isFirst ? fields.asset?.data : fields.metadata?.document) ?? null, 'written'))
+  const data = (isFirst ? fields.asset?.data : fields.metadata?.document) ?? null
   return { ...listed, id, data: data as Revision['data'], deleted: terms.retire !== undefined }
 }

@@ -1,33 +1,35 @@
-import {
-  type Act,
-  actIfHeld,
-  checkedReassignment,
-  checkedWithdrawal,
-  nothingHeld,
-  type Reassignment,
-  type Withdrawal,
-} from './acts.js'
+import { checkedReassignment, checkedWithdrawal, perform, type Reassignment, type Withdrawal } from './acts.js'
+import { cautionsOfClass, warned } from './cautions.js'
 import { Client } from './client.js'
-import { keysOf } from './conditions.js'
 import { type ClassDefinition, type Create, creationOf, earlierCreate } from './create.js'
 import { type ClassChanges, type Policy, voteForPolicy } from './declarations.js'
+import { recentVersionsOf } from './demands.js'
 import { type Erase, type Erasures, erase } from './erasure.js'
 import { PaymentError } from './errors.js'
-import { type Freeze, frozenOf, type Handover, handOver, setFrozen } from './freezes.js'
+import { type Claim, checkedClaim, type EscrowName, endEscrow } from './escrows.js'
+import { type Freeze, type Handover, handOver, setFrozen, withinReach } from './freezes.js'
 import { Group } from './group.js'
 import { canonical } from './json.js'
 import { type PublicKey, publicKeys, type Signer } from './keys.js'
 import { lock, type Move, type Moved } from './moves.js'
 import { type FurtherReader, newGrants } from './opening.js'
-import { checkOptions, type Deadline, ownMembers, ownMetadata } from './options.js'
+import { checkOptions, type Deadline, ownMembers } from './options.js'
 import { rememberOrigin } from './origins.js'
-import { earlierDespite, pay, sendNamed } from './payer.js'
+import { earlierDespite, pay } from './payer.js'
 import { checkFuture, Payment, prepareMember, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
-import { Protection } from './protection.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { nextPublication } from './readers.js'
-import { changeRecord, checkedDeletion, checkedUpdate, type Deletion, type Update } from './records.js'
+import {
+  type Acceptance,
+  acceptRules,
+  changeRecord,
+  checkedDeletion,
+  checkedUpdate,
+  type Deletion,
+  type Update,
+} from './records.js'
+import { type ReverseOptions, reverse } from './reversals.js'
 import { checkSide, checkSwap, type Expected, type Side } from './review.js'
 import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
@@ -35,7 +37,6 @@ import { type Split, split } from './split.js'
 import { attest, type Statement } from './statements.js'
 import { type MoveTerm, randomSalt, type Subject, withTerms } from './terms.js'
 import { type Transacted, transact, type Work } from './transact.js'
-import type { OutputReference } from './transaction.js'
 
 export interface Swap extends Side {
   with: PublicKey
@@ -100,9 +101,14 @@ export class Wallet {
     return lock(this.client, move, this.#keys, (transfer, term) => this.#pay(transfer, term))
   }
 
-  /** Declares a version of a class. Repeating the call adds nothing. */
+  /**
+   * Declares a version of a class. Repeating the call adds nothing. The present authority signs too if the version
+   * changes its keys or its threshold, or drops a power.
+   */
   async declareClass(definition: ClassDefinition): Promise<Sent> {
-    return this.#send(await this.client.prepareClass(definition, this.#keys))
+    const prepared = await this.client.prepareClass(definition, this.#keys)
+    const sent = await this.#send(prepared).finally(() => recentVersionsOf(this.client.http).clear())
+    return warned(sent, cautionsOfClass(this.client, prepared.fields.asset?.data as ClassDefinition))
   }
 
   /** Declares the next version of a class. Returns `undefined` if the class is like that already. */
@@ -111,7 +117,7 @@ export class Wallet {
     return next && this.declareClass(next)
   }
 
-  /** Makes the next revision of a record. Of two equal calls, one throws `REVISION_CONFLICT`. */
+  /** Makes the next revision of a record, as owner or editor. Of two equal calls, one throws `REVISION_CONFLICT`. */
   async updateRecord(update: Update): Promise<Sent> {
     return changeRecord(this.client, checkedUpdate(update), this.#signers)
   }
@@ -119,6 +125,14 @@ export class Wallet {
   /** Deletes a record. Its history stays, and its unique values are free again. */
   async deleteRecord(deletion: Deletion): Promise<Sent> {
     return changeRecord(this.client, checkedDeletion(deletion), this.#signers)
+  }
+
+  /**
+   * As its owners, puts a record under the editors, the authority and the erasers of the current version of its class.
+   * Returns `undefined` if it is under them already.
+   */
+  acceptRules(acceptance: Acceptance): Promise<Sent | undefined> {
+    return acceptRules(this.client, acceptance, this.#signers)
   }
 
   /**
@@ -131,22 +145,22 @@ export class Wallet {
 
   /** Freezes an asset or a key, as the authority of its class. Returns `undefined` if it is frozen already. */
   async freeze(freeze: Freeze): Promise<Sent | undefined> {
-    return setFrozen(this.client, await frozenOf(this.client, freeze, ['reason']), true, freeze.reason, this.#signers)
+    return setFrozen(this.client, await withinReach(this.client, freeze), true, freeze.reason, this.#signers)
   }
 
   /** Ends a freeze. Returns `undefined` if there is none. */
   async unfreeze(freeze: Freeze): Promise<Sent | undefined> {
-    return setFrozen(this.client, await frozenOf(this.client, freeze, ['reason']), false, freeze.reason, this.#signers)
+    return setFrozen(this.client, await withinReach(this.client, freeze), false, freeze.reason, this.#signers)
   }
 
   /** Gives shares to another owner, as the authority. Many outputs take several transactions. */
   async reassign(reassignment: Reassignment): Promise<Sent[]> {
-    return this.#act(checkedReassignment(reassignment))
+    return perform(this.client, checkedReassignment(reassignment), this.#signers)
   }
 
   /** Retires shares of another owner, as the authority. It deletes a record. */
   async withdraw(withdrawal: Withdrawal): Promise<Sent[]> {
-    return this.#act(checkedWithdrawal(withdrawal))
+    return perform(this.client, checkedWithdrawal(withdrawal), this.#signers)
   }
 
   /** Names the next custodian, as the owners or the present custodian. Returns `undefined` if that key is it already. */
@@ -196,14 +210,25 @@ export class Wallet {
     return erase(this.client, what, this.#signers)
   }
 
-  /** Takes an escrow as its receiver. It is named by its output, or by the id of its transaction. */
-  claim(escrow: string | OutputReference, metadata?: object): Promise<Sent> {
-    return this.#endEscrow('receiver', escrow, metadata)
+  /** Takes an escrow as its receiver, or with `{ escrow, amount }` a part of it. */
+  async claim(escrow: EscrowName | Claim, metadata?: object): Promise<Sent> {
+    const claim = checkedClaim(escrow, metadata, this.publicKey)
+    return endEscrow(this.client, { ...claim, roles: ['receiver'] }, this.#signers)
   }
 
   /** Takes an escrow back as its sender, from its deadline on. */
-  refund(escrow: string | OutputReference, metadata?: object): Promise<Sent> {
-    return this.#endEscrow('sender', escrow, metadata)
+  refund(escrow: EscrowName, metadata?: object): Promise<Sent> {
+    return endEscrow(this.client, { escrow, metadata, roles: ['sender'] }, this.#signers)
+  }
+
+  /** Gives an escrow back to its sender: as the receiver before the deadline, or as the sender from then on. */
+  cancel(escrow: EscrowName, metadata?: object): Promise<Sent> {
+    return endEscrow(this.client, { escrow, metadata, amount: 0n, roles: ['sender', 'receiver'] }, this.#signers)
+  }
+
+  /** Pays back all that a receiver got in a transfer, as that receiver or as the authority. It happens once. */
+  reverse(payment: string, options: ReverseOptions = {}): Promise<Sent> {
+    return reverse(this, payment, options)
   }
 
   /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */
@@ -244,12 +269,6 @@ export class Wallet {
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
   }
 
-  async #act(act: Act): Promise<Sent[]> {
-    const all = await actIfHeld(this.client, act, this.#signers)
-    if (all.length === 0) throw nothingHeld(act)
-    return all
-  }
-
   async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {
     const payment = await Payment.of(this.client, transfer, this.#keys, {
       isDistinct: true,
@@ -257,22 +276,6 @@ export class Wallet {
       signer: this.#signers[0],
     })
     return pay(payment, this.#signers)
-  }
-
-  async #endEscrow(role: 'receiver' | 'sender', named: string | OutputReference, metadata?: object): Promise<Sent> {
-    const to = this.publicKey
-    const maker = await this.client.transaction(typeof named === 'string' ? named : named.transaction_id)
-    const spent = (maker.terms.escrow ?? [])
-      .filter((it) => typeof named === 'string' || it.output === named.output_index)
-      .filter((it) => (it.receiver === to ? 'receiver' : 'sender') === role)
-      .map((it) => maker.output(it.output))
-      .filter((it) => keysOf(it.to).includes(to))
-      .map(({ output, amount }) => ({ output, amount, to }))
-    if (spent.length === 0)
-      throw new PaymentError(`${to} is the ${role} of no such escrow in ${maker.id}`, { code: 'NO_ESCROW' })
-    const clear = Prepared.transfer(maker.asset, spent, { shares: spent, metadata: ownMetadata(metadata) })
-    const protection = await Protection.of(this.client, clear.fields, {}, this.#signers[0])
-    return sendNamed(this.client, { clear, protection }, this.#signers)
   }
 
   async #send(prepared: Prepared): Promise<Sent> {

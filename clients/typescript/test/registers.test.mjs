@@ -5,10 +5,23 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
-import { Client, Decimals, ReaderKeys, ShardedWallet, Shards, SigningKey, Wallet } from 'cairn-client'
+import {
+  attachment,
+  Client,
+  canonical,
+  Decimals,
+  JsonNumber,
+  parseExact,
+  ReaderKeys,
+  ShardedWallet,
+  Shards,
+  SigningKey,
+  Trust,
+  Wallet,
+} from 'cairn-client'
 import { writeKeyFile } from 'cairn-client/node'
 import { z } from 'zod'
-import { cairn, newOwner, problem, run, sparePort, through, until } from './harness.mjs'
+import { cairn, newOwner, problem, run, sparePort, through, until, urls } from './harness.mjs'
 
 async function startLedger(flags) {
   const dev = spawn(process.env.CAIRN, ['dev', ...flags.split(' ')], { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -22,7 +35,7 @@ const ofProtocol3 = new Client(earlierUrls, { retries: 100 })
 
 const list = JSON.parse(readFileSync('cairn-registers/shards.json'))
 const [url] = list.shards[0].urls
-const client = new Client(url, { retries: 100 })
+const client = new Shards(list, { retries: 100 }).first
 const newWallet = () => new Wallet(client, SigningKey.generate())
 const [may, reason] = [['freeze', 'reassign', 'withdraw'], 'a court has ordered it']
 let classes = 0
@@ -55,7 +68,7 @@ const changing =
     path.test(pathname) && response.ok && Response.json(change(await response.json()))
 
 test('the page runs', async () => {
-  const printed = await run('env', `CAIRN_URL=${url}`, process.execPath, 'registers.js')
+  const printed = await run('env', `CAIRN_URL=${urls[0]}`, process.execPath, 'registers.js')
   assert.equal(printed, "true\n7.500\n3 { km: 1200, vin: 'WVW1' }\n")
 })
 
@@ -88,8 +101,10 @@ test('an amount is converted without rounding', () => {
 })
 
 test('a later version keeps the rules, and lists the dropped powers', async () => {
-  const keys = [newOwner()]
-  const { wallet, name } = await register({ decimals: 2, expires_field: 'until', authority: { keys, may } })
+  const regulator = SigningKey.generate()
+  const keys = [regulator.publicKey]
+  const { key, name } = await register({ decimals: 2, expires_field: 'until', authority: { keys, may } })
+  const wallet = new Wallet(client, key, regulator)
   const [administrators, current] = [[wallet.publicKey], async () => (await client.class(name)).definition]
   const second = { name, version: 2, administrators, issuers: administrators, reissuable: false }
   await wallet.declareClass(second)
@@ -164,7 +179,7 @@ test('eight workers each add one to a record', async () => {
   assert.deepEqual(counts, [0, 1, 2, 3, 4, 5, 6, 7, 8])
 })
 
-test('an update takes two requests, and three if it changes a unique value or another client made the record', async () => {
+test('an update takes three requests, and four if it changes a unique value or another client made the record', async () => {
   const { key, name, create } = await register({ records: true, unique: ['vin'] })
   const others = await create({ vin: 'C', km: 0 })
   const routes = []
@@ -176,10 +191,10 @@ test('an update takes two requests, and three if it changes a unique value or an
     await wallet.updateRecord({ record, revision, data })
     return routes.join(' ')
   }
-  assert.equal(await update(own, 1, { vin: 'A', km: 1 }), 'outputs transactions')
-  assert.equal(await update(own, 2, { vin: 'B', km: 1 }), 'outputs claims transactions')
-  assert.equal(await update(own, 3, { vin: 'B', km: 2 }), 'outputs transactions')
-  assert.equal(await update(others, 1, { vin: 'C', km: 1 }), 'outputs transactions transactions')
+  assert.equal(await update(own, 1, { vin: 'A', km: 1 }), 'outputs classes transactions')
+  assert.equal(await update(own, 2, { vin: 'B', km: 1 }), 'outputs classes claims transactions')
+  assert.equal(await update(own, 3, { vin: 'B', km: 2 }), 'outputs classes transactions')
+  assert.equal(await update(others, 1, { vin: 'C', km: 1 }), 'outputs transactions classes transactions')
   await assert.rejects(update(others, 2, { vin: 'B' }), { code: 'CLASS_UNIQUE' })
   await update(others, 2, { vin: 'A' })
 })
@@ -195,6 +210,104 @@ test('a transaction reads its own changes', async () => {
     wallet.transact((records) => records.delete(id) ?? records.get(id)),
     { code: 'DELETED' },
   )
+})
+
+test('a transaction with a missing await commits nothing', async () => {
+  const { wallet, create } = await register({ records: true })
+  const [source, target] = [await create({ n: 20 }), await create({ n: 0 })]
+  const add = async (records) => records.set(target, { n: (await records.get(target)).data.n + 20 })
+  // The second goes on only when the commit has begun.
+  for (const before of [(records) => records.get(target), () => new Promise(setImmediate)]) {
+    let forgotten
+    const work = (records) => {
+      records.set(source, { n: 0 })
+      forgotten = assert.rejects(
+        before(records).then(() => add(records)),
+        /has ended/,
+      )
+    }
+    await assert.rejects(wallet.transact(work), /^TypeError: .* nothing is committed/)
+    await forgotten
+  }
+  await client.currentHeight()
+  for (const id of [source, target]) assert.equal((await client.record(id)).revision, 1)
+})
+
+test('untouched numbers keep their digits', async () => {
+  const { wallet, create } = await register({ records: true })
+  const fields = '"fine":0.123456789012345678,"list":[1.10,2.20],"one":1.0,"p":42.20'
+  const [record, other] = [await create(parseExact(`{${fields}}`)), await create({ n: 1 })]
+  const written = async ({ id }) => canonical((await client.transaction(id)).fields.metadata.document, 'written')
+  const update = async (change) => {
+    const { revision, data } = await client.record(record)
+    return written(await wallet.updateRecord({ record, revision, data: { ...data, ...change } }))
+  }
+  assert.equal(await update({ x: 1 }), `{${fields},"x":1}`)
+  const { sent } = await wallet.transact(async (records) => {
+    for (const x of [2, 42.2]) records.set(record, { ...(await records.get(record)).data, x })
+    const { fine, list } = (await records.get(record)).data
+    records.set(other, { copy: fine, list: list.slice(1) })
+  })
+  const texts = await Promise.all(sent.map(written))
+  assert.deepEqual(texts.sort(), ['{"copy":0.123456789012345678,"list":[2.20]}', `{${fields},"x":42.2}`])
+  assert.equal(await update({ p: new JsonNumber('42.2') }), `{${fields.replace('42.20', '42.2')},"x":42.2}`)
+})
+
+test('editors change several records together', async () => {
+  const clerk = SigningKey.generate()
+  const { key, wallet, name, create } = await register({ records: true, editors: { keys: [clerk.publicKey] } })
+  const ids = [await create({ n: 1 }), await create({ n: 2 })]
+  const colleague = new Wallet(client, SigningKey.generate(), clerk)
+  await colleague.transact((records) => ids.map((id) => records.set(id, { n: 7 })))
+  for (const id of ids) assert.deepEqual((await client.record(id)).signers, [clerk.publicKey])
+  await new Wallet(client, key, clerk).updateRecord({ record: ids[0], revision: 2, data: { n: 8 } })
+  const { warnings } = await wallet.changeClass(name, { authority: { keys: [newOwner()], may } })
+  assert.match(warnings[0], /adds freeze, reassign, withdraw only for new assets/)
+})
+
+test('a file of an asset that is no longer valid has warnings', async () => {
+  const regulator = newWallet()
+  const rules = { expires_field: 'until', authority: { keys: [regulator.publicKey], may } }
+  const { wallet, create } = await register(rules)
+  const files = [attachment('cert.pdf', new TextEncoder().encode('cert'))]
+  const cert = (year) => create({ until: `${year}-12-31` }, { files })
+  const [valid, expired, forged, stolen] = await Promise.all([2999, 2020, 2999, 2999].map(cert))
+  await regulator.withdraw({ asset: forged, from: wallet.publicKey, reason: 'forged' })
+  const [, part] = await wallet.split({ asset: stolen, retire: 1n, parts: [{ data: { until: '2999-12-31' }, files }] })
+  assert.match((await regulator.freeze({ asset: stolen, reason })).warnings[0], new RegExp(`parts of .*${part.id}`))
+  const receipts = await client.verifyFile(files[0], new Trust(JSON.stringify(await client.get('trust'))))
+  const found = Object.fromEntries(receipts.map((it) => [it.proven.transaction_id, it.warnings?.join()]))
+  assert.deepEqual([valid in found, found[valid]], [true, undefined])
+  assert.match(found[expired], /has expired at 2021-01-01T00:00:00Z/)
+  assert.match(found[forged], /is withdrawn .* "forged"/)
+  assert.match(found[stolen], /is frozen/)
+  assert.match(found[part.id], /is made from .*, which is frozen/)
+})
+
+test('a handover falls under the class, and ends with a withdrawal', async () => {
+  const [regulator, carrier] = [newWallet(), newWallet()]
+  const rules = { custody: true, authority: { keys: [regulator.publicKey], may }, erasure: { by: ['issuer'] } }
+  const { wallet, create } = await register(rules)
+  const asset = await create({ n: 1 })
+  const { id } = await wallet.handOver({ asset, to: carrier.publicKey, data: { driver: 'a name' } })
+  assert.equal((await wallet.erase({ transactions: [id] })).ids.length, 1)
+  await regulator.withdraw({ asset, from: wallet.publicKey, reason })
+  await assert.rejects(carrier.handOver({ asset, to: newOwner() }), { name: 'PaymentError', code: 'OUTPUT_RETIRED' })
+})
+
+test('an act names what it leaves, and an error its remedy', async () => {
+  const [regulator, receiver] = [newWallet(), newWallet()]
+  const { wallet, create } = await register({ authority: { keys: [regulator.publicKey], may } })
+  const asset = await create({ n: 1 }, { amount: 10n })
+  const escrow = { receiver: receiver.publicKey, amount: 6n, until: '2099-01-01T00:00Z' }
+  const held = await wallet.transfer({ asset, escrow })
+  await assert.rejects(wallet.cancel(held.id), /ESCROW_LOCKED.*2099-01-01T00:00:00Z/)
+  await assert.rejects(receiver.claim(held.id, { amount: 1n }), /would take all/)
+  await assert.rejects(wallet.refund(asset), /reverse pays a payment back/)
+  await assert.rejects(client.balance(wallet.publicKey, 'points/Town points'), /resolve gives the id/)
+  await assert.rejects(client.balance(wallet.publicKey, '0'.repeat(64)), /there is no asset 0000/)
+  const [{ warnings }] = await regulator.reassign({ asset, from: wallet.publicKey, to: newOwner(), reason })
+  assert.match(warnings[0], new RegExp(`keeps escrows .* ${held.id}:0 \\(6 shares`))
 })
 
 test('fields that are unique together need compare', async () => {
@@ -305,7 +418,7 @@ test('one validator changes neither a scale, nor a record, nor the outcome of a 
   const euro = await (await register({ decimals: 2, authority: { keys: [regulator.publicKey], may } })).create({ n: 1 })
   const scaled = withLiar(changing(/standing/, (it) => ({ ...it, rules: { decimals: 6 } })))
   assert.equal((await scaled.decimals(euro)).places, 2)
-  const calming = withLiar(changing(/freezes/, (it) => ({ ...it, frozen: true })))
+  const calming = withLiar(changing(/freezes|links/, (it) => ({ ...it, frozen: true, links: [] })))
   const { id } = await new Wallet(calming, regulator).freeze({ asset: euro, reason })
 
   const { key, create } = await register({ records: true })

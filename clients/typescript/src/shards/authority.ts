@@ -1,5 +1,6 @@
 // The acts of an authority on all shards. Each shard has freezes of its own, and its own part of an owner's shares.
-import { type Act, actIfHeld, earlierAct, nothingHeld, ownedAlone, powerOf } from '../acts.js'
+import { type Act, actIfHeld, earlierAct, nothingHeld, ownedAlone, powerOf, takesAll } from '../acts.js'
+import { cautionsOfLeftOutputs, warned } from '../cautions.js'
 import { newestClass } from '../create.js'
 import { ShardError } from '../errors.js'
 import { type Freeze, type FreezeTarget, type Frozen, frozenOf, noPower, setFrozen } from '../freezes.js'
@@ -62,6 +63,10 @@ export async function actOnAll(set: ShardSet, act: Act, signers: Signer[]): Prom
     await newestClass(shard, reference.name)
     for (const sent of await actIfHeld(shard, local, signers)) all.push(answered(shard, sent))
   }
-  if (all.length === 0) throw nothingHeld(act)
+  const last = all.at(-1)
+  if (!last) throw nothingHeld(act)
+  if (!takesAll(act)) return all
+  const left = Promise.all(found.map(({ shard, local }) => cautionsOfLeftOutputs(shard, local.asset, act.from)))
+  last.value = await warned(last.value, left.then((it) => it.flat()))
   return all
 }

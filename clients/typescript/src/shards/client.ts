@@ -4,7 +4,7 @@ import { hasCode } from '../errors.js'
 import { type FreezeTarget, freezesOf } from '../freezes.js'
 import { route, type Settings } from '../http.js'
 import type { PublicKey } from '../keys.js'
-import { resolve } from '../names.js'
+import { checkNeverReused, resolve } from '../names.js'
 import { checkOptions, ownMembers } from '../options.js'
 import type { Page, Pages } from '../pages.js'
 import type { Revision } from '../reads.js'
@@ -68,6 +68,13 @@ export class Shards {
       if (!home) await this.set.checkComplete()
       return home ? [home] : this.all
     })
+  }
+
+  /** The same for a record that is to be updated or deleted. It throws if another record has had the name. */
+  async resolveForChange(name: string): Promise<string> {
+    const record = await this.resolve(name)
+    await checkNeverReused(await this.home(record), name, record)
+    return record
   }
 
   /** The shard that has committed a transaction. */

@@ -1,6 +1,7 @@
 // Finds the shard of an asset or a transaction.
 import { hasCode, Rejected, ShardError, unlessAbsent } from '../errors.js'
 import { hasAsset } from '../links.js'
+import { checkNoName } from '../options.js'
 import { creation } from '../reads.js'
 import type { Signed } from '../signed.js'
 import { voucherId } from '../terms.js'
@@ -8,7 +9,7 @@ import { needed, type Shard, type ShardSet } from './list.js'
 
 /** The home of an asset or a voucher, and its id there. */
 export async function locate(set: ShardSet, asset: string): Promise<[Shard, string]> {
-  const known = set.homes.get(asset)
+  const known = set.homes.get(checkNoName(asset))
   if (known) return [set.named(known[0]), known[1]]
   const creator = await unlessAbsent(having(set, asset))
   const found: [Shard, string] | undefined = creator ? [creator, asset] : await locateVoucher(set, asset)

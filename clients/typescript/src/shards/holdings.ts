@@ -39,7 +39,7 @@ export class Holdings {
     const held = sum(spread)
     if (!amount || amount > held) await this.#checkAtRest()
     if (held >= (amount ?? 1n)) return amount ?? held
-    const message = `${this.keys.join(', ')} can spend ${held} of ${this.asset} on all shards, not ${amount ?? 'any'}`
+    const message = `${this.keys.join(', ')} can spend ${held} shares of ${this.asset} on all shards, not ${amount ?? 'any'}`
     throw new PaymentError(message, { code: 'INSUFFICIENT' })
   }
 

@@ -9,7 +9,7 @@ import { type PublicKey, publicKeys, type Signer } from '../keys.js'
 import { checkedMove, type Move, type Moved, together } from '../moves.js'
 import { ownMembers, ownOptions } from '../options.js'
 import { checkedTransfer, checkFuture, Payment, type Transfer } from '../payment.js'
-import type { Deletion, Update } from '../records.js'
+import type { Acceptance, Deletion, Update } from '../records.js'
 import { checkSide, type Expected } from '../review.js'
 import type { Sent } from '../sending.js'
 import { checkedSplit, inheriting, type Split } from '../split.js'
@@ -214,6 +214,11 @@ export class ShardedWallet {
   async deleteRecord(deletion: Deletion): Promise<OnShard<Sent>> {
     const home = await this.shards.home(deletion.record)
     return answered(home, await this.on(home).deleteRecord(deletion))
+  }
+
+  async acceptRules(acceptance: Acceptance): Promise<OnShard<Sent | undefined>> {
+    const home = await this.shards.home(acceptance.record)
+    return answered(home, await this.on(home).acceptRules(acceptance))
   }
 
   async #missing(transfer: Transfer, target: Shard): Promise<ShardMove[]> {

@@ -1,0 +1,104 @@
+// Words the warnings about assets that are no longer valid, and about acts that leave something out.
+import type { Api } from './api.js'
+import { conditionOf } from './conditions.js'
+import type { ClassDefinition } from './create.js'
+import { timeText, unlessAbsent, unlessPruned } from './errors.js'
+import type { PublicKey } from './keys.js'
+import type { Page } from './pages.js'
+import { creation, hasProtocol, type Reads } from './reads.js'
+import type { Sent } from './sending.js'
+import { nameOf } from './transaction.js'
+
+/** A warning names at most so many parts or outputs, and looks at so many ancestors of an asset. */
+const NAMED_MAX = 20
+
+/** For a call that has succeeded, which a failed read must not turn into an error. */
+export async function warned(sent: Sent, cautions: Promise<string[]>): Promise<Sent> {
+  const warnings = await cautions.catch((it) => [`the call has succeeded, but what it leaves out is unknown: ${it}`])
+  return warnings.length > 0 ? { ...sent, warnings } : sent
+}
+
+/** Whether an asset is withdrawn, deleted, expired or frozen, or is made from a frozen one. */
+export async function cautionsOfAsset(client: Reads, asset: string): Promise<string[]> {
+  if (!(await client.hasRegisters())) return []
+  const { rules, deleted, expires_ms: expiry, frozen_by: freeze } = await client.standing(asset)
+  const found = rules.authority ? await ofWithdrawal(client, asset) : []
+  if (deleted && found.length === 0) found.push(`record ${asset} is deleted`)
+  if (typeof expiry === 'number' && expiry <= Date.now())
+    found.push(`asset ${asset} has expired at ${timeText(expiry)}`)
+  if (freeze) found.push(`asset ${asset} is frozen by ${freeze}`)
+  return [...found, ...(await ofAncestors(client, asset))]
+}
+
+/** The escrows and joint outputs of a key. */
+export async function leftBy(client: Reads, asset_id: string, owner: PublicKey): Promise<Api['Output'][]> {
+  await client.currentHeight()
+  const outputs = await client.outputs({ public_key: owner, asset_id, spent: false, limit: 1000 }).toArray()
+  return outputs.filter(({ condition }) => !condition.details || conditionOf(condition.details) !== owner)
+}
+
+export async function cautionsOfLeftOutputs(client: Reads, asset: string, owner: PublicKey): Promise<string[]> {
+  const names = (await leftBy(client, asset, owner)).map((it) => `${nameOf(it)} (${it.amount} shares)`)
+  if (names.length === 0) return []
+  return [`${owner} keeps escrows or joint outputs of ${asset}: ${listed(names)}; take each with spend`]
+}
+
+export async function cautionsOfParts(client: Reads, parent: string): Promise<string[]> {
+  const read = client.get<Page<{ id: string }>>('assets', { parent, limit: NAMED_MAX + 1 })
+  const parts = (await unlessAbsent(unlessPruned(read)))?.items.map((it) => it.id) ?? []
+  return parts.length > 0 ? [`the freeze does not stop the parts of ${parent}: ${listed(parts)}; freeze each`] : []
+}
+
+export async function cautionsOfFrozenIssuer(client: Reads, name: string, key: PublicKey): Promise<string[]> {
+  if ((await hasProtocol(client, 5)) || !Object((await client.class(name)).definition).issuers?.includes(key)) return []
+  return [`before protocol 5 a frozen key still issues: remove ${key} from the issuers of ${name}`]
+}
+
+/** What a version that has just been declared does not bring about. */
+export async function cautionsOfClass(client: Reads, definition: ClassDefinition): Promise<string[]> {
+  const { name, version = 1, records, erasure } = definition
+  if (!records) return []
+  const found: string[] = []
+  if (erasure?.retention_seconds && !(await hasProtocol(client, 5)))
+    found.push(`before protocol 5 anybody can erase the present data of ${name} after its retention period`)
+  if (version === 1 || powersIn(definition).length === 0) return found
+  const former = powersIn(Object((await client.class(name, { version: version - 1 })).definition))
+  const added = powersIn(definition).filter((it) => !former.includes(it))
+  if (added.length === 0) return found
+  const remedy = 'from protocol 5 on, the owner of a record agrees with acceptRules'
+  return [...found, `version ${version} of ${name} adds ${added.join(', ')} only for new assets: ${remedy}`]
+}
+
+/** Those that an existing record gets only with the signature of its owner. */
+function powersIn({ authority, erasure, editors }: ClassDefinition): string[] {
+  const erasers = (erasure?.by ?? []).map((it) => `erasure by ${it}`)
+  return [...(authority?.may ?? []), ...erasers, ...(editors ? ['editors'] : [])]
+}
+
+async function ofWithdrawal(client: Reads, asset: string): Promise<string[]> {
+  const { holders, last_transaction } = await client.asset(asset)
+  const last = holders.length > 0 ? undefined : await client.transaction(last_transaction.id)
+  if (last?.terms.authority?.act !== 'withdraw') return []
+  const reason = last.fields.metadata?.reason
+  const why = reason ? `, for the reason ${JSON.stringify(reason)}` : ''
+  return [`asset ${asset} is withdrawn by its authority in ${last.id}${why}`]
+}
+
+async function ofAncestors(client: Reads, asset: string): Promise<string[]> {
+  const line = [asset]
+  const found: string[] = []
+  // The list grows while it is read.
+  for (const child of line) {
+    for (const parent of (await creation(client, child))?.terms.parents ?? []) {
+      if (line.includes(parent) || line.length > NAMED_MAX) continue
+      line.push(parent)
+      const { frozen_by: freeze } = await client.standing(parent)
+      if (freeze) found.push(`asset ${asset} is made from ${parent}, which is frozen by ${freeze}`)
+    }
+  }
+  return found
+}
+
+function listed(names: string[]): string {
+  return names.slice(0, NAMED_MAX).join(', ') + (names.length > NAMED_MAX ? ' and more' : '')
+}

@@ -1,0 +1,100 @@
+// Pays a payment back once, as its receiver or as the authority of its class.
+import { type Condition, keysOf } from './conditions.js'
+import { hasCode, PaymentError } from './errors.js'
+import { senderOf } from './escrows.js'
+import { isSameShare, useOf } from './idempotency.js'
+import { bareKey, type PublicKey } from './keys.js'
+import { checkOptions, ownMetadata } from './options.js'
+import type { Reads } from './reads.js'
+import { type Sent, sentOf } from './sending.js'
+import type { Signed } from './signed.js'
+import { idempotencyKey } from './terms.js'
+import { type Share, sharesOf, sum } from './transaction.js'
+import type { Wallet } from './wallet.js'
+
+export interface ReverseOptions {
+  /** Only the receiver can add some. */
+  metadata?: object
+  /** The authority names one of several receivers. */
+  owner?: PublicKey
+}
+
+interface Reversal {
+  asset: string
+  receiver: PublicKey
+  returned: Share
+}
+
+export async function reverse(wallet: Wallet, id: string, options: ReverseOptions): Promise<Sent> {
+  checkOptions(options, ['metadata', 'owner'])
+  const { client, publicKey: signer } = wallet
+  const metadata = ownMetadata(options.metadata)
+  const reversal = await reversalOf(client, id, signer, options.owner && bareKey(options.owner))
+  const { asset, receiver, returned } = reversal
+  await client.currentHeight()
+  const authority = (await client.standing(asset)).authority?.keys ?? []
+  if (signer !== receiver && !authority.includes(signer))
+    throw notReversible(id, `${signer} has received nothing in it, and is no key of an authority`)
+  const reason = `reversal of ${id}`
+  const ofAuthority = `${reason} to ${receiver}`
+  for (const key of [idempotencyKey(receiver, reason), ...authority.map((it) => idempotencyKey(it, ofAuthority))]) {
+    const use = await useOf(client, key)
+    if (use && paysBack(use.earlier, reversal)) return { ...sentOf(use.answer.json(), use.earlier), resubmitted: true }
+  }
+  if (signer !== receiver) {
+    if (metadata) throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
+    const [sent] = await wallet.reassign({ asset, from: receiver, ...returned, reason, idempotencyKey: ofAuthority })
+    return sent as Sent
+  }
+  const pay = (metadata: object | null) => wallet.transfer({ asset, ...returned, metadata, idempotencyKey: reason })
+  const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? pay(metadata) : Promise.reject(error))
+  return pay({ ...metadata, reverses: id }).catch(unmarked)
+}
+
+async function reversalOf(client: Reads, id: string, signer: PublicKey, owner?: PublicKey): Promise<Reversal> {
+  const payment = await client.transaction(id)
+  const { asset, fields, terms } = payment
+  if (fields.operation !== 'TRANSFER' || terms.authority || terms.revision || terms.move)
+    throw notReversible(id, 'it is a creation, an act of an authority, a revision or a move')
+  const payer = await payerOf(client, payment)
+  const unpaid = [terms.retire, ...(terms.escrow ?? []).map((it) => it.output)]
+  const paid = sharesOf(fields).filter(({ to }, at) => !unpaid.includes(at) && to !== payer && typeof to === 'string')
+  const receivers = [...new Set(paid.map((it) => it.to as PublicKey))]
+  const [first, second] = receivers
+  if (!first) throw notReversible(id, 'it has paid no other single key; cancel ends an escrow')
+  if (!owner && second && !receivers.includes(signer))
+    throw notReversible(id, 'it has several receivers: one of them signs, or the authority names owner')
+  const receiver = owner ?? (receivers.includes(signer) ? signer : first)
+  if (!receivers.includes(receiver)) throw notReversible(id, `${receiver} has received nothing in it`)
+  return { asset, receiver, returned: { to: payer, amount: sum(paid.filter((it) => it.to === receiver)) } }
+}
+
+/** The owner of its inputs. For the claim of an escrow it is the sender. */
+async function payerOf(client: Reads, { id, fields }: Signed): Promise<Condition> {
+  if (new Set(fields.inputs.map((it) => it.owners_before.join())).size > 1)
+    throw notReversible(id, 'it has several payers')
+  const [first] = fields.inputs
+  if (!first?.fulfills) throw notReversible(id, 'it spends nothing')
+  const [key, further] = first.owners_before
+  const { transaction_id, output_index } = first.fulfills
+  try {
+    const maker = await client.transaction(transaction_id)
+    const { to } = maker.output(output_index)
+    const escrow = maker.terms.escrow?.find((it) => it.output === output_index)
+    return escrow ? senderOf(keysOf(to), escrow.receiver) : to
+  } catch (error) {
+    // A claim pays its own signer first, and joint owners have a condition that only the maker shows.
+    if (!hasCode(error, 'PRUNED') || !key || further || sharesOf(fields)[0]?.to === key) throw error
+    return key
+  }
+}
+
+/** A receiver could use the idempotency key for something else. */
+function paysBack({ asset, fields, terms }: Signed, reversal: Reversal): boolean {
+  const isPlain = terms.retire === undefined && !terms.move
+  return isPlain && asset === reversal.asset && sharesOf(fields).some((it) => isSameShare(it, reversal.returned))
+}
+
+function notReversible(payment: string, why: string): PaymentError {
+  return new PaymentError(`${payment} cannot be reversed: ${why}`, { code: 'NOT_REVERSIBLE' })
+}
