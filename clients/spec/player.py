@@ -64,7 +64,7 @@ class Player:
     def operation(self, step: Step) -> Step:
         """The step as a runner takes it."""
         operation = {name: it for name, it in step.items() if name not in EXPECTATIONS}
-        operation |= {name: str(self.key_file(step[name])) for name in ("by", "issuer") if name in step}
+        operation |= {name: str(self.key_file(step[name])) for name in ("by", "issuer", "cosigner") if name in step}
         if "steps" in step:
             operation["steps"] = [self.operation(it) for it in step["steps"]]
         if "to" in step:
@@ -91,7 +91,7 @@ class Player:
             return self.demand_seal(step)
         if step["do"] == "connect":
             for process in self.processes:
-                process.is_connected = False
+                process.reconnect(with_list=step.get("shard_list", True))
             return
         if "steps" in step:
             step["steps"] = [copy for it in step["steps"] for copy in repetitions(it)]

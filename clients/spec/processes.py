@@ -17,7 +17,11 @@ class Process:
     def __init__(self, command: Sequence[str | Path], connection: Step) -> None:
         self.command, self.connection = command, connection
         self.child: subprocess.Popen[str] | None = None
-        self.is_connected = False
+        self.is_connected, self.has_list = False, True
+
+    def reconnect(self, with_list: bool) -> None:
+        """The next operation gets a new client. Without the list of shards, it has only the URL of the first."""
+        self.is_connected, self.has_list = False, with_list
 
     def perform(self, operation: Step) -> Step:
         if not self.child:
@@ -25,7 +29,8 @@ class Process:
             pipe = subprocess.PIPE
             self.child = subprocess.Popen(self.command, stdin=pipe, stdout=pipe, text=True, process_group=0)
         if not self.is_connected:
-            answer = self._exchange(self.connection)
+            first = {"do": "connect", "urls": self.connection["urls"].split(",")[0]}
+            answer = self._exchange(self.connection if self.has_list else first)
             assert "error" not in answer, answer
             self.is_connected = True
         return self._exchange(operation)

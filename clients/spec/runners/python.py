@@ -57,7 +57,7 @@ def draft(step: Step) -> Step:
     return {
         "to": step.get("to", ()),
         "metadata": step.get("metadata"),
-        "idempotency_key": step.get("key"),
+        "idempotency_key": json.dumps(step["data"]) if step.get("idempotent") else step.get("key"),
         "seal": {field: [reader] for field, reader in step.get("seal", {}).items()},
         "files": [cairn.attachment(step["file"])] if "file" in step else (),
     }
@@ -80,6 +80,22 @@ def transfer(ledger: Any, step: Step) -> cairn.Transfer:
 def swap(step: Step, paid: str) -> cairn.Swap:
     metadata = {step[paid][0]: step["metadata"]} if "metadata" in step else {}
     return cairn.Swap(give=dict([step["give"]]), get=dict([step["get"]]), metadata=metadata)
+
+
+def definition(step: Step) -> Step:
+    own = ("do", "by", "seal", "kms", "cosigner", "add_editors", "remove_editors")
+    sealed = [{"field": field, "readers": [it]} for field, it in step.get("seal", {}).items()]
+    return {name: it for name, it in step.items() if name not in own} | ({"sealed": sealed} if sealed else {})
+
+
+def redeclare(client: cairn.Client, step: Step, key: cairn.Signer) -> Step:
+    changes = definition(step)
+    name = changes.pop("name")
+    if step.keys() & {"add_editors", "remove_editors"}:
+        keys = client.class_to_change(name).get("editors", {}).get("keys", []) + step.get("add_editors", [])
+        changes["editors"] = {"keys": [it for it in keys if it not in step.get("remove_editors", [])]}
+    more = [cairn.SigningKey.read(step["cosigner"])] if "cosigner" in step else []
+    return ids(client.change_class(name, changes, key, *more))
 
 
 def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
@@ -106,7 +122,10 @@ def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
         case "hand_over":
             return counted(ledger.hand_over(step["asset"], key, to=step["receiver"]))
         case "update_record":
-            return ids(ledger.update_record(step["id"], step["revision"], step["data"], key))
+            keeps = step.get("keep_version", False)
+            return ids(ledger.update_record(step["id"], step["revision"], step["data"], key, keep_version=keeps))
+        case "accept_rules":
+            return counted(ledger.accept_rules(step["id"], key))
         case "delete_record":
             return ids(ledger.delete_record(step["id"], step["revision"], key))
         case "exchange_data":
@@ -115,6 +134,8 @@ def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
 
 
 def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
+    if "/" in step.get("id", ""):
+        step["id"] = ledger.resolve_for_change(step["id"])
     client, reader_file = having(ledger, step.get("id")), Path(step["by"]).with_suffix(".reader")
     match step["do"]:
         case "create":
@@ -133,12 +154,14 @@ def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
         case "accept":
             return ids(ledger.accept(cairn.Group.read(step["offer"]), swap(step, "give"), key))
         case "declare":
-            definition = {name: it for name, it in step.items() if name not in ("do", "by", "seal", "kms")}
-            sealed = [{"field": field, "readers": [it]} for field, it in step.get("seal", {}).items()]
-            return ids(client.declare_class(definition | ({"sealed": sealed} if sealed else {}), key))
+            return ids(client.declare_class(definition(step), key))
+        case "redeclare":
+            return redeclare(client, step, key)
         case "attest":
             return ids(ledger.attest(step["about"], create(step), key))
-        case "revoke" | "claim" | "refund":
+        case "claim":
+            return ids(client.claim(step["id"], key, amount=step.get("amount")))
+        case "revoke" | "refund" | "cancel" | "reverse":
             return ids(getattr(client, step["do"])(step["id"], key))
         case "open":
             return {"value": client.open(step["id"], cairn.ReaderKeys.read(reader_file))[step["field"]].value}

@@ -28,10 +28,10 @@ const listed = async (rows) => (await rows.toArray()).map((it) => it.id)
 const fileOf = (path) => attachment('file', readFileSync(path))
 const readerFile = ({ by }) => by.replace(/key$/, 'reader')
 
-const draft = ({ to, metadata, key, seal = {}, file }) => ({
+const draft = ({ to, metadata, key, seal = {}, file, idempotent, data }) => ({
   ...(to && { shares: to.map(([to, amount]) => ({ to, amount: BigInt(amount) })) }),
   metadata,
-  idempotencyKey: key,
+  idempotencyKey: idempotent ? canonical(data) : key,
   seal: Object.fromEntries(Object.entries(seal).map(([field, reader]) => [field, [reader]])),
   files: file && [fileOf(file)],
 })
@@ -71,6 +71,22 @@ function side({ give, get, metadata }, [paid]) {
   }
 }
 
+const definition = ({ by: _by, seal, ...fields }) => ({
+  ...fields,
+  sealed: seal && Object.entries(seal).map(([field, it]) => ({ field, readers: [it] })),
+})
+
+async function redeclare({ name, cosigner, add_editors: added, remove_editors: removed, ...step }) {
+  const [client, changes] = [having(), definition(step)]
+  if (added || removed) {
+    await client.currentHeight()
+    const keys = [...((await client.class(name)).definition.editors?.keys ?? []), ...(added ?? [])]
+    changes.editors = { keys: keys.filter((it) => !removed?.includes(it)) }
+  }
+  const signers = await Promise.all([step.by, cosigner].filter(Boolean).map((it) => readKeyFile(it)))
+  return ids(new Wallet(client, ...signers).changeClass(name, changes))
+}
+
 /** `wallet` writes on any shard, and `local` on that of the step's transaction. */
 const writes = (wallet, local) => ({
   create: (step) => ids(wallet.create(create(step))),
@@ -89,13 +105,8 @@ const writes = (wallet, local) => ({
     offer: value(await wallet.offer({ ...side(step, step.get), with: step.with, until: step.until })).toText(),
   }),
   accept: (step) => ids(wallet.accept(step.offer, side(step, step.give))),
-  declare: ({ by: _by, seal, ...definition }) =>
-    ids(
-      local.declareClass({
-        ...definition,
-        sealed: seal && Object.entries(seal).map(([field, it]) => ({ field, readers: [it] })),
-      }),
-    ),
+  declare: (step) => ids(local.declareClass(definition(step))),
+  redeclare,
   attest: (step) =>
     ids(
       wallet.attest(
@@ -108,7 +119,9 @@ const writes = (wallet, local) => ({
   reassign: (step) => counted(wallet.reassign({ ...taking(step), to: step.receiver })),
   withdraw: (step) => counted(wallet.withdraw(taking(step))),
   hand_over: ({ asset, receiver }) => counted(wallet.handOver({ asset, to: receiver })),
-  update_record: ({ id, revision, data }) => ids(wallet.updateRecord({ record: id, revision, data })),
+  update_record: ({ id, revision, data, keep_version: keepVersion }) =>
+    ids(wallet.updateRecord({ record: id, revision, data, keepVersion })),
+  accept_rules: ({ id }) => counted(wallet.acceptRules({ record: id })),
   delete_record: ({ id, revision }) => ids(wallet.deleteRecord({ record: id, revision })),
   async exchange_data({ id, with: other }) {
     const { sent } = await local.transact(async (records) => {
@@ -119,7 +132,9 @@ const writes = (wallet, local) => ({
     return ids(sent)
   },
   revoke: ({ id }) => ids(local.revoke(id)),
-  claim: ({ id }) => ids(local.claim(id)),
+  claim: ({ id, amount }) => ids(local.claim(amount ? { escrow: id, amount: BigInt(amount) } : id)),
+  cancel: ({ id }) => ids(local.cancel(id)),
+  reverse: ({ id }) => ids(local.reverse(id)),
   refund: ({ id }) => ids(local.refund(id)),
   publish: async (step) => nothing(local.publishReaderKey(await addReaderKey(readerFile(step)))),
   open: async (step) => ({
@@ -176,6 +191,7 @@ async function perform({ do: name, kms, ...step }, signal) {
     return {}
   }
   if (!step.by) return { value: await reads(await having(step.asset))[name](step) }
+  if (step.id?.includes('/')) step.id = await ledger.resolveForChange(step.id)
   // Without a wait for the file, the steps of `together` begin at once.
   const key = SigningKey.fromText(readFileSync(step.by, 'utf8'))
   // A stand-in for a KMS: the library sees only these two members.
