@@ -208,6 +208,8 @@ def test_the_values_of_other_readers_keep_their_meaning():
     ]
     assert canonical(values) == b'[true,1,"red",false]'
     refuses(client.create, Create(Repeating(a=1)), KEY)
+    values[1].ion_annotations = ("USD",)
+    refuses(client.create, Create({"price": values[1]}), KEY)
 
 
 def test_an_error_names_the_remedy():

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cairn_client import Client, Create, Erase, SigningKey, Transfer
+from cairn_client import Client, Create, Erase, Shards, SigningKey, Transfer
 
 from events import Receiver, ids
 from harness import (
@@ -258,7 +258,7 @@ def test_a_class_without_the_power_ends_its_freezes(story: Story) -> None:
     authority = {"keys": [AUTHORITY.public], "may": ["reassign", "withdraw"], "dropped": ["freeze"]}
     keys = {"administrators": [ISSUER.public], "issuers": [ISSUER.public], **ERASABLE}
     story.client.declare_class(
-        {"name": "art", "version": 2, "custody": True, "authority": authority, **keys}, ISSUER
+        {"name": "art", "version": 2, "custody": True, "authority": authority, **keys}, ISSUER, AUTHORITY
     )
     load(story.url, story.database)
     assert story.database.rows("SELECT class FROM cairn.current_freezes") == [("eur",)]
@@ -311,7 +311,8 @@ def test_a_shard_gets_the_largest_class_and_the_merged_views_have_its_acts(
         cairn("asset", "move", asset, "4.00", *more)
         [voucher] = [it["asset_id"] for it in other.balances(payer)]
         other.withdraw(voucher, AUTHORITY, from_=payer, amount=150, reason="fine")
-        other.freeze(voucher, AUTHORITY, reason="inquiry")
+        with Shards(tmp_path / "dev/shards.json") as shards:
+            shards.shard("shard-1").freeze(voucher, AUTHORITY, reason="inquiry")
         for shard, url in enumerate(urls):
             load(url, database, "--schema", f"s{shard}", "--merge-into", "cairn")
         # As in an upgrade: the views are missing, and one member lacks the step that they need.

@@ -11,7 +11,7 @@ from typing import Any
 
 Json = dict[str, Any]
 
-_PLAIN_TYPES = frozenset({list, int, float, bool, type(None)})
+_PLAIN_TYPES = frozenset({str, dict, list, int, float, bool, type(None)})
 _ESCAPES = {code: f"\\u{code:04X}" for code in range(32)} | {
     ord(letter): json.dumps(letter)[1:-1] for letter in '"\\\b\f\n\r\t'
 }
@@ -76,6 +76,8 @@ def checked_id(text: str) -> str:
 
 def _write(value: object, as_written: bool) -> str:
     # The frequent types come first: a transaction is written several times.
+    if type(value) not in _PLAIN_TYPES:
+        value = _meaning(value)
     if isinstance(value, str):
         return _quoted(value)
     if isinstance(value, (dict, Mapping)):
@@ -88,10 +90,6 @@ def _write(value: object, as_written: bool) -> str:
         if len(members) != len(value):
             raise ValueError(f"this {type(value).__name__} has a name twice: write its values as a list")
         return "{" + ",".join(members) + "}"
-    if type(value) not in _PLAIN_TYPES:
-        value = _meaning(value)
-        if isinstance(value, str):
-            return _quoted(value)
     if isinstance(value, (list, tuple)):
         return "[" + ",".join([_write(it, as_written) for it in value]) + "]"
     match value:
@@ -109,6 +107,10 @@ def _write(value: object, as_written: bool) -> str:
 def _meaning(value: Any) -> object:
     """`bool` has no subclasses, so the readers of Ion and YAML give booleans as subclasses of `int`."""
     ion_type = getattr(getattr(value, "ion_type", None), "name", None)
+    if ion_type and getattr(value, "ion_annotations", None):
+        raise ValueError("JSON has no annotations of Ion: write them as fields, or remove them")
+    if type(value).__name__ == "IonPyNull":
+        return None
     if isinstance(value, int) and (ion_type == "BOOL" or _is_named_boolean(value)):
         return bool(value)
     # A symbol is a tuple of its text and its place in a table.
