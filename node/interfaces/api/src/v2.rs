@@ -18,7 +18,7 @@ use axum::{
 
 use super::{Api, both, error::ApiError};
 
-mod accounts;
+pub(crate) mod accounts;
 mod assets;
 pub(super) mod batch;
 pub(super) mod blocks;
