@@ -246,7 +246,9 @@ class Api(unittest.TestCase):
         self.api.post("transfers", payment(asset, "plant", "ann", "1"))
         self.assertEqual(self.api.balances(asset, "plant", "ann"), ["49", "31"])
         weaker = authority | {"may": ["freeze"], "dropped": ["reassign", "withdraw"]}
-        self.api.post("classes", {"name": "kwh", "administrator": "agency", "version": 2, "authority": weaker})
+        version = {"name": "kwh", "administrator": "agency", "version": 2, "authority": weaker}
+        self.assertEqual(self.api.ask("POST", "classes", version).problem[1], "AUTHORITY_SIGNER")
+        self.api.post("classes", version | {"cosigner": "regulator"})
         self.assertEqual(self.api.ask("POST", "reassignments", too_much).problem[1], "AUTHORITY_POWER")
 
     def test_an_exported_key_signs_for_its_account(self) -> None:
