@@ -418,15 +418,7 @@ fn select_on(
             break;
         }
         if left == 0 {
-            if let Some(cursor) = page.next_cursor {
-                let shard = String::from_iter(
-                    part.shard.iter().map(|(name, _)| format!("--shard {name} ")),
-                );
-                note!(
-                    "there are more: --all shows all, {shard}--cursor {} goes on",
-                    harmless(&cursor)
-                );
-            }
+            page.next_cursor.iter().for_each(|cursor| note_more(part, cursor));
             break;
         }
     }
@@ -436,6 +428,11 @@ fn select_on(
         note!("{why}");
     }
     Ok(())
+}
+
+fn note_more(part: &Part, cursor: &str) {
+    let shard = String::from_iter(part.shard.iter().map(|(name, _)| format!("--shard {name} ")));
+    note!("there are more: --all shows all, {shard}--cursor {} goes on", harmless(cursor));
 }
 
 /// Says on stderr what stops the unspent outputs of a page, once for each asset.
