@@ -4,9 +4,19 @@ use cairn_ledger::{idempotency::IdempotencyKey, terms::Subject};
 use cairn_seal::Publication;
 
 use crate::{
-    Client, Create, OutputReference, PaymentError, Query, Result, SealingError, Sent, SigningKey,
-    TermsError, TransactionId, Transfer, idempotency::Earlier,
+    Client, Create, ErrorCode, OutputReference, PaymentError, PublicKey, Query, Result,
+    SealingError, Sent, SigningKey, TermsError, TransactionId, Transfer, idempotency::Earlier,
+    terms::terms_in,
 };
+
+/// The most outputs that are read for a key's last statements, at a node without a search index.
+const OUTPUTS_READ_MAX: usize = 2_000;
+
+/// A statement in a list.
+struct Listed {
+    id: TransactionId,
+    is_revoked: bool,
+}
 
 impl Client {
     /// States the data of `content` about a subject. The statement's id is [`Sent::id`]. If this key's last
@@ -26,20 +36,67 @@ impl Client {
             return Ok(sent);
         }
         let height = self.current_height()?;
-        let own = Query::new().about(about).issuer(&issuer.public());
-        let listed = self.attestations(own.sort("-height").page_size(2));
-        let newest = listed.items().take(2).collect::<Result<Vec<_>>>()?;
+        let newest = self.two_newest(about, &issuer.public(), sent.id)?;
         let Some(last) = newest.first().filter(|it| it.id != sent.id) else { return Ok(sent) };
         // The key names the predecessor, so a repetition takes one lookup, however often the event has occurred.
         let name = |before: TransactionId| format!("the statement {} after {before}", sent.id);
-        if let Some(before) = newest.get(1).filter(|_| last.revoked.is_none()) {
+        if let Some(before) = newest.get(1).filter(|_| !last.is_revoked) {
             let key = IdempotencyKey::of_text(issuer.public(), &name(before.id));
             let earlier = Earlier::find(self, &key, height)?;
             if let Some(earlier) = earlier.filter(|it| it.sent.id == last.id) {
                 return Ok(earlier.sent);
             }
         }
-        self.create(&statement.idempotency_key(name(last.id)), issuer)
+        self.attest_once(statement.idempotency_key(name(last.id)), issuer)
+    }
+
+    /// The last two statements of a key about a subject, the newest first. `equal` is one that is in force.
+    fn two_newest(
+        &self,
+        about: Subject,
+        issuer: &PublicKey,
+        equal: TransactionId,
+    ) -> Result<Vec<Listed>> {
+        let query = Query::new().about(about).issuer(issuer).sort("-height").page_size(2);
+        let listed = self.attestations(query).items().take(2);
+        let listed =
+            listed.map(|it| it.map(|it| Listed { id: it.id, is_revoked: it.revoked.is_some() }));
+        let error = match listed.collect::<Result<Vec<_>>>() {
+            Err(error) if error.code() == Some(&ErrorCode::SearchOff) => error,
+            found => return found,
+        };
+        let found = match self.two_newest_unspent(about, issuer, equal, 100) {
+            // The page has reached back to a pruned statement, which is older than `equal`.
+            Err(pruned) if pruned.is_pruned() => self.two_newest_unspent(about, issuer, equal, 1),
+            found => found,
+        };
+        found?.ok_or(error)
+    }
+
+    /// The same without a search index: a statement in force is an unspent output of its issuer. `None` if the issuer has
+    /// too many later outputs.
+    fn two_newest_unspent(
+        &self,
+        about: Subject,
+        issuer: &PublicKey,
+        equal: TransactionId,
+        page_size: u64,
+    ) -> Result<Option<Vec<Listed>>> {
+        let query = Query::new().owner(issuer).spent(false).parameter("kind", "any");
+        let outputs = self.outputs(query.sort("-height").page_size(page_size));
+        let mut found = Vec::new();
+        for output in outputs.items().take(OUTPUTS_READ_MAX) {
+            let output = output?;
+            let id = output.output.transaction_id;
+            let subject = output.metadata.and_then(|it| terms_in(it.get())?.about);
+            if id == equal || subject == Some(about) {
+                found.push(Listed { id, is_revoked: false });
+            }
+            if id == equal || found.len() == 2 {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
     }
 
     /// Writes a statement, unless an equal one is in force or erased.
