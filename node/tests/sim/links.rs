@@ -52,7 +52,7 @@ pub(crate) struct LastingFaults {
     /// A member that sends more than blocks take.
     pub(crate) flooder: Option<Peer>,
     /// Until when each direction of the thin link is busy.
-    busy_ms: BTreeMap<Peer, u64>,
+    pub(super) busy_ms: BTreeMap<Peer, u64>,
 }
 
 impl LastingFaults {

@@ -62,6 +62,14 @@ async fn a_copied_name_is_marked_whatever_its_white_space() {
     }
 }
 
+async fn check_page(world: &World, path: &str, status: u16, part: &str) {
+    let reply = browse(world, path, HTML).await;
+    assert_eq!(reply.status.as_u16(), status, "{path}: {}", reply.text);
+    assert!(reply.text.contains(part), "{path} without {part}: {}", reply.text);
+    assert_eq!(reply.header("content-type"), "text/html; charset=utf-8", "{path}");
+    assert!(reply.header("content-security-policy").contains("default-src 'none'"), "{path}");
+}
+
 #[tokio::test]
 async fn pages_show_the_ledger() {
     let world = world();
@@ -126,11 +134,7 @@ async fn pages_show_the_ledger() {
         ("/explorer/nothing".to_owned(),                  404, "Not found"),
     ];
     for (path, status, part) in table {
-        let reply = browse(&world, &path, HTML).await;
-        assert_eq!(reply.status.as_u16(), status, "{path}: {}", reply.text);
-        assert!(reply.text.contains(part), "{path} without {part}: {}", reply.text);
-        assert_eq!(reply.header("content-type"), "text/html; charset=utf-8", "{path}");
-        assert!(reply.header("content-security-policy").contains("default-src 'none'"), "{path}");
+        check_page(&world, &path, status, part).await;
     }
     for (asked, page) in [(asset, "assets"), (transfer, "transactions")] {
         let reply = browse(&world, &format!("/explorer/search?q=%20{asked}"), HTML).await;

@@ -225,7 +225,7 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
         let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
-        let outcomes = executor.run(&candidates, 0).unwrap().outcomes;
+        let outcomes = executor.run(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
         let decided = (&*candidates, &*outcomes);
         let header = match protocol {
             1 => block::build_on(&AllCores, (&tip, Position(1), None), decided, (0, 1000)),
