@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: cc2a40f4be1f5fbf32fd174255a3621f
+    cairndb.io/schema-hash: 922cdd56e2206ef06af1f5a82885395a
   name: ledgerbackupschedules.cairndb.io
 spec:
   group: cairndb.io
@@ -240,13 +240,24 @@ spec:
                   verify:
                     default: true
                     description: >-
-                      True reads the whole backup afterwards, and executes every transaction again.
-                      False checks only hashes and certificates of the new blocks. True by default.
+                      True reads the whole backup afterwards, and executes every transaction again;
+                      in a schedule, as often as fullVerificationEvery says. False checks only hashes
+                      and certificates of the new blocks. True by default.
                     type: boolean
                 required:
                 - cluster
                 - to
                 type: object
+              fullVerificationEvery:
+                default: 7d
+                description: >-
+                  How often a backup with verify executes every transaction again, in m, h or d.
+                  The others read the new files and a share of the old ones. 7d by default.
+                maxLength: 8
+                type: string
+                x-kubernetes-validations:
+                - message: a period is a number with m, h or d, for example "36h" or "30d"
+                  rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
               keep:
                 default:
                   count: 24

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: ea878549c1e5e4c101ce475b79a8ea43
+    cairndb.io/schema-hash: b99cd03d4616ce35350c1bdcfff2c405
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -236,12 +236,23 @@ spec:
                       verify:
                         default: true
                         description: >-
-                          True reads the whole backup afterwards, and executes every transaction again.
-                          False checks only hashes and certificates of the new blocks. True by default.
+                          True reads the whole backup afterwards, and executes every transaction again;
+                          in a schedule, as often as fullVerificationEvery says. False checks only hashes
+                          and certificates of the new blocks. True by default.
                         type: boolean
                     required:
                     - to
                     type: object
+                  fullVerificationEvery:
+                    default: 7d
+                    description: >-
+                      How often a backup with verify executes every transaction again, in m, h or d.
+                      The others read the new files and a share of the old ones. 7d by default.
+                    maxLength: 8
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a period is a number with m, h or d, for example "36h" or "30d"
+                      rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                   keep:
                     default:
                       count: 24
@@ -924,12 +935,12 @@ spec:
                         type: string
                       protocol:
                         description: >-
-                          The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
-                          images of earlier versions, and in 1 the validators never change. Registers need
-                          4. On an existing chain, a higher number makes the validators approve the
-                          upgrade, and without a value the protocol stays as it is. A chain never returns to an
-                          earlier protocol.
-                        maximum: 4
+                          The version of the chain's rules. A new chain has 5 by default, or 3 if an
+                          image does not support 5. 1 and 2 are for yet earlier images, and in 1 the validators
+                          never change. On an existing chain, a higher number makes the validators approve
+                          the upgrade, and without a value the protocol stays as it is. A chain never
+                          returns to an earlier protocol.
+                        maximum: 5
                         minimum: 1
                         type: integer
                     type: object

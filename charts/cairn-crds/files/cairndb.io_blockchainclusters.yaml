@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 1577813d2bce6cf7795681579690400c
+    cairndb.io/schema-hash: b04767c351592176d26c24e8b24178bc
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -654,12 +654,12 @@ spec:
                     type: string
                   protocol:
                     description: >-
-                      The version of the chain's rules. A new chain has 3 by default. 1 and 2 are for
-                      images of earlier versions, and in 1 the validators never change. Registers need
-                      4. On an existing chain, a higher number makes the validators approve the
-                      upgrade, and without a value the protocol stays as it is. A chain never returns to an
-                      earlier protocol.
-                    maximum: 4
+                      The version of the chain's rules. A new chain has 5 by default, or 3 if an
+                      image does not support 5. 1 and 2 are for yet earlier images, and in 1 the validators
+                      never change. On an existing chain, a higher number makes the validators approve
+                      the upgrade, and without a value the protocol stays as it is. A chain never
+                      returns to an earlier protocol.
+                    maximum: 5
                     minimum: 1
                     type: integer
                 type: object

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 6e6b03c93ada1bd3c6ee7219adfc60ae
+    cairndb.io/schema-hash: 1ea85f27f4896a5e927907b69e5fcd3f
   name: ledgerbackups.cairndb.io
 spec:
   group: cairndb.io
@@ -244,8 +244,9 @@ spec:
               verify:
                 default: true
                 description: >-
-                  True reads the whole backup afterwards, and executes every transaction again.
-                  False checks only hashes and certificates of the new blocks. True by default.
+                  True reads the whole backup afterwards, and executes every transaction again;
+                  in a schedule, as often as fullVerificationEvery says. False checks only hashes
+                  and certificates of the new blocks. True by default.
                 type: boolean
             required:
             - cluster
@@ -260,6 +261,12 @@ spec:
               chainId:
                 description: The chain id.
                 type: string
+              checkedHeight:
+                description: >-
+                  The last block up to which a verification, full or incremental, has read the
+                  files. Validators may prune up to it.
+                minimum: 0
+                type: integer
               conditions:
                 description: The condition Complete.
                 items:
