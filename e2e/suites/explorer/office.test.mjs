@@ -1,6 +1,6 @@
 // A vehicle register as clerks and the public use it. These stories have a validator of their own.
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DATA, DESK, PHONE, PICTURES, assertFitsAndIsAccessible, cairn, close, create, key, open, ownLedger } from './harness.mjs'
@@ -14,9 +14,12 @@ const update = (name, id, revision, data) => by(name, `record update ${id} --rev
 
 const text = { type: 'string' }
 const properties = { vin: text, plate: text, make: text, model: text, km: { type: 'integer' }, status: { enum: ['registered', 'stolen'] } }
-const schema = (more) => JSON.stringify({ properties: { ...properties, ...more } })
+function schema (more) {
+  writeFileSync(join(DATA, 'car.json'), JSON.stringify({ properties: { ...properties, ...more } }))
+  return 'car.json'
+}
 by('Registry', 'reader publish')
-by('Registry', `class create car --records --unique vin --unique-optional plate --issuer ${ann} --issuer ${ben} --issuers-edit --authority ${office} --authority-may freeze --data-schema`, schema())
+by('Registry', `class create car --records --unique vin --unique-optional plate --issuer ${ann} --issuer ${ben} --issuers-edit --authority ${office} --authority-may freeze --schema`, schema())
 for (const [name, it] of [['Ann', ann], ['Ben', ben]]) by('Registry', `attest key ${it} --name ${name}`)
 const car = (vin, plate, make, model, km, more) => ({ vin, plate, make, model, km, status: 'registered', ...more })
 const cars = [car('WVW101', 'KX19 ABC', 'Volkswagen', 'Golf', 84000), car('WBA202', 'LM70 DEF', 'BMW', '=1+1', 9000), car('VF1303', 'RE68 GHI', 'Renault', 'Clio', 120500)]
@@ -26,7 +29,8 @@ const [golf, bmw, clio] = cars.map((it) => create('Ann', it, '--class', 'car'))
 async function edit (id, name, viewport) {
   const page = await visit(`assets/${id}`, viewport)
   await page.getByRole('link', { name: 'Edit' }).click()
-  await page.locator('#editor').getByLabel('Load your key file').setInputFiles(join(DATA, `${name}.key`))
+  await page.locator('#editor').waitFor()
+  await page.getByLabel('Load your key file').setInputFiles(join(DATA, `${name}.key`))
   await page.getByText('You sign as').waitFor()
   return page
 }
@@ -50,7 +54,7 @@ test('a search for a plate finds its present holder first, and a number finds a 
   const points = create('Ann', { name: 'Points' }, '--amount', '100')
   // The index keeps the numbers of a rare field in another way than those of a frequent one.
   const payments = [1001, 1002, 1003, 1004, 1005].map((order) =>
-    by('Ann', `asset transfer --asset ${points} --to ${ben}:1 --metadata`, JSON.stringify({ order, [`till ${order}`]: order + 1000 })).id)
+    by('Ann', `asset transfer --asset ${points} --to ${ben}:1 --metadata`, JSON.stringify({ order, [`till ${order}`]: order + 1000 })).transaction_id)
   for (const [asked, at] of [['1001', 0], ['1005', 4], ['2003', 2], ['metadata.order = 1003', 2], ['order=1004', 3]]) {
     await page.goto(`${root}/explorer/search?q=${encodeURIComponent(asked)}`)
     assert.deepEqual(await page.locator('.when .id').evaluateAll((all) => all.map((it) => it.title)), [payments[at]], asked)
@@ -69,13 +73,13 @@ test('a class is a table with filters, an order and a file', async () => {
   await page.getByText('2 records').waitFor()
   await page.getByRole('link', { name: 'km', exact: true }).click()
   await page.locator('[aria-sort=ascending]').waitFor()
-  assert.deepEqual(await first(), ['GF24 NEW', 'RE68 GHI frozen'])
+  assert.deepEqual(await first(), ['WVW101', 'VF1303 frozen'])
   if (PICTURES) await page.screenshot({ path: join(PICTURES, 'explorer-table.png') })
   await page.getByRole('link', { name: 'Remove the filters' }).click()
   await page.getByText('3 records').waitFor()
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name: 'Download as CSV' }).click()])
   const rows = readFileSync(await download.path(), 'utf8').trim().split('\r\n').map((row) => row.split(',').slice(4).join())
-  assert.deepEqual(rows.slice(0, 2), ['_written_by,_first_issue,plate,vin,status,km,make,model', `${ben},1,KX19 ABC,WBA202,registered,9000,BMW,'=1+1`])
+  assert.deepEqual(rows.slice(0, 2), ['_written_by,_first_issue,vin,plate,status,km,make,model', `${ben},1,WBA202,KX19 ABC,registered,9000,BMW,'=1+1`])
   await page.setViewportSize(PHONE)
   await assertFitsAndIsAccessible(page)
   await close(page)
@@ -127,7 +131,7 @@ test('a clerk edits the record of a colleague, and sees a conflict', async () =>
 
 test('the form follows a later version of the class, and never publishes a sealed field', async () => {
   const page = await edit(golf, 'Ann')
-  by('Registry', `class update car --seal keeper --for ${office} --data-schema`, schema({ keeper: text, colour: { enum: ['red', 'blue'] } }))
+  by('Registry', `class update car --seal keeper --for ${office} --schema`, schema({ keeper: text, colour: { enum: ['red', 'blue'] } }))
   const sent = []
   page.on('request', (request) => sent.push(request.postData() ?? ''))
   // This form was opened before the class had the field.

@@ -51,7 +51,7 @@ pub(super) fn rules(reader: &Reader, class: &Class, rules: &RegisterRules) -> Ma
         }
         @if rules.records {
             dt { "Records" }
-            dd { @if rules.editors.is_some() { "An editor" } @else { "The owner of an asset" } " can update its data, or delete it. The history has every revision." }
+            dd { @if rules.editors.is_some() { "An editor of a record" } @else { "The owner of an asset" } " can update its data, or delete it. The history has every revision." }
         }
         @if let Some(it) = &rules.editors { (editors(reader, &it.all(class))) }
         @if !rules.decimals.is_zero() {
