@@ -58,10 +58,8 @@ pub(super) fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Do
     // One text among dates would change all assets that were made from the column before.
     let is_date = |text: &str| orders.clone().any(|it| date(text, it).is_some());
     // A column of remarks may have one such as `March 24, 2026`, and no shorter version of it had dates.
-    let begins_with_date = texts
-        .iter()
-        .find(|it| !is_missing(it.1))
-        .is_some_and(|it| is_rewritten(it.1) || is_date(it.1));
+    let begins_with_date =
+        texts.iter().find(|it| !is_missing(it.1)).is_some_and(|it| !orders_of(&[*it]).is_empty());
     let changes = |text: &str| {
         let is_changed = |read: Option<String>| read.is_some_and(|it| it != text);
         let is_written = begins_with_date && !is_plain_date(text) && is_rewritten(text);
