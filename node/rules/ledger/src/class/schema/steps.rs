@@ -7,7 +7,7 @@ use crate::json::is_float;
 pub(super) const NODE: usize = 4;
 
 /// Allocating and freeing memory.
-pub(super) const ALLOCATION: usize = 4;
+pub(super) const ALLOCATION: usize = 8;
 
 /// Writing the text of a refusal.
 pub(super) const REFUSAL: usize = 150;
@@ -20,7 +20,7 @@ pub(super) const READ_TEXT: usize = 20;
 
 /// Parsing a pattern.
 pub(super) fn of_pattern(source: &str) -> usize {
-    10 * ALLOCATION + 12 * source.len()
+    10 * ALLOCATION + 30 * source.len()
 }
 
 /// Reading a decimal string.
@@ -35,7 +35,7 @@ pub(super) fn of_division(digits: usize) -> usize {
 
 /// Reading a number of JSON. A fraction is rounded to a double, and written again.
 pub(super) fn of_number(digits: &str) -> usize {
-    digits.len() + if is_float(digits) { 60 } else { 16 }
+    digits.len() + if is_float(digits) { 140 } else { 36 }
 }
 
 /// Finding a text among so many sorted ones.

@@ -40,8 +40,8 @@ fn expensive_values() -> Vec<Case> {
         ("small constants",  900,  json!({"not": {"const": 1}}),              list(30_000, json!(1))),
         ("large constant",   36,   json!({"const": list(10_000, json!(1))}),  list(10_000, json!(1))),
         ("enum",             100,  each(json!({"enum": Vec::from_iter(names())})), Value::from_iter(names())),
-        ("bounds",           49,   each(json!({"minimum": 0, "maximum": 9})), list(1500, json!(1))),
-        ("fractions",        9,    each(json!({"minimum": 0})),               fractions.clone()),
+        ("bounds",           25,   each(json!({"minimum": 0, "maximum": 9})), list(1500, json!(1))),
+        ("fractions",        4,    each(json!({"minimum": 0})),               fractions.clone()),
         ("multiples",        9,    each(json!({"multipleOf": 1e-300})),       list(1000, json!(1))),
         ("unique",           4,    json!({"uniqueItems": true}),              fractions),
         ("unique texts",     100,  json!({"uniqueItems": true}),              Value::from_iter(names())),
@@ -50,11 +50,11 @@ fn expensive_values() -> Vec<Case> {
         ("names",            289,  json!({"propertyNames": {}}),              object(json!(1))),
         ("lengths",          2500, json!({"maxLength": 60_000}),              json!("é".repeat(30_000))),
         ("states",           1,    json!({"pattern": "[ab]{1,200}$"}),        json!("a".repeat(5000))),
-        ("short matches",    49,   each(json!({"pattern": "a"})),             list(1000, json!("a"))),
-        ("look-arounds",     1,    each(json!({"pattern": "(?=)".repeat(200)})), list(250, json!(""))),
+        ("short matches",    25,   each(json!({"pattern": "a"})),             list(1000, json!("a"))),
+        ("look-arounds",     1,    each(json!({"pattern": "(?=)".repeat(200)})), list(150, json!(""))),
         ("large set",        9,    json!({"pattern": format!("^[{ranges}]*$")}), json!(ranges.repeat(4))),
         ("compiling",        1,    json!({"pattern": "^a{0,9000}"}),          json!("")),
-        ("decimal strings",  16,   json!({"allOf": [each(json!({"format": "decimal"})), inner]}), list(400, json!("1.5"))),
+        ("decimal strings",  9,    json!({"allOf": [each(json!({"format": "decimal"})), inner]}), list(400, json!("1.5"))),
     ];
     let case = |(name, times, schema, value)| Case { name, schema: repeated(times, schema), value };
     table.into_iter().map(case).collect()
