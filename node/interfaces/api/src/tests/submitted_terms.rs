@@ -476,7 +476,7 @@ fn slow_class() -> Signed {
 
 fn slow(number: usize) -> Prepared {
     let data = json!({"v": "0".repeat(16_000) + &number.to_string()});
-    creation(data, json!({"class": {"name": "slow", "version": 1}}))
+    creation(data, json!({"class": {"name": "slow", "version": 1}, "until": FAR}))
 }
 
 #[tokio::test]
