@@ -162,12 +162,14 @@ def test_views_have_records_acts_and_decimals(story: Story) -> None:
     check(story.url, story.database)
 
 
+@pytest.mark.filterwarnings("ignore:version 2 of car", "ignore:the freeze does not stop")
 def test_views_have_editors_accepted_powers_and_frozen_parents(database: Database, tmp_path: Path) -> None:
     with Federation(tmp_path / "federation", 1) as federation, federation.client() as client:
         client.declare_class({"name": "car", "records": True}, ISSUER)
         car = client.create(Create({"km": 1}, class_="car", to={ALICE.public: 1}), ISSUER).asset
         later = {"version": 2, "records": True, "authority": POWERS, "editors": {"keys": [BOB.public]}}
-        client.declare_class({"name": "car", **later}, ISSUER)
+        keys = {"administrators": [ISSUER.public], "issuers": [ISSUER.public]}
+        client.declare_class({"name": "car", **keys, **later}, ISSUER)
         client.accept_rules(car, ALICE)
         client.update_record(car, 1, {"km": 2}, BOB)
         freeze = one(client.freeze(car, AUTHORITY, reason="inquiry"))
