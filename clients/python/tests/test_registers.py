@@ -460,7 +460,7 @@ def test_editors_change_several_records_together(client: Client) -> None:
 
 def test_a_file_of_an_asset_that_is_no_longer_valid_has_warnings(client: Client, tmp_path: Path) -> None:
     client.declare_class({"name": "cert", "expires_field": "until", "authority": AUTHORITY}, alice)
-    trust = Trust(json.dumps(client.get("trust")))
+    trust = Trust(json.dumps(client.get("trust")).encode())
     (tmp_path / "cert.pdf").write_text("cert")
     file = attachment(tmp_path / "cert.pdf")
 

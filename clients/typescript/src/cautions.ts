@@ -2,10 +2,10 @@
 import type { Api } from './api.js'
 import { conditionOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
-import { timeText, unlessAbsent, unlessPruned } from './errors.js'
+import { hasCode, timeText, unlessAbsent, unlessPruned } from './errors.js'
 import type { PublicKey } from './keys.js'
 import type { Page } from './pages.js'
-import { creation, hasProtocol, type Reads } from './reads.js'
+import { creation, hasProtocol, onlyOutput, type Reads } from './reads.js'
 import type { Sent } from './sending.js'
 import { nameOf } from './transaction.js'
 
@@ -45,7 +45,12 @@ export async function cautionsOfLeftOutputs(client: Reads, asset: string, owner:
 
 export async function cautionsOfParts(client: Reads, parent: string): Promise<string[]> {
   const read = client.get<Page<{ id: string }>>('assets', { parent, limit: NAMED_MAX + 1 })
-  const parts = (await unlessAbsent(unlessPruned(read)))?.items.map((it) => it.id) ?? []
+  const page = await unlessAbsent(unlessPruned(read)).catch(async (error) => {
+    // An asset that still has shares is seldom split, so a node without an index does not warn of each.
+    if (!hasCode(error, 'SEARCH_OFF') || !(await onlyOutput(client, parent))) throw error
+    return undefined
+  })
+  const parts = page?.items.map((it) => it.id) ?? []
   return parts.length > 0 ? [`the freeze does not stop the parts of ${parent}: ${listed(parts)}; freeze each`] : []
 }
 

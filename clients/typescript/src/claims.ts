@@ -41,7 +41,7 @@ export async function nextClaim(client: Reads, definition: ClassDefinition, fiel
   const all = uniquePaths(definition).map((it) => `data.${it}`)
   const { asset } = withFields({ asset: { data: {} }, metadata: null }, all, (it) => values[own.indexOf(it)] ?? '0')
   const claims = await ask(client, { class: definition.name, data: asset.data })
-  return Number(claims[definition.unique?.indexOf(field) ?? 0])
+  return Number(claims[definition.unique?.toSorted().indexOf(field) ?? 0])
 }
 
 /** Equal if two revisions have the same unique values, as they are written. */

@@ -7,11 +7,11 @@ from . import models, reads
 from .addresses import public_key
 from .canonical import Json, checked_id
 from .effects import Flow
-from .errors import CairnError, NotFound, Pruned, RegisterWarning, time_text
-from .response import answer_of
+from .errors import CairnError, NotFound, Pruned, RegisterWarning, Transient, time_text
+from .response import SEARCH_OFF, answer_of
 from .session import Session
 from .standing import standing
-from .wallet import Wallet
+from .wallet import Wallet, only_output
 
 # A warning names at most so many parts or outputs, and looks at so many ancestors of an asset.
 _NAMED_MAX = 20
@@ -68,6 +68,11 @@ def of_parts(session: Session, asset: str) -> Flow[list[str]]:
         page = yield from session.read("assets", parent=asset, limit=_NAMED_MAX + 1)
     except (NotFound, Pruned):
         return []
+    except Transient as error:
+        # An asset that still has shares is seldom split, so a node without an index does not warn of each.
+        if error.code == SEARCH_OFF and (yield from only_output(session, asset)):
+            return []
+        raise
     with answer_of(session.url):
         parts = [str(it["id"]) for it in page["items"]]
     return [f"the freeze does not stop the parts of {asset}: {_listed(parts)}; freeze each"] if parts else []

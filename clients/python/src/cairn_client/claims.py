@@ -40,7 +40,7 @@ def next_claim(session: Session, class_: Json, field: str, values: Json) -> Flow
     fillers = {path: "0" for it in class_["unique"] for path in paths_in(it, class_)}
     claims = yield from _ask(session, {"class": class_["name"], "data": _nested(fillers | values)})
     with answer_of(session.url):
-        return claims[list(class_["unique"]).index(field)]
+        return claims[sorted(class_["unique"]).index(field)]
 
 
 def has_same_values(class_: Json, former: Json | None, data: Json, sealed: Collection[str]) -> bool:

@@ -34,6 +34,19 @@ class Holder(TypedDict):
     escrow: NotRequired[Json | None]
 
 
+class AssetState(TypedDict, total=False):
+    decimals: int
+    frozen_by: str
+    frozen_parents: list[Json]
+    parents_unchecked: bool
+    withdrawn_by: str
+    expires_ms: int
+    deleted: bool
+    revision: int
+    revision_id: str
+    written_by: list[str]
+
+
 class Asset(_Classified):
     id: str
     kind: NotRequired[str]
@@ -44,6 +57,7 @@ class Asset(_Classified):
     issuers: list[str]
     created: Moment
     parents: NotRequired[list[str]]
+    state: NotRequired[AssetState]
     files: NotRequired[list[Json]]
     erased: NotRequired[Erased | None]
 
@@ -132,6 +146,9 @@ class Record(_Classified):
     deleted: bool
     signers: list[str]
     decided: Moment
+    class_version: NotRequired[int]
+    withdrawn: NotRequired[bool]
+    frozen_by: NotRequired[str | None]
     erased: NotRequired[Erased | None]
 
 
@@ -204,6 +221,7 @@ class Holding(TypedDict):
     amount: int
     public_keys: list[str]
     signatures: int
+    decimals: NotRequired[int]
     escrow_receiver: NotRequired[str | None]
 
 
@@ -215,6 +233,9 @@ class OpenEscrow(TypedDict):
     sender: str
     receiver: str
     until_ms: int
+    decimals: NotRequired[int]
+    frozen_by: NotRequired[str | None]
+    expires_ms: NotRequired[int | None]
 
 
 class Supply(TypedDict):
@@ -225,6 +246,7 @@ class Supply(TypedDict):
     moved_out: int
     moved_in: int
     circulating: int
+    decimals: NotRequired[int]
     holders: int
 
 

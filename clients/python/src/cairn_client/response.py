@@ -13,6 +13,7 @@ UNREACHABLE, LOST = -1, 0
 PRUNED = 410
 # The code of a node that cannot read a block now, for example because its backup is away.
 STORE_UNAVAILABLE = "STORE_UNAVAILABLE"
+SEARCH_OFF = "SEARCH_OFF"
 _REJECTIONS: dict[int, type[Rejected]] = {404: NotFound, PRUNED: Pruned}
 
 

@@ -9,14 +9,18 @@ from .canonical import Json
 from .conditions import all_of
 from .creation import Create, create, sign_and_send, template
 from .effects import Flow, call
+from .errors import Pruned, Transient
 from .idempotency import Once
 from .keys import Signer
 from .protection import derived
-from .response import answer_of
+from .response import SEARCH_OFF, answer_of
 from .sending import Sent
 from .session import Session
 from .terms import key_of
 from .transaction import TERMS, Prepared, Share
+
+# The most outputs that are read for a key's last statements, at a node without a search index.
+_OUTPUTS_READ_MAX = 2000
 
 
 def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flow[Sent]:
@@ -34,14 +38,10 @@ def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flo
     clear = clear.with_terms(idempotency={"key": key, "payer": issuer.public})
     once = Once(session, None, {TERMS: clear.terms}, protection, lambda it: it.outputs == clear.outputs)
     sent = yield from once.run(sign_and_send(session, protection.apply(clear, salt), [issuer]))
-    # Erased data is never sent again.
-    while sent.resubmitted and not (yield from reads.transaction(session, sent.id)).erased:
-        if not (yield from revocation(session, sent.id)):
-            return (yield from _as_latest(session, statement, sent, issuer))
-        sent = yield from create(
-            session, replace(statement, idempotency_key=f"the statement after {sent.id}"), issuer
-        )
-    return sent
+    sent = yield from _in_force(session, statement, sent, issuer)
+    if not sent.resubmitted or (yield from reads.transaction(session, sent.id)).erased:
+        return sent
+    return (yield from _as_latest(session, statement, sent, issuer))
 
 
 def numbered(session: Session, terms: Json, data: Json | None, signers: Sequence[str]) -> Flow[Prepared]:
@@ -59,18 +59,64 @@ def revocation(session: Session, statement: str) -> Flow[str | None]:
         return next((str(it["id"]) for it in page["items"][1:]), None)
 
 
+def _in_force(session: Session, statement: Create, sent: Sent, issuer: Signer) -> Flow[Sent]:
+    """Makes a statement again after each revocation."""
+    while sent.resubmitted and (yield from revocation(session, sent.id)):
+        # Erased data is never sent again.
+        if (yield from reads.transaction(session, sent.id)).erased:
+            break
+        again = replace(statement, idempotency_key=f"the statement after {sent.id}")
+        sent = yield from create(session, again, issuer)
+    return sent
+
+
 def _as_latest(session: Session, statement: Create, equal: Sent, issuer: Signer) -> Flow[Sent]:
     """After "passed" and "failed", a second "passed" is a new event. Its key names the statement before it."""
-    page = yield from session.read(
-        "statements", about=statement.about, issuer=issuer.public, sort="-height", limit=2
-    )
     with answer_of(session.url):
-        last, *before = page["items"]
+        last, *before = yield from _two_newest(session, equal.id, issuer.public)
         if last["id"] == equal.id:
             return equal
         key = f"the statement {equal.id} after {last['id']}"
-        if before and not last["revoked"]:
+        if before and not last.get("revoked"):
             repeated = f"the statement {equal.id} after {before[0]['id']}"
             used = (yield from reads.transaction(session, last["id"])).terms.get("idempotency", {})
             key = repeated if used.get("key") == key_of(repeated) else key
-    return (yield from create(session, replace(statement, idempotency_key=key), issuer))
+    sent = yield from create(session, replace(statement, idempotency_key=key), issuer)
+    return (yield from _in_force(session, statement, sent, issuer))
+
+
+def _two_newest(session: Session, equal: str, issuer: str) -> Flow[list[Json]]:
+    """The last statements of an issuer about the subject of `equal`, the newest first."""
+    about = (yield from reads.transaction(session, equal)).terms["about"]
+    try:
+        page = yield from session.read(
+            "statements", about=[*about.values()], issuer=issuer, sort="-height", limit=2
+        )
+        return list(page["items"])
+    except Transient as error:
+        if error.code != SEARCH_OFF:
+            raise
+        search_off = error
+    # Without an index, a statement in force is an unspent output of its issuer.
+    query: Json = {"public_key": issuer, "spent": False, "kind": "any", "sort": "-height", "limit": 100}
+    found: list[Json] = []
+    count = 0
+    while count < _OUTPUTS_READ_MAX:
+        try:
+            page = yield from session.read("outputs", **query)
+        except Pruned:
+            # The page has reached back beyond `equal`.
+            if query["limit"] == 1:
+                raise
+            query["limit"] = 1
+            continue
+        for row in page["items"]:
+            if (row["metadata"] or {}).get(TERMS, {}).get("about") == about:
+                found.append({"id": row["transaction_id"]})
+            if row["transaction_id"] == equal or len(found) == 2:
+                return found
+        if not page.get("next_cursor"):
+            break
+        query["cursor"], count = page["next_cursor"], count + query["limit"]
+    message = "this key has stated the same before, and an `idempotency_key` states it again"
+    raise Transient(f"{search_off}; {message}", SEARCH_OFF)
