@@ -251,6 +251,25 @@ class Api(unittest.TestCase):
         self.api.post("classes", version | {"cosigner": "regulator"})
         self.assertEqual(self.api.ask("POST", "reassignments", too_much).problem[1], "AUTHORITY_POWER")
 
+    def test_an_asset_is_shown_in_its_present_state(self) -> None:
+        authority = {"account": "police", "may": ["freeze", "withdraw"]}
+        rules = {"records": True, "editors": {"accounts": ["clerk"]}, "authority": authority}
+        self.api.post("classes", {"name": "boat", "administrator": "port"} | rules)
+        boat = self.api.post("records", {"class": "boat", "owner": "port", "data": {"n": 1}})["asset_id"]
+        update = {"owner": "clerk", "data": {"n": 2}}
+        self.assertEqual(self.api.ask("PUT", f"records/{boat}", update, If_Match='"1"').status, 200)
+        self.assertEqual(self.api.get(f"records/{boat}")["signers"], [self.api.get("accounts/clerk")["address"]])
+        self.assertEqual(self.api.get(f"assets/{boat}")["data"], {"n": 2})
+        act = {"authority": "police", "reason": "stolen", "asset": boat}
+        for route, body, flag in (
+            ("freezes", act, "frozen"),
+            ("withdrawals", act | {"from": "port", "amount": "1"}, "withdrawn"),
+        ):
+            views = (f"assets/{boat}", f"records/{boat}")
+            self.assertEqual([self.api.get(it).get(flag) for it in views], [None, None])
+            self.api.post(route, body)
+            self.assertEqual([self.api.get(it).get(flag) for it in views], [True, True])
+
     def test_an_exported_key_signs_for_its_account(self) -> None:
         asset, file = self.api.create("leaver", "10"), self.folder / "leaver.key"
         self.assertEqual(
