@@ -17,7 +17,7 @@ pub(super) const OPERATORS: [(&str, &str); 7] = [
 
 /// The filter that compares a path with a typed value. `17` and `true` can also be texts, so they match both.
 pub(super) fn comparison(path: &str, operator: &str, typed: &str) -> String {
-    let text = data::text(&Value::String(typed.into()));
+    let text = data::quoted(typed);
     let parsed = json::parse(typed.as_bytes(), Strictness::Strict);
     match (parsed, operator) {
         (Ok(Value::String(_)), _) => format!("{path} {operator} {typed}"),

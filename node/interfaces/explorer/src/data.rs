@@ -155,6 +155,11 @@ pub(super) fn text(data: &Value<'_>) -> String {
     String::from_utf8(text).expect("JSON is written as UTF-8")
 }
 
+/// Any text as a JSON string. [`text`] would take a borrowed one for JSON that needs no escapes.
+pub(super) fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
 /// Whether two texts could look the same because of this character. Joiners are left: emoji and some scripts
 /// need them.
 fn is_hidden(c: char) -> bool {

@@ -13,7 +13,6 @@ use cairn_api::reads::catalog;
 use cairn_api_types::Attestation;
 use cairn_ledger::{
     ids::{PublicKey, TransactionId},
-    json::Value,
     terms::Subject,
 };
 use cairn_search::{Filter, Label, Selection};
@@ -108,8 +107,7 @@ impl Names {
             given.filter(|given| own.as_ref().is_none_or(|own| own.text == given.text)).or(own)?;
         // A browser shows any white space between words as one space.
         let spaced = name.stated.split_whitespace().collect::<Vec<_>>().join(" ");
-        let equals =
-            |text: &str| format!("asset.name = {}", data::text(&Value::String(text.into())));
+        let equals = |text: &str| format!("asset.name = {}", data::quoted(text));
         let filter = Filter::parse(&format!("{} or {}", equals(&name.stated), equals(&spaced)));
         let all = catalog::statements(Vec::new(), reader.height);
         let oldest = filter.ok().and_then(|it| {

@@ -98,6 +98,13 @@ pub(super) fn paths(class: &ClassVersion, rules: &RegisterRules) -> Vec<Vec<Stri
     });
     let mut paths = Vec::new();
     add_paths(&fields, &[], &mut paths);
+    // A rule can name a field within an object that the schema does not describe.
+    for (nested, _) in demanded_paths(&definition, rules) {
+        let nested = Vec::from_iter(nested.split('.').map(str::to_owned));
+        if let Some(outer) = paths.iter_mut().find(|it| nested.starts_with(it)) {
+            *outer = nested;
+        }
+    }
     paths
 }
 
@@ -133,14 +140,21 @@ fn demanded<'v>(
     if part != "data_schema" {
         return Vec::new();
     }
+    let paths = demanded_paths(definition, rules).into_iter();
+    paths.map(|(path, is_required)| (path.split('.').next().unwrap_or(path), is_required)).collect()
+}
+
+/// The paths in the data that the rules of a class name, and whether each is required.
+fn demanded_paths<'v>(definition: &'v Value<'v>, rules: &'v RegisterRules) -> Vec<(&'v str, bool)> {
     let unique = definition.get("unique").and_then(Value::as_array).unwrap_or_default();
     let unique =
         unique.iter().filter_map(Value::as_str).map(|it| UniqueField::new(it, rules.compare));
     let figures =
         rules.expires_field.iter().chain(&rules.conserved_field).map(|it| (it.as_str(), true));
-    let paths =
-        unique.flat_map(|it| it.paths().map(move |path| (path, !it.is_optional()))).chain(figures);
-    paths.map(|(path, is_required)| (path.split('.').next().unwrap_or(path), is_required)).collect()
+    unique
+        .flat_map(|it| it.paths().map(move |path| (path, !it.is_optional())))
+        .chain(figures)
+        .collect()
 }
 
 /// The required fields of an object in their order, then the others.

@@ -267,7 +267,9 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
         "! kept ",
     ];
     register.expect(&page, &parts).await;
-    register.expect("classes/a", &["1 record", "M 70 V1 K 2", "!B 1"]).await;
+    register
+        .expect("classes/a", &["1 record", "maker car.vin plate car.km", "M V1 K 2 70", "!B 1"])
+        .await;
     for list in ["assets", "search?q=asset.car.km+%3D+70", "search?q=70", "search?q=car.km%3E%3D70"]
     {
         register.expect(list, &["M · V1 · K 2 a", "now in revision 2 by OWNER", "!B 1"]).await;
@@ -361,7 +363,7 @@ async fn a_class_is_a_table_with_filters_an_order_and_a_file() {
         .expect("classes/a", &["3 assets", head, "A frozen new 10.25 3 12.50", "C withdrawn new"])
         .await;
     let filtered = "classes/a?filter=asset.price%3C50&field=asset.status&is=%3D&value=new";
-    register.expect(filtered, &["1 asset ", "A frozen", "!B sold", "!C withdrawn"]).await;
+    register.expect(filtered, &["1 assetRemove", "A frozen", "!B sold", "!C withdrawn"]).await;
     let path = "/explorer/classes/a?sort=asset.price&format=csv";
     let file = browse(&register.world, path, HTML).await.text;
     let without_keys = |line: &str| {

@@ -220,7 +220,7 @@ async fn words_and_dates_find_a_record_by_the_data_that_it_has_then() {
     let table = [
         ("/v1/assets?search=P1",                      "", json!([{"data": {"city": "Jena", "plate": "P1"}, "id": two}])),
         ("/v1/assets?search=Ulm",                     "/*/id", json!([one])),
-        ("/v1/assets?search=Bonn+Kiel+car",           "", json!([])),
+        ("/v1/assets?search=Bonn+Kiel",               "", json!([])),
         ("/v1/assets?search=Ulm+Jena+-P2",            "/*/id", json!([two])),
         (&format!("/v1/assets?search={one}"),         "/*/data/city", json!(["Ulm"])),
         ("/v2/records?until=0000000003500",           "/items/*/data/city", json!(["Bonn", "Bonn"])),
