@@ -81,7 +81,11 @@ impl Checker<'_, '_> {
                 .signers(0)
                 .any(|key| editors.is_some_and(|it| it.includes(&version.class, key)))
         };
-        if current.as_ref().is_some_and(has_signed) || planted!(DismissedEdits) && has_signed(own) {
+        // The accepted version may lack the power to freeze, but the editors are the class's own staff.
+        if let Some(current) = current.filter(has_signed) {
+            return self.check_may_act(view, &current, transaction.signers(0));
+        }
+        if planted!(DismissedEdits) && has_signed(own) {
             return Ok(());
         }
         let why = format_args!(

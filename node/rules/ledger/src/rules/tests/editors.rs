@@ -171,6 +171,27 @@ fn editors_come_and_go_and_a_dismissed_clerk_keeps_no_power_over_its_records() {
 }
 
 #[test]
+fn a_frozen_editor_revises_no_record_from_before_the_authority() {
+    let first = version(1, json!({"editors": {"keys": [public(CLERK), public(COLLEAGUE)]}}));
+    let second = with_editors(2, &[CLERK, COLLEAGUE]);
+    let record = first.asset(json!({}), &[to(CLERK, 1)]);
+    let new = At::new(&record);
+    let edit = new.by_editor(COLLEAGUE, &second, json!({"n": 1}));
+    let colleague = json!({"key": public(COLLEAGUE)});
+    expect_upgraded(&[
+        (&first.declared(), "ok"),
+        (&record, "ok"),
+        (&second.declared(), "ok"),
+        (&freeze(AUTHORITY, &json!({"key": public(CLERK)}), 1), "ok"),
+        (&new.by_owner(CLERK, &second, Value::Null), "FROZEN"),
+        (&freeze(AUTHORITY, &colleague, 1), "ok"),
+        (&edit, "FROZEN"),
+        (&freeze(AUTHORITY, &colleague, 2), "ok"),
+        (&edit, "ok"),
+    ]);
+}
+
+#[test]
 fn where_issuers_edit_the_owner_only_sells_and_the_authority_still_withdraws() {
     let class = version(1, merged(authority(&["withdraw"]), json!({"editors": {"issuers": true}})));
     let record = class.asset(json!({"km": 180_000}), &[to(OWNER, 1)]);
