@@ -119,8 +119,13 @@ impl Trust {
 
     /// The trust file: indented JSON that ends in a newline.
     pub fn to_json(&self) -> String {
-        let genesis: serde_json::Value =
+        let mut genesis: serde_json::Value =
             serde_json::from_str(&self.genesis.to_json()).expect("a genesis writes JSON");
+        // Verifiers execute no block, and refuse this field.
+        genesis
+            .as_object_mut()
+            .expect("a genesis is an object")
+            .retain(|name, _| name != "protocol");
         let checkpoint = self.checkpoint.as_ref().map(|it| CheckpointField {
             height: it.block.height,
             block_id: it.block.block_id,
