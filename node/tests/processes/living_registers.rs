@@ -45,6 +45,16 @@ fn protocol_4_seals_what_a_later_version_demands_or_refuses() {
     let sale = market.run(r#"asset transfer --asset typed --to b --metadata {"note":"secret"}"#);
     let raw = market.says(&format!("tx show --raw {}", text(&sale, "transaction_id")));
     assert!(raw.contains("cairn/1") && !raw.contains("secret"), "{raw}");
+
+    let schema = r#"{"required":["ref"],"properties":{"ref":{"type":"string"}}}"#;
+    market.run(&format!("class create coin --metadata-schema {schema}"));
+    market.run(r#"asset create --class coin --data {} --amount 9 --metadata {"ref":"0"}"#);
+    let pay = r#"asset transfer --asset coin --to b:1 --metadata {"ref":"1"} --idempotency-key"#;
+    market.run(&format!("{pay} first"));
+    assert!(market.says("class update coin --seal metadata.ref --for a").contains("--no-seal"));
+    assert_eq!(market.run(&format!("{pay} first"))["resubmitted"], true);
+    market.refuses(&format!("{pay} second"), "drop that seal");
+
     market.refuses("class update open --add-editor b", "upgrade --protocol 5");
     market.refuses("record accept open", "upgrade --protocol 5");
 
@@ -156,13 +166,21 @@ fn a_payment_is_reversed_once_and_a_hold_is_taken_in_part_or_cancelled() {
         assert_eq!(market.holdings("eur"), [10_000, 0, 0]);
     }
 
+    let payment = id_of("asset transfer --asset eur --to b:1");
+    let reversal = id_of(&format!("asset reverse {payment} --key c"));
+    market.run("class update eur --authority a --key a --key c");
+    assert_eq!(id_of(&format!("asset reverse {payment} --key b")), reversal);
+    market.run("class update eur --authority c --key a");
+
     let hold = "escrow create eur 30 --to b --deadline 1h";
     let (taken, cancelled) = (id_of(hold), id_of(hold));
     market.refuses(&format!("escrow claim {taken} --amount 31 --key b"), "has only 30.00");
     let claim = id_of(&format!("escrow claim {taken} --amount .5 --key b"));
     let early = market.shell.fails(1, &words(&format!("escrow cancel {cancelled}")));
     assert!(early.contains("ESCROW_LOCKED") && !early.contains("since 1970"), "{early}");
-    market.twice(&format!("escrow cancel {cancelled} --key b"));
+    let returned = market.twice(&format!("escrow cancel {cancelled} --key b"));
+    let undo = format!("asset reverse {}", text(&returned, "transaction_id"));
+    market.refuses(&undo, "cannot be reversed");
     assert_eq!(market.holdings("eur"), [9950, 50, 0]);
     market.run(&format!("asset reverse {claim} --key b"));
     assert_eq!(market.holdings("eur"), [10_000, 0, 0]);

@@ -20,7 +20,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     LOG_TARGET,
-    grants::{Role, authorize},
+    grants::{Mention, Role, authorize},
     rejection::{Rejection, SIGNER_FAILED},
     reply::Reply,
     routes::Route,
@@ -57,6 +57,11 @@ pub(crate) fn run(
     let mut mentions = Vec::new();
     parameters.check(route.parameters, &mut mentions).map_err(as_parameter)?;
     body.check(route.body.map_or(&[][..], |it| it.fields), &mut mentions)?;
+    mentions.extend(route.unnamed_recipient.map(|field| Mention {
+        field: field.to_owned(),
+        role: Role::Recipient,
+        name: None,
+    }));
     if let Some(grants) = &service.grants {
         authorize(grants, request.credential.as_ref(), route.action, &mentions)?;
     }

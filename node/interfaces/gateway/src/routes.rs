@@ -30,6 +30,8 @@ pub(crate) struct Route {
     pub(crate) action: Action,
     pub(crate) parameters: &'static [Field],
     pub(crate) body: Option<&'static Schema>,
+    /// The field that leads to a party which the request pays and does not name. It counts as an address.
+    pub(crate) unnamed_recipient: Option<&'static str>,
     pub(crate) answer: Kind,
     pub(crate) handler: Handler,
 }
@@ -45,6 +47,7 @@ const POST: Route = Route {
     action: Action::Read,
     parameters: &[],
     body: None,
+    unnamed_recipient: None,
     answer: WRITTEN,
     handler: reads::pass_through,
 };
@@ -68,7 +71,8 @@ pub(crate) static ROUTES: &[Route] = &[
         action: Action::Transfer, body: Some(&requests::TRANSFER_GROUP), answer: Kind::Object(&answers::WRITTEN_GROUP),
         handler: payments::transfer_group, ..POST },
     Route { label: "gateway/reverse", path: "/v1/reversals", summary: "Pay a payment back, once",
-        action: Action::Transfer, body: Some(&requests::REVERSAL), handler: payments::reverse, ..POST },
+        action: Action::Transfer, body: Some(&requests::REVERSAL), unnamed_recipient: Some("transaction_id"),
+        handler: payments::reverse, ..POST },
     Route { label: "gateway/retire", path: "/v1/retirements", summary: "Take an amount out of circulation for ever",
         action: Action::Retire, body: Some(&requests::RETIRE), handler: payments::retire, ..POST },
     Route { label: "gateway/hold", path: "/v1/holds", summary: "Set an amount aside for a receiver. The transaction's id names the hold",

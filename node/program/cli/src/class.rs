@@ -240,6 +240,7 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     if next.to_json() != current.to_json_with(&rules) {
         next.class.version += 1;
         note!("{}", Printed::fields(&described(&next), Json::Null).table);
+        privacy::note_unsealable(&current, &next.class, rules.records && !is_living);
         register::note_changes(&Definition { class: current, rules }, &next, is_living);
         register::note_retention(&next.class, &next.rules, is_living);
         return version.declare(&client, &next, &keys);

@@ -131,6 +131,15 @@ fn at_home(ledgers: &Ledgers, record: &AssetName) -> Result<(Client, Transaction
     Ok((ledgers.home(record)?, id))
 }
 
+/// The same for a write, whose name must never have meant another record.
+fn to_change(ledgers: &Ledgers, record: &AssetName) -> Result<(Client, TransactionId), Failure> {
+    let (client, id) = at_home(ledgers, record)?;
+    if client.library().resolve_for_change(&record.0).map_err(failure)? != id {
+        return Err(Failure::general(format!("{record} has just got another record: give the id")));
+    }
+    Ok((client, id))
+}
+
 fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Printed, Failure> {
     let last = client.library().record(id).map_err(failure)?;
     let record = match revision {
@@ -165,10 +174,7 @@ fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Pri
 fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Printed, Failure> {
     let Change { record, revision, metadata, keep_version, sealed, signing, connection } = change;
     let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
-    let ((client, id), is_deletion) = (at_home(&ledgers, record)?, data.is_none());
-    if client.library().resolve_for_change(&record.0).map_err(failure)? != id {
-        return Err(Failure::general(format!("{record} has just got another record: give the id")));
-    }
+    let ((client, id), is_deletion) = (to_change(&ledgers, record)?, data.is_none());
     let given = data.as_ref().and_then(|it| Json::parse(it.as_bytes()).ok()).unwrap_or_default();
     if given["id"] == id.to_string().as_str() && !given["revision_id"].is_null() {
         return Err(Failure::general(
@@ -207,7 +213,7 @@ fn accept(
         let [record] = &records[..] else {
             return Err(Failure::new(ExitCode::Usage, "a printed transaction is for one record"));
         };
-        let (client, id) = at_home(&ledgers, record)?;
+        let (client, id) = to_change(&ledgers, record)?;
         let prepared = client.library().prepare_acceptance(&id, &signing.all_keys(&keys));
         let nothing =
             || Failure::general("it has the current version, so there is nothing to sign");
@@ -215,7 +221,7 @@ fn accept(
     }
     let mut rows = Rows::new(context.output, &["record", "outcome", "version", "powers over it"]);
     for record in records {
-        let (Client(client), id) = at_home(&ledgers, record)?;
+        let (Client(client), id) = to_change(&ledgers, record)?;
         let sent = client.accept_rules(&id, &Vec::from_iter(&keys)).map_err(repeatable_failure)?;
         let standing = client.standing(&id).map_err(failure)?;
         let outcome = if sent.is_some() { "committed" } else { "unchanged" };

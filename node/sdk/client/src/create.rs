@@ -334,7 +334,10 @@ impl<'a> Creation<'a> {
         let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
         let mut metadata = client.with_terms(&self.metadata, &terms)?;
         let protection = match terms.issue {
-            Some(id) => client.protection_for(&id, &metadata, &asset.seals)?,
+            Some(id) => {
+                let name = asset.idempotency_key.as_deref().map(|text| (issuer, text));
+                client.protection_for_named(&id, &metadata, &asset.seals, name)?
+            }
             None => client.protection_of(
                 (Some(&asset.data), &metadata),
                 class.clone().map(Versions::only).as_ref(),

@@ -9,7 +9,7 @@ use cairn_api_types::{
 use cairn_base::planted::is_planted;
 use cairn_ledger::{
     ids::Hash,
-    link::{Link, voucher_id},
+    link::{Link, LinkState, voucher_id},
 };
 use serde::Deserialize;
 
@@ -185,7 +185,10 @@ impl Client {
         if self.shard_name().is_some() {
             return Ok(());
         }
-        let shards = self.links_if_served()?.into_iter().filter(|it| it.shard);
+        let shards = self
+            .links_if_served()?
+            .into_iter()
+            .filter(|it| it.shard && it.state != LinkState::Closed);
         let names = Vec::from_iter(shards.map(|it| it.name));
         if names.is_empty() { Ok(()) } else { Err(ShardError::OtherShards(names).into()) }
     }

@@ -1,7 +1,11 @@
 //! Pays a payment back, once.
 
-use std::{collections::BTreeMap, fmt::Display};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
+use cairn_api_types::registers::Standing;
 use cairn_ledger::{idempotency::IdempotencyKey, json::Value};
 
 use crate::{
@@ -74,8 +78,8 @@ impl Client {
     pub fn reverse(&self, reversal: &Reversal, keys: &[&SigningKey]) -> Result<Sent> {
         let signers = public_keys(keys)?;
         let debt = self.debt_of(reversal, &signers)?;
-        let authority = self.standing(&debt.asset)?.authority.unwrap_or_default().keys;
-        if let Some(earlier) = self.earlier_reversal(reversal, &debt, &authority)? {
+        let standing = self.standing(&debt.asset)?;
+        if let Some(earlier) = self.earlier_reversal(reversal, &debt, &standing)? {
             return Ok(earlier);
         }
         if let Some(receiver) = keys.iter().find(|it| it.public() == debt.receiver) {
@@ -83,6 +87,7 @@ impl Client {
             let transfer = Transfer::of(debt.asset).share(debt.share).metadata(metadata);
             return self.transfer(&transfer.idempotency_key(reversal.name()), &[*receiver]);
         }
+        let authority = standing.authority.unwrap_or_default().keys;
         if !signers.iter().any(|it| authority.contains(it)) {
             let why = format_args!("its receiver {} has to sign, or an authority", debt.receiver);
             return Err(reversal.impossible(why));
@@ -122,16 +127,11 @@ impl Client {
 
     /// The owner of a transfer's inputs. A claim is signed by its receiver, and was paid by the sender of the escrow.
     fn payer_of(&self, payment: &Parsed) -> Result<Condition> {
-        let input = &payment.inputs()[0];
-        if let [key] = input.owners_before[..] {
-            let signer = Condition::Ed25519(key);
-            // The usual payment needs no earlier transaction, which may be pruned.
-            if input.fulfils == signer.fingerprint() && payment.outputs()[0].condition != signer {
-                return Ok(signer);
-            }
-        }
-        let spent = input.spends.expect("each input of a transfer spends an output");
-        let escrows = self.escrowed_by(&spent.transaction)?;
+        let spent = payment.inputs()[0].spends.expect("each input of a transfer spends an output");
+        let escrows = match self.escrowed_by(&spent.transaction) {
+            Err(error) if error.is_pruned() => return plain_payer(payment).ok_or(error),
+            found => found?,
+        };
         if let Some(escrow) = escrows.iter().find(|it| it.output == spent) {
             return Ok(Condition::Ed25519(escrow.sender));
         }
@@ -144,10 +144,11 @@ impl Client {
         &self,
         reversal: &Reversal,
         debt: &Debt,
-        authority: &[PublicKey],
+        standing: &Standing,
     ) -> Result<Option<Sent>> {
         let height = self.current_height()?;
         let name = reversal.name_for_authority(debt);
+        let authority = self.authority_keys_ever(standing)?;
         let of_authority = authority.iter().map(|key| IdempotencyKey::of_text(*key, &name));
         for key in of_authority.chain([IdempotencyKey::of_text(debt.receiver, &reversal.name())]) {
             let Some(earlier) = Earlier::find(self, &key, height)? else { continue };
@@ -161,6 +162,20 @@ impl Client {
             }
         }
         Ok(None)
+    }
+
+    /// The keys that are or have been of the authority over an asset.
+    fn authority_keys_ever(&self, standing: &Standing) -> Result<BTreeSet<PublicKey>> {
+        let mut keys = BTreeSet::new();
+        let Some(class) = standing.class.as_ref().filter(|_| standing.rules.authority.is_some())
+        else {
+            return Ok(keys);
+        };
+        for version in class.version..=self.current_class(&class.name)?.version {
+            let authority = self.register_rules(&class.name, version)?.authority;
+            keys.extend(authority.into_iter().flat_map(|it| it.keys));
+        }
+        Ok(keys)
     }
 
     /// The caller's metadata with the id of the payment, unless the class has no room for that.
@@ -177,6 +192,16 @@ impl Client {
             false => given.to_owned(),
         })
     }
+}
+
+/// The only signer of a transfer that cannot be the end of an escrow. That has one input, and pays either its signer first or
+/// only the sender.
+fn plain_payer(payment: &Parsed) -> Option<Condition> {
+    let (inputs, outputs) = (payment.inputs(), payment.outputs());
+    let [key] = inputs[0].owners_before[..] else { return None };
+    let signer = Condition::Ed25519(key);
+    let is_plain = outputs[0].condition != signer && (inputs.len() > 1 || outputs.len() > 1);
+    (is_plain && inputs[0].fulfils == signer.fingerprint()).then_some(signer)
 }
 
 /// The shares that a transfer gives to single keys on this ledger.

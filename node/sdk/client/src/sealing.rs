@@ -277,10 +277,31 @@ impl Client {
         metadata: &str,
         seals: &Seals,
     ) -> Result<Protection> {
+        self.protection_for_named(asset, metadata, seals, None)
+    }
+
+    /// The same for a write with the payer and the text of an idempotency key. A later version of the class must not keep
+    /// a repetition from finding its first run.
+    pub(crate) fn protection_for_named(
+        &self,
+        asset: &TransactionId,
+        metadata: &str,
+        seals: &Seals,
+        name: Option<(PublicKey, &str)>,
+    ) -> Result<Protection> {
         let asks = has_data(&free_form("null", metadata)) && self.may_have_classes()?;
         let class = if asks { self.confirmed_class_of_asset(asset)? } else { None };
         let versions = class.map(|it| self.versions_of_asset(asset, it)).transpose()?;
-        self.protection_of((None, metadata), versions.as_ref(), seals)
+        let found = self.protection_of((None, metadata), versions.as_ref(), seals);
+        let behind = versions.filter(|it| it.later.is_some() && found.is_err());
+        if let Some((versions, (payer, text))) = behind.zip(name) {
+            self.current_height()?;
+            if self.has_used(payer, text)? {
+                let own = Versions::only(versions.named);
+                return self.protection_of((None, metadata), Some(&own), seals);
+            }
+        }
+        found
     }
 
     fn versions_of_asset(&self, asset: &TransactionId, first: Class) -> Result<Versions> {
@@ -421,7 +442,7 @@ fn unsealable(path: &str, versions: &Versions) -> Error {
     let own = versions.named.version;
     let why = match versions.later.as_ref().filter(|it| is_demanded(path, it)) {
         Some(Class { version, .. }) => format!(
-            "is sealed by version {version} of the class, but this asset keeps the schema of version {own}, which takes no sealed value there: leave the field out"
+            "is sealed by version {version} of the class, but this asset keeps the schema of version {own}, which takes no sealed value there: leave the field out, or if it is required, have the class drop that seal"
         ),
         None => format!(
             "cannot be sealed: the schema of version {own} of the class takes no sealed value there, because the class does not seal this field"

@@ -71,8 +71,13 @@ impl Client {
         first: Class,
         standing: Option<&Standing>,
     ) -> Result<Option<Versions>> {
+        let is_living = self.has_living_registers()?;
+        if !is_living && standing.is_none() {
+            // Protocol 4 would commit a field in clear whose seal a lagging validator does not know.
+            self.current_height()?;
+        }
         let current = self.later_version(&first)?;
-        if !self.has_living_registers()? {
+        if !is_living {
             if let (Some(current), Some(data)) = (&current, &update.data) {
                 check_kept_schema(&first, current, data)?;
             }

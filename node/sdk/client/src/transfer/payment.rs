@@ -113,7 +113,10 @@ impl Payment {
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
         let protection = match has_data || !transfer.seals.is_empty() {
-            true => client.protection_for(&transfer.asset, &metadata, &transfer.seals)?,
+            true => {
+                let name = transfer.idempotency_key.as_deref().map(|text| (payer, text));
+                client.protection_for_named(&transfer.asset, &metadata, &transfer.seals, name)?
+            }
             false => Protection::default(),
         };
         Ok(Self {
