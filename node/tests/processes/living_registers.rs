@@ -88,7 +88,11 @@ fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
     assert_eq!(market.holdings("car/OLD"), [0, 1, 0]);
 
     assert!(market.says("class update car --remove-issuer b").contains("until --remove-editor"));
-    market.run("class update car --remove-editor b");
+    let dismissal = market.says("class update car --remove-editor b");
+    assert!(
+        dismissal.contains("can no longer transfer")
+            && dismissal.contains("from before the class had editors")
+    );
     market.refuses(&update("NEW", 2, "b"), "has editors");
     market.refuses("record delete car/NEW --revision 2 --key b", "has editors");
     market.run("record delete car/NEW --revision 2 --key c");

@@ -236,7 +236,9 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     class.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
     let mut next = Definition { class, rules: version.register.applied_to(rules.clone())? };
     register::change_editors(&mut next.rules, add_editor, remove_editor);
-    register::note_remaining_editors(&next, remove_issuer, remove_editor);
+    register::note_remaining_editors(&next, remove_issuer, remove_editor, || {
+        client.library().register_rules(&current.name, 1).is_ok_and(|it| it.editors.is_some())
+    });
     if next.to_json() != current.to_json_with(&rules) {
         next.class.version += 1;
         note!("{}", Printed::fields(&described(&next), Json::Null).table);

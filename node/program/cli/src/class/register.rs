@@ -169,20 +169,34 @@ pub(super) fn change_editors(
     }
 }
 
-/// Warns about each removed key that can still change records.
+/// Warns about each removed key that can still change records, and says what becomes of those that it owns.
+/// `always_had_editors` tells whether version 1 has editors, and so every record.
 pub(super) fn note_remaining_editors(
     Definition { class, rules }: &Definition,
     issuers: &[PublicKey],
     editors: &[PublicKey],
+    always_had_editors: impl Fn() -> bool,
 ) {
-    for key in issuers.iter().chain(editors).filter(|_| rules.records) {
+    let removed = std::collections::BTreeSet::from_iter(issuers.iter().chain(editors));
+    for key in removed.into_iter().filter(|_| rules.records) {
         let why = match &rules.editors {
             None => "the records that it owns, because the class has no editors",
             Some(it) if it.keys.contains(key) => "records, until --remove-editor names it",
             Some(it) if it.issuers && class.issuers.contains(key) => {
                 "records, until --remove-issuer names it"
             }
-            Some(_) => continue,
+            Some(_) => {
+                if !class.issuers.contains(key) {
+                    note!(
+                        "{} can no longer transfer the records with editors that it owns, or accept new rules for them; editors still update them",
+                        names::shown(key)
+                    );
+                }
+                if always_had_editors() {
+                    continue;
+                }
+                "its records from before the class had editors, unless it has run cairn record accept for them"
+            }
         };
         note!("warning: {} can still update and delete {why}", names::shown(key));
     }
