@@ -31,6 +31,11 @@ impl Outgoing {
         steps_of(&self.transactions)
     }
 
+    /// Records that they took too many steps together, so that they leave in smaller batches next time.
+    pub fn note_oversized(&self) {
+        self.mempool.state.lock().note_oversized(&self.taken);
+    }
+
     /// Records in their traces that they have left.
     pub fn sent(&self) {
         self.mempool.state.lock().sent(&self.taken);

@@ -142,6 +142,8 @@ struct Pending {
     serial: u64,
     /// How often the entry was appended to the log.
     appends: u8,
+    /// How many of its batches took too many steps.
+    oversized: u8,
     since: Instant,
     trace: Option<Arc<TransactionTrace>>,
 }
@@ -167,11 +169,11 @@ impl Pending {
     }
 
     /// The steps that are reserved for it beyond its count. Proposers drop a batch with more steps than admission has
-    /// counted, as after a change of the state. So each further attempt has fewer neighbours, and the sixth has none.
+    /// counted, as after a change of the state. After each such batch it has fewer neighbours, after the fourth none.
     fn reserve(&self) -> StepCount {
-        StepCount::of(match self.appends {
-            0 | 1 => 0,
-            appends => BATCH_STEPS_MAX >> (2 * 5_u8.saturating_sub(appends)),
+        StepCount::of(match self.oversized {
+            0 => 0,
+            batches => BATCH_STEPS_MAX >> (2 * 4_u8.saturating_sub(batches)),
         })
     }
 
@@ -467,6 +469,7 @@ impl MempoolState {
             fingerprint,
             serial,
             appends,
+            oversized: 0,
             since,
             trace,
         };
@@ -546,6 +549,15 @@ impl MempoolState {
     pub(super) fn sent(&self, taken: &TakenBatch) {
         for trace in self.entries_of(taken).filter_map(|pending| pending.trace.as_ref()) {
             trace.reach(TraceStage::Appended);
+        }
+    }
+
+    /// Records that a batch took too many steps for a block.
+    pub(super) fn note_oversized(&mut self, taken: &TakenBatch) {
+        for (id, serial) in &taken.entry_ids {
+            if let Some(pending) = self.pending.get_mut(id).filter(|it| it.serial == *serial) {
+                pending.oversized += 1;
+            }
         }
     }
 

@@ -293,6 +293,7 @@ impl Linker {
             Candidate::Refused { refusal, .. } => Err(CarryError::Invalid(refusal.to_string())),
         });
         let admitted = admitted.collect::<Result<Vec<_>, _>>()?;
+        self.node.query.count_steps(&admitted)?;
         let entries = Arc::new(admitted.iter().flat_map(|it| it.entries()).copied().collect());
         Ok(Submitted { entries, outcomes: self.node.mempool.submit_first(admitted)? })
     }

@@ -146,7 +146,7 @@ impl Node {
             }
             // Checks take a moment only.
             Action::CheckFirst(_) => {}
-            Action::Ended(id) => {
+            Action::Ended(id) | Action::Oversized(id) => {
                 for batch in self.pending.extract_if(.., |batch| batch.id() == id) {
                     if !scene.invariants.has_decided(&batch) {
                         let transactions = batch.transactions().clone();

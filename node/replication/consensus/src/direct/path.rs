@@ -69,8 +69,10 @@ pub enum Action {
     Check(Arc<SignedBatch>),
     /// Check this batch before the others that wait for it, because a vote does.
     CheckFirst(BatchId),
-    /// An own batch is in a block, has expired, or takes too many steps. Its transactions that are still pending need a new one.
+    /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
     Ended(BatchId),
+    /// The same for an own batch that takes too many steps. Its transactions need smaller ones.
+    Oversized(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
     /// Make a batch without transactions. A height has begun for which the others may have no batch, because
@@ -318,7 +320,7 @@ impl DirectPath {
     pub fn reduce(&mut self, failed: &Selection, overrun: &Overrun, now: Duration) -> Selection {
         let (selection, oversized) = self.pool.reduce(failed, &overrun.steps, now);
         let own = oversized.filter(|it| it.origin == self.me);
-        self.actions.extend(own.map(|it| Action::Ended(it.id)));
+        self.actions.extend(own.map(|it| Action::Oversized(it.id)));
         selection
     }
 

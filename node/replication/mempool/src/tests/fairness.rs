@@ -68,15 +68,16 @@ async fn expensive_transactions_fill_a_batch_sooner_and_wait_for_cheap_ones() {
 }
 
 #[tokio::test]
-async fn the_transactions_of_a_batch_that_no_block_takes_are_separated() {
+async fn the_transactions_of_an_oversized_batch_are_separated_and_no_others() {
     let mempool = filled_with(&many(20));
     let mut sizes = Vec::new();
-    for _ in 0..6 {
+    for attempt in 0..7 {
         let mut batches = vec![mempool.next_batch(99, BATCH_BYTES_MAX).await];
         sizes.push(batches[0].transactions().len());
         while batches.iter().map(|it| it.transactions().len()).sum::<usize>() < 20 {
             batches.push(mempool.next_batch(99, BATCH_BYTES_MAX).await);
         }
+        batches.iter().filter(|_| attempt >= 2).for_each(Outgoing::note_oversized);
     }
-    assert_eq!(sizes, [20, 20, 20, 16, 4, 1]);
+    assert_eq!(sizes, [20, 20, 20, 20, 16, 4, 1]);
 }

@@ -34,7 +34,7 @@ struct Sent {
     load: usize,
     steps: usize,
     since: Stopwatch,
-    _transactions: Option<Outgoing>,
+    transactions: Option<Outgoing>,
 }
 
 #[derive(Default)]
@@ -61,6 +61,13 @@ impl Window {
         let Some(at) = state.sent.iter().position(|sent| sent.id == id) else { return };
         state.took = state.sent.remove(at).since.elapsed();
         self.changed.notify_one();
+    }
+
+    pub(super) fn oversized(&self, id: BatchId) {
+        for sent in self.state.lock().sent.iter().filter(|sent| sent.id == id) {
+            sent.transactions.iter().for_each(Outgoing::note_oversized);
+        }
+        self.ended(id);
     }
 
     pub(super) fn resize(&self, load: usize) {
@@ -143,7 +150,7 @@ impl Sender {
         let (id, load) = (batch.id(), batch.load());
         outgoing.iter().for_each(Outgoing::sent);
         let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
-        let sent = Sent { id, load, steps, since: Stopwatch::start(), _transactions: outgoing };
+        let sent = Sent { id, load, steps, since: Stopwatch::start(), transactions: outgoing };
         self.window.state.lock().sent.push(sent);
         self.inbox.put(Event::Direct(DirectEvent::Own(batch, candidates), None));
         if let Some(references) = &self.references {

@@ -39,6 +39,7 @@ impl DirectTasks {
             Action::Check(batch) => self.checks.push(&batch),
             Action::CheckFirst(id) => self.checks.move_to_front(id),
             Action::Ended(id) => self.window.ended(id),
+            Action::Oversized(id) => self.window.oversized(id),
             Action::Window(load) => self.window.resize(load),
             Action::EmptyBatch => self.window.ask_for_empty_batch(),
         }
