@@ -10,6 +10,7 @@ use super::{
     names::{Meaning, meaning},
     numbers::{Decimal, with_places},
     options::{Hidden, Options, named_rows, quoted, row_list},
+    references::{rounding_doubt, rounding_warning},
     schema::{self, FieldType, Spellings},
     sheet::Table,
     values::{
@@ -155,15 +156,12 @@ pub(super) fn decide(
             meaning: schema::meaning_of(field, &table.names[at]),
             is_number: *choice == Some(Choice::Number),
         };
-        whys.extend(settle(
-            &mut table.grid.rows,
-            at,
-            flags,
-            (hints.meaning, options.hidden),
-            &name,
-        ));
+        let reading = (hints.meaning, options.hidden);
+        whys.extend(settle(&mut table.grid.rows, at, flags, reading, &name));
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
+        let is_reference = *purpose == Some(Purpose::Reference) && choice.is_none();
+        whys.extend(is_reference.then(|| rounding_doubt(&cells, &name)).flatten());
         let kind = kind_with_flags(&cells, flags, hints);
         let kind =
             kind.map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column, flags.wanted)));
@@ -171,6 +169,7 @@ pub(super) fn decide(
         doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
         if let (Ok(path), Ok(kind)) = (path, kind) {
             let warning = warning(kind, &cells, hints.meaning, &name).filter(|_| choice.is_none());
+            let warning = is_reference.then(|| rounding_warning(&cells)).flatten().or(warning);
             columns.push(Column {
                 at,
                 name,

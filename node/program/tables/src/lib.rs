@@ -20,6 +20,7 @@ mod names;
 mod numbers;
 mod options;
 mod plan;
+mod references;
 mod rows;
 mod schema;
 mod sheet;

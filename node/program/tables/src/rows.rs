@@ -12,6 +12,9 @@ use super::{
     values::is_missing,
 };
 
+/// A payment has a recipient, an amount and a reference.
+const PAYMENT_CELLS: usize = 3;
+
 /// Why a row may be no asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
@@ -23,6 +26,7 @@ enum Reason {
     Note,
     MergedColumns,
     Short,
+    Long,
 }
 
 /// What the rows of a table usually have.
@@ -73,6 +77,7 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
     let rows = &table.grid.rows;
     let (usual, merged) = (Usual::of(table), merged(table));
     let (mut totals, mut found) = (Totals::new(table.names.len()), Vec::<(&Row, Reason)>::new());
+    let shifted = shifted_payments(table, options);
     for (at, row) in rows.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| rows[at].number);
         let is_last = at + 1 == rows.len();
@@ -91,10 +96,16 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
                     .is_none_or(|next| usual.is_filler(next) || totals.is_total(next, true)));
         let mut around = rows[at.saturating_sub(1)..].iter().take(3);
         let is_extreme = around.any(|other| totals.are_extremes(row, other));
+        let is_short = usual.is_rectangular && row.length < usual.names.len();
         let reason = match () {
             () if options.keeps(row.number) || options.last == Some(row.number) => None,
             () if usual.repeats_names(row) => Some(Reason::Names),
             () if is_rule(row) => Some(Reason::Rule),
+            () if shifted.contains(&row.number) => Some(Reason::Long),
+            // Totals and notes are refused later, because they lack a valid recipient.
+            () if options.reference.is_some() && row.filled().count() >= PAYMENT_CELLS => {
+                (is_short && shifted.is_empty()).then_some(Reason::Short)
+            }
             () if totals.is_total(row, is_last) => Some(Reason::Total),
             () if is_extreme || totals.is_count(row) => Some(Reason::Total),
             () if at == 0 && begins_with_units(rows) => Some(Reason::Units),
@@ -103,7 +114,7 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
             () if is_filler => Some(Reason::Filler),
             () if usual.is_note(row, is_apart, follows_gap) => Some(Reason::Note),
             () if follows_gap && usual.begins_table(row) => Some(Reason::Names),
-            () if usual.is_rectangular && row.length < usual.names.len() => Some(Reason::Short),
+            () if is_short => Some(Reason::Short),
             () => merged.get(&row.number).copied(),
         };
         match reason {
@@ -115,6 +126,20 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
         }
     }
     found
+}
+
+/// The rows of a text with more cells than names, or than other rows. Payments leave further columns out, so `1,250.00`
+/// would pass as 1.
+fn shifted_payments(table: &Table, options: &Options) -> BTreeSet<u64> {
+    if options.reference.is_none() || table.head.is_none() || table.grid.sheet.is_some() {
+        return BTreeSet::new();
+    }
+    let rows = table.grid.rows.iter();
+    let named = table.names.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
+    let lengths = rows.clone().map(|row| row.length);
+    let usual_length = lengths.filter(|length| *length >= named).min().unwrap_or(named);
+    let shifted = rows.filter(|row| row.width() > named || row.length > usual_length);
+    shifted.map(|row| row.number).collect()
 }
 
 /// Whether the first row has the totals of the others.
@@ -264,6 +289,7 @@ impl Reason {
             Self::Filler => "filler of formulas or zeros",
             Self::Note => "a heading or a note",
             Self::MergedColumns => "a note merged over several columns",
+            Self::Long => "shifted by a separator within a value, which needs quotation marks",
             Self::Short => "cut short or shifted, with fewer cells than the others",
         };
         let numbers: Vec<u64> = rows.iter().map(|row| row.number).collect();

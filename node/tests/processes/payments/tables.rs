@@ -39,6 +39,10 @@ fn a_table_is_checked_whole_before_any_row_is_paid() {
         ("@C,0.0001,A-2", "never rounded"),
         ("@C,-2,A-2",    "row 3: the amount -2"),
         ("bob,2,A-2",    "row 3: the recipient is invalid"),
+        ("@C,1,250.00,A-2", "may be shifted by a separator"),
+        ("@C,1,250.00,",  "may be shifted by a separator"),
+        ("@C,2,202701020000123000", "may have rounded references"),
+        ("@C,49.5,A-2\n@D,50.5,A-3", "can spend 100.00, which is 1.00 too little"),
         ("@C,2,",        "row 3: there is no reference"),
         ("@C,99.5,A-2",  "can spend 100.00, which is 0.50 too little"),
     ];
