@@ -2,6 +2,7 @@
 import type { Api } from './api.js'
 import { conditionOf } from './conditions.js'
 import type { ClassDefinition } from './create.js'
+import { refusesEnvelope } from './definitions.js'
 import { hasCode, timeText, unlessAbsent, unlessPruned } from './errors.js'
 import type { PublicKey } from './keys.js'
 import type { Page } from './pages.js'
@@ -62,16 +63,23 @@ export async function cautionsOfFrozenIssuer(client: Reads, name: string, key: P
 /** What a version that has just been declared does not bring about. */
 export async function cautionsOfClass(client: Reads, definition: ClassDefinition): Promise<string[]> {
   const { name, version = 1, records, erasure } = definition
-  if (!records) return []
+  const sealed = definition.sealed ?? []
   const found: string[] = []
-  if (erasure?.retention_seconds && !(await hasProtocol(client, 5)))
+  if (records && erasure?.retention_seconds && !(await hasProtocol(client, 5)))
     found.push(`before protocol 5 anybody can erase the present data of ${name} after its retention period`)
-  if (version === 1 || powersIn(definition).length === 0) return found
-  const former = powersIn(Object((await client.class(name, { version: version - 1 })).definition))
-  const added = powersIn(definition).filter((it) => !former.includes(it))
-  if (added.length === 0) return found
+  const powers = records ? powersIn(definition) : []
+  if (version === 1 || powers.length + sealed.length === 0) return found
+  const former: ClassDefinition = Object((await client.class(name, { version: version - 1 })).definition)
+  const added = powers.filter((it) => !powersIn(former).includes(it))
   const remedy = 'from protocol 5 on, the owner of a record agrees with acceptRules'
-  return [...found, `version ${version} of ${name} adds ${added.join(', ')} only for new assets: ${remedy}`]
+  if (added.length > 0)
+    found.push(`version ${version} of ${name} adds ${added.join(', ')} only for new assets: ${remedy}`)
+  for (const { field } of sealed) {
+    if (former.sealed?.some((it) => it.field === field) || !refusesEnvelope(former, field)) continue
+    if (field.startsWith('metadata.') || (records && !(await hasProtocol(client, 5))))
+      found.push(`the schema of earlier assets takes no sealed value in ${field}, so their writes must omit it`)
+  }
+  return found
 }
 
 /** Those that an existing record gets only with the signature of its owner. */

@@ -2,15 +2,16 @@
 import type { Api } from './api.js'
 import type { ClassDefinition } from './create.js'
 import { refusesEnvelope } from './definitions.js'
-import { unlessStoreUnavailable } from './errors.js'
+import { unlessAbsent, unlessStoreUnavailable } from './errors.js'
 import { type Content, fieldsOf } from './fields.js'
-import type { Http } from './http.js'
+import { type Http, route } from './http.js'
 import type { PublicKey } from './keys.js'
 import { perClient, Recent } from './memory.js'
 import { originOf } from './origins.js'
 import { agreed, classOfAsset, currentIfAbsent, Reads } from './reads.js'
 import { type ClassReference, repeatedRules } from './registers.js'
 import { sharedRead } from './sharing.js'
+import type { IdempotencyKey } from './terms.js'
 
 const REMEMBERED_MAX = 10_000
 
@@ -28,6 +29,7 @@ export interface Sealing {
   name?: string
   version: number
   demands: Demands
+  hasRecords: boolean
 }
 
 type Version = Pick<Api['ClassVersion'], 'version' | 'definition'>
@@ -74,10 +76,16 @@ export async function demandsOf(client: Reads, content: Content): Promise<Demand
   if (!id) return (await ofVersion(client, terms?.class)).demands
   const known = await unlessStoreUnavailable(remembered(client, id, (at) => ofAsset(at, id)))
   // This is not remembered, because the asset may not exist yet.
-  const own = known ?? sealingIn(await classOfAsset(client, id))
-  if (!own.name) return {}
-  const current = await recentVersion(client, own.name, id)
-  await checkSealable(client, own, current, content)
+  const first = known ?? sealingIn(await classOfAsset(client, id))
+  const { name } = first
+  if (!name) return {}
+  const current = await recentVersion(client, name, id)
+  const accepted = first.hasRecords && first.version !== current.version && (await client.standing(id)).accepted_version
+  const own = accepted ? await ofVersion(client, { name, version: accepted }, id) : first
+  await checkSealable(client, own, current, content).catch(async (error) => {
+    // The call may repeat a write from before the demand, and then has to find it.
+    if (!(error instanceof RangeError) || !(await isUsed(client, terms?.idempotency))) throw error
+  })
   return combined(own, current)
 }
 
@@ -94,12 +102,11 @@ export async function checkSealable(client: Reads, own: Sealing, current: Sealin
   const { definition } = await client.class(String(own.name), { version: own.version })
   const path = paths.find((it) => refusesEnvelope(Object(definition), it))
   if (!path) return
-  // The owner of a record may have accepted the current version.
-  if (content.asset?.id && (await client.standing(content.asset.id)).accepted_version === current.version) return
   const remedy = path.startsWith('data.') ? '; a record takes the current schema from protocol 5 on' : ''
   throw new RangeError(
     `\`${path}\` is sealed by version ${current.version} of the class, but this asset keeps the schema of ` +
-      `version ${own.version}, which takes no sealed value there: leave the field out${remedy}`,
+      `version ${own.version}, which takes no sealed value there: leave the field out, or declare a ` +
+      `version without that seal${remedy}`,
   )
 }
 
@@ -113,6 +120,12 @@ export async function ofVersion(client: Reads, reference?: ClassReference, asset
   }
   const what = `version ${version} of ${name}`
   return remembered(client, what, (at) => agreed(at, what, read, undefined, { asset }))
+}
+
+async function isUsed(client: Reads, key?: IdempotencyKey): Promise<boolean> {
+  if (!key) return false
+  const read = () => client.get(route`idempotency-keys/${key.payer}/${key.key}`)
+  return (await unlessAbsent(currentIfAbsent(client, read))) !== undefined
 }
 
 async function recentVersion(client: Reads, name: string, asset: string): Promise<Sealing> {
@@ -149,6 +162,7 @@ async function remembered(client: Reads, what: string, read: (client: Reads) => 
   return known.get(name) ?? sharedRead(http, `demands ${name}`, readOnce)
 }
 
-function sealingIn({ name, version = 1, sealed }: Partial<ClassDefinition>): Sealing {
-  return { name, version, demands: Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []])) }
+function sealingIn({ name, version = 1, sealed, records }: Partial<ClassDefinition>): Sealing {
+  const demands = Object.fromEntries((sealed ?? []).map((it) => [it.field, it.readers ?? []]))
+  return { name, version, demands, hasRecords: Boolean(records) }
 }

@@ -27,7 +27,7 @@ interface End extends Claim {
 }
 
 export function checkedClaim(given: EscrowName | Claim, metadata: object | undefined, to: PublicKey): Claim {
-  if (typeof given === 'string' || !('escrow' in given)) {
+  if (typeof given === 'string' || 'transaction_id' in given) {
     if (typeof Object(metadata).amount === 'bigint' && Object.keys(Object(metadata)).length === 1)
       throw new TypeError('the second argument is metadata, so this would take all: write claim({ escrow, amount })')
     return { escrow: given, metadata }

@@ -2,7 +2,7 @@
 import type { Api } from './api.js'
 import { cautionsOfAsset } from './cautions.js'
 import type { Client } from './client.js'
-import { InvalidAnswer, Rejected } from './errors.js'
+import { hasCode, InvalidAnswer, Rejected, Transient } from './errors.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { checkOptions } from './options.js'
 import { creation } from './reads.js'
@@ -50,7 +50,11 @@ export async function verifyFile(
 
 async function receiptOf(client: Client, found: Signed, trust: Trust): Promise<Receipt> {
   const receipt = await client.verify(found.id, trust)
-  const warnings = await cautionsOfAsset(client, Object(found.terms.about).asset ?? found.asset)
+  const asset = Object(found.terms.about).asset ?? found.asset
+  const warnings = await cautionsOfAsset(client, asset).catch((error) => {
+    if (!hasCode(error, 'PRUNED') && !(error instanceof Transient)) throw error
+    return [`it is unknown whether asset ${asset} is still valid: ${error.message}`]
+  })
   return warnings.length > 0 ? { ...receipt, warnings } : receipt
 }
 

@@ -4,7 +4,7 @@ import { type Demands, demandsOf } from './demands.js'
 import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
 import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
 import { canonical, parseExact } from './json.js'
-import { type Signer, SigningKey } from './keys.js'
+import { type PublicKey, type Signer, SigningKey } from './keys.js'
 import { Prepared } from './prepared.js'
 import type { Reader } from './reader-keys.js'
 import { readerKey } from './readers.js'
@@ -24,6 +24,8 @@ export class Protection {
     private readonly chain: string,
     /** Lets a repetition compare sealed values. */
     private readonly checker?: SigningKey,
+    /** For each path that the class seals, the readers that the caller has named. A later version can change the rest. */
+    private readonly chosen = new Map<string, Set<PublicKey>>(),
   ) {}
 
   /** A revision brings its `demands`. Those of any other write follow from its content. */
@@ -38,23 +40,26 @@ export class Protection {
     const [moved] = envelopesOf(content).keys()
     if (moved) throw new TypeError(`${moved} is an envelope, which opens only in its own transaction: seal its value`)
     const values = fieldsOf(content)
-    const wanted = [...readersOf(values, seal, values.size > 0 ? (demands ?? (await demandsOf(client, content))) : {})]
+    const ofClass = values.size > 0 ? (demands ?? (await demandsOf(client, content))) : {}
+    const wanted = [...readersOf(values, seal, ofClass)]
+    const named = readersOf(values, seal, Object.fromEntries(Object.keys(ofClass).map((it) => [it, []])))
+    const chosen = [...named].filter(([path]) => Object.keys(ofClass).some((it) => isWithin(it, path)))
     const keys = [...new Set(wanted.flatMap(([, it]) => [...it]))]
     const all = await Promise.all(keys.map(async (reader) => ({ reader, key: await readerKey(client, reader) })))
     const readers = new Map<string, Reader[]>()
     for (const [path, keys] of wanted) {
-      const named = all.filter(({ reader }) => keys.has(reader))
-      if (named.length < 1 || named.length > READERS_MAX)
-        throw new RangeError(`${path} needs 1 to ${READERS_MAX} readers`)
+      const own = all.filter(({ reader }) => keys.has(reader))
+      if (own.length < 1 || own.length > READERS_MAX) throw new RangeError(`${path} needs 1 to ${READERS_MAX} readers`)
       if (wanted.some(([it]) => it.startsWith(`${path}.`)))
         throw new RangeError(`seal either ${path} or fields within it`)
-      readers.set(path, named)
+      readers.set(path, own)
     }
     return new Protection(
       values,
       readers,
       await client.chainForTerms(),
       signer instanceof SigningKey ? signer : undefined,
+      new Map(chosen),
     )
   }
 
@@ -89,16 +94,26 @@ export class Protection {
   matches({ fields, erased }: Signed): boolean {
     if (erased) return true
     const envelopes = envelopesOf(fields)
-    const names = (readers: Reader[] = []) => String(readers.map((it) => it.reader).sort())
+    const names = (readers: Reader[] = []) => readers.map((it) => it.reader).sort()
+    for (const path of new Set([...envelopes.keys(), ...this.readers.keys()])) {
+      const found = envelopes.has(path) ? names(checked(envelopes.get(path)).readers) : []
+      const isAlike = [...this.chosen.keys()].some((it) => isWithin(path, it))
+        ? this.values.has(path) && [...(this.chosen.get(path) ?? [])].every((it) => found.includes(it))
+        : found.length > 0 && String(found) === String(names(this.readers.get(path)))
+      if (!isAlike) return false
+    }
     for (const [path, it] of envelopes) {
-      const { readers, check, key_hash } = checked(it)
-      if (names(readers) !== names(this.readers.get(path))) return false
+      const { check, key_hash } = checked(it)
       if (check && this.checker && check !== checkOf(key_hash, this.values.get(path), this.checker)) return false
     }
     const opened = fieldsOf(withFields(fields, envelopes.keys(), (path) => this.values.get(path)))
     const [theirs, own] = [opened, this.values].map((it) => canonical(Object.fromEntries(it)))
-    return envelopes.size === this.readers.size && theirs === own
+    return theirs === own
   }
+}
+
+function isWithin(path: string, outer: string): boolean {
+  return `${path}.`.startsWith(`${outer}.`)
 }
 
 export function hasData(content: Content): boolean {

@@ -6,6 +6,7 @@ import { isSameShare, useOf } from './idempotency.js'
 import { bareKey, type PublicKey } from './keys.js'
 import { checkOptions, ownMetadata } from './options.js'
 import type { Reads } from './reads.js'
+import type { Standing } from './registers.js'
 import { type Sent, sentOf } from './sending.js'
 import type { Signed } from './signed.js'
 import { idempotencyKey } from './terms.js'
@@ -32,11 +33,12 @@ export async function reverse(wallet: Wallet, id: string, options: ReverseOption
   const reversal = await reversalOf(client, id, signer, options.owner && bareKey(options.owner))
   const { asset, receiver, returned } = reversal
   await client.currentHeight()
-  const authority = (await client.standing(asset)).authority?.keys ?? []
-  if (signer !== receiver && !authority.includes(signer))
+  const standing = await client.standing(asset)
+  if (signer !== receiver && !standing.authority?.keys.includes(signer))
     throw notReversible(id, `${signer} has received nothing in it, and is no key of an authority`)
   const reason = `reversal of ${id}`
   const ofAuthority = `${reason} to ${receiver}`
+  const authority = await keysEver(client, standing)
   for (const key of [idempotencyKey(receiver, reason), ...authority.map((it) => idempotencyKey(it, ofAuthority))]) {
     const use = await useOf(client, key)
     if (use && paysBack(use.earlier, reversal)) return { ...sentOf(use.answer.json(), use.earlier), resubmitted: true }
@@ -83,10 +85,20 @@ async function payerOf(client: Reads, { id, fields }: Signed): Promise<Condition
     const escrow = maker.terms.escrow?.find((it) => it.output === output_index)
     return escrow ? senderOf(keysOf(to), escrow.receiver) : to
   } catch (error) {
-    // A claim pays its own signer first, and joint owners have a condition that only the maker shows.
-    if (!hasCode(error, 'PRUNED') || !key || further || sharesOf(fields)[0]?.to === key) throw error
+    // Only change in the last output tells a payment from the end of an escrow. Joint owners lack their condition.
+    const shares = sharesOf(fields)
+    if (!hasCode(error, 'PRUNED') || !key || further || shares[0]?.to === key || shares.at(-1)?.to !== key) throw error
     return key
   }
+}
+
+/** The keys that the authority over an asset has had. A former one may have reversed the payment. */
+async function keysEver(client: Reads, { class: first, rules }: Standing): Promise<PublicKey[]> {
+  if (!first || !rules.authority) return []
+  const keys: PublicKey[] = []
+  for (let { version } = await client.class(first.name); version >= first.version; version--)
+    keys.push(...(Object((await client.class(first.name, { version })).definition).authority?.keys ?? []))
+  return [...new Set(keys)]
 }
 
 /** A receiver could use the idempotency key for something else. */

@@ -303,6 +303,8 @@ test('an act names what it leaves, and an error its remedy', async () => {
   const held = await wallet.transfer({ asset, escrow })
   await assert.rejects(wallet.cancel(held.id), /ESCROW_LOCKED.*2099-01-01T00:00:00Z/)
   await assert.rejects(receiver.claim(held.id, { amount: 1n }), /would take all/)
+  const [listed] = await client.outputs({ public_key: receiver.publicKey }).toArray()
+  await assert.rejects(wallet.claim(listed), { code: 'NO_ESCROW' })
   await assert.rejects(wallet.refund(asset), /reverse pays a payment back/)
   await assert.rejects(client.balance(wallet.publicKey, 'points/Town points'), /resolve gives the id/)
   await assert.rejects(client.balance(wallet.publicKey, '0'.repeat(64)), /there is no asset 0000/)

@@ -6,6 +6,7 @@ import warnings
 from . import models, reads
 from .addresses import public_key
 from .canonical import Json, checked_id
+from .definitions import refuses_envelope
 from .effects import Flow
 from .errors import CairnError, NotFound, Pruned, RegisterWarning, Transient, time_text
 from .response import SEARCH_OFF, answer_of
@@ -94,14 +95,29 @@ def of_class(session: Session, definition: Json) -> Flow[list[str]]:
         found.append(
             f"before protocol 5 anybody can erase the present data of {name} after its retention period"
         )
-    if definition["version"] > 1 and (powers := _powers_in(definition)):
-        listed = yield from session.read(f"classes/{name}", version=definition["version"] - 1)
-        with answer_of(session.url):
-            added = sorted(powers - _powers_in(listed["definition"]))
-        if added:
-            message = f"version {definition['version']} of {name} adds {', '.join(added)} only for new assets"
-            found.append(f"{message}: from protocol 5 on, the owner of a record agrees with `accept_rules`")
+    powers, sealed = _powers_in(definition), _sealed_in(definition)
+    if definition["version"] == 1 or not (powers or sealed):
+        return found
+    listed = yield from session.read(f"classes/{name}", version=definition["version"] - 1)
+    with answer_of(session.url):
+        former = listed["definition"]
+        added = sorted(powers - _powers_in(former))
+        blocked = [it for it in sorted(sealed - _sealed_in(former)) if refuses_envelope(former, it)]
+    if added:
+        message = f"version {definition['version']} of {name} adds {', '.join(added)} only for new assets"
+        found.append(f"{message}: from protocol 5 on, the owner of a record agrees with `accept_rules`")
+    for path in blocked:
+        if path.startswith("metadata.") or (
+            definition.get("records") and not (yield from session.has_protocol(5))
+        ):
+            found.append(
+                f"the schema of earlier assets takes no sealed value in {path}, so their writes must omit it"
+            )
     return found
+
+
+def _sealed_in(definition: Json) -> set[str]:
+    return {it["field"] for it in definition.get("sealed") or ()}
 
 
 def _powers_in(definition: Json) -> set[str]:

@@ -8,7 +8,7 @@ from . import reads
 from .canonical import Json
 from .definitions import refuses_envelope
 from .effects import Flow
-from .errors import InvalidAnswer, Transient
+from .errors import InvalidAnswer, NotFound, Transient
 from .fields import fields_of
 from .response import STORE_UNAVAILABLE, answer_of
 from .session import Session, with_query
@@ -30,11 +30,14 @@ class Version:
     name: str | None
     number: int
     demands: Demands
+    has_records: bool
 
     @classmethod
     def of(cls, definition: Json) -> "Version":
         demands = {it["field"]: it.get("readers", []) for it in definition.get("sealed") or []}
-        return cls(definition.get("name"), definition.get("version", 1), demands)
+        return cls(
+            definition.get("name"), definition.get("version", 1), demands, bool(definition.get("records"))
+        )
 
 
 def demands_of(session: Session, content: Json) -> Flow[Demands]:
@@ -48,7 +51,15 @@ def demands_of(session: Session, content: Json) -> Flow[Demands]:
     current = session.recent_versions.get(name) or (
         yield from session.shared.run(("recent", name), lambda: _recent_version(session, name))
     )
-    yield from check_sealable(session, own, current, content)
+    if own.has_records and own.number != current.number:
+        accepted = (yield from standing(session, asset)).get("accepted_version") or own.number
+        own = yield from version_of(session, {"name": name, "version": accepted})
+    try:
+        yield from check_sealable(session, own, current, content)
+    except ValueError:
+        # The call may repeat a write from before the demand, and then has to find it.
+        if not (yield from _is_used(session, terms.get("idempotency"))):
+            raise
     return combined(own, current)
 
 
@@ -65,11 +76,12 @@ def check_sealable(session: Session, own: Version, current: Version, content: Js
     listed = yield from session.read(f"classes/{own.name}", version=own.number)
     with answer_of(session.url):
         path = next((it for it in paths if refuses_envelope(listed["definition"], it)), None)
-    if path and not (yield from _has_accepted(session, content["asset"].get("id"), current)):
+    if path:
         remedy = "; a record takes the current schema from protocol 5 on" if path.startswith("data.") else ""
         raise ValueError(
             f"`{path}` is sealed by version {current.number} of the class, but this asset keeps the schema of "
-            f"version {own.number}, which takes no sealed value there: leave the field out{remedy}"
+            f"version {own.number}, which takes no sealed value there: leave the field out, or declare a "
+            f"version without that seal{remedy}"
         )
 
 
@@ -116,10 +128,14 @@ def version_of(session: Session, reference: Json) -> Flow[Version]:
     )
 
 
-def _has_accepted(session: Session, asset: str | None, version: Version) -> Flow[bool]:
-    return (
-        asset is not None and (yield from standing(session, asset)).get("accepted_version") == version.number
-    )
+def _is_used(session: Session, key: Json | None) -> Flow[bool]:
+    if key is None:
+        return False
+    try:
+        yield from reads.current_if_absent(session, f"idempotency-keys/{key['payer']}/{key['key']}")
+    except NotFound:
+        return False
+    return True
 
 
 def _recent_version(session: Session, name: str) -> Flow[Version]:

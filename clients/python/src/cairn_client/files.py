@@ -8,7 +8,7 @@ from . import cautions, reads
 from .addresses import public_key
 from .canonical import Json
 from .effects import Flow
-from .errors import InvalidAnswer, NotFound, RegisterWarning
+from .errors import InvalidAnswer, NotFound, Pruned, RegisterWarning, Transient
 from .receipts import Receipt, verify
 from .response import answer_of
 from .session import Session
@@ -67,7 +67,11 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
 
 def _receipt_of(session: Session, found: Parsed, trust: Trust) -> Flow[Receipt]:
     receipt = yield from verify(session, found.id, trust)
-    messages = yield from cautions.of_asset(session, found.terms.get("about", {}).get("asset", found.asset))
+    asset = found.terms.get("about", {}).get("asset", found.asset)
+    try:
+        messages = yield from cautions.of_asset(session, asset)
+    except (Pruned, Transient) as error:
+        messages = [f"it is unknown whether asset {asset} is still valid: {error}"]
     for message in messages:
         warnings.warn(message, RegisterWarning, stacklevel=1)
     return replace(receipt, warnings=tuple(messages))

@@ -2,7 +2,7 @@
 
 import secrets
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .canonical import Json, canonical, digest, parse
 from .demands import Demands, demands_of
@@ -29,6 +29,8 @@ class Protection:
     checker: SigningKey | None
     # Whether the demands may rest on a proof, which holds only on `chain`.
     names_chain: bool = False
+    # For each path that the class seals, the readers that the caller has named. A later version can change the rest.
+    chosen: Mapping[str, set[str]] = field(default_factory=dict)
 
     def apply(self, prepared: Prepared, salt: str | None = None) -> Prepared:
         """Envelopes are bound to the rest, so only a deadline and a group can follow."""
@@ -54,11 +56,14 @@ class Protection:
         if earlier.erased:
             return True
         envelopes, values = envelopes_of(earlier.body), fields_of(self.content)
-        if envelopes.keys() != self.readers.keys():
-            return False
-        for path, it in envelopes.items():
-            if set(readers_of(it)) != set(self.readers[path]):
+        for path in envelopes.keys() | self.readers.keys():
+            found = set(readers_of(envelopes[path])) if path in envelopes else set()
+            if covering(path, self.chosen):
+                if path not in values or not self.chosen.get(path, set()) <= found:
+                    return False
+            elif found != set(self.readers.get(path, ())) or not found:
                 return False
+        for path, it in envelopes.items():
             if self.checker and it.get("check") not in (None, check_of(it, values[path], self.checker)):
                 return False
         opened = with_fields(earlier.body, {path: values[path] for path in envelopes})
@@ -79,8 +84,10 @@ def protection_of(
     chain = yield from session.chain_for_terms()
     if demands is None:
         demands = (yield from demands_of(session, content)) if values else {}
+    chosen: dict[str, set[str]] = {}
     for path, demanded in demands.items():
         if (around := covering(path, wanted)) or path in values:
+            chosen.setdefault(around or path, set(wanted.get(around or path, ())))
             wanted.setdefault(around or path, set()).update(demanded)
     if wanted or demands:
         own = {name: it for name, it in (content["metadata"] or {}).items() if name != TERMS}
@@ -97,7 +104,7 @@ def protection_of(
         keys[reader] = yield from reader_key(session, reader)
     found = {path: {it: keys[it] for it in sorted(readers)} for path, readers in wanted.items()}
     checker = signer if isinstance(signer, SigningKey) else None
-    return Protection(content, found, chain, checker, session.names_chain)
+    return Protection(content, found, chain, checker, session.names_chain, chosen)
 
 
 def has_data(prepared: Prepared) -> bool:

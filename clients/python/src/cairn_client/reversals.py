@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from . import reads
+from . import models, reads
 from .addresses import public_key
 from .authority import reassign
 from .canonical import Json
@@ -14,6 +14,7 @@ from .errors import PaymentError, Pruned, Rejected
 from .idempotency import use_of
 from .keys import Signer
 from .payments import Transfer, transfer
+from .response import answer_of
 from .sending import Sent
 from .session import Session
 from .standing import standing
@@ -55,12 +56,13 @@ def reverse(
     )
     asset, (payer, amount) = reversal.payment.asset, reversal.returned
     yield from session.current_height()
-    authority = ((yield from standing(session, asset))["authority"] or {}).get("keys", [])
+    now = yield from standing(session, asset)
+    authority = (now["authority"] or {}).get("keys", [])
     if key.public not in (reversal.receiver, *authority):
         raise _not_reversible(
             payment, f"{key.public} has received nothing in it, and is no key of an authority"
         )
-    if earlier := (yield from _earlier(session, reversal, authority)):
+    if earlier := (yield from _earlier(session, reversal, (yield from _keys_ever(session, now)))):
         return earlier
     if key.public != reversal.receiver:
         if own:
@@ -117,8 +119,12 @@ def _payer_of(session: Session, payment: Parsed) -> Flow[Condition]:
     try:
         maker = yield from reads.transaction(session, first.transaction_id)
     except Pruned:
-        # A claim pays its own signer first, and joint owners have a condition that only the maker shows.
-        if len(keys) > 1 or payment.outputs[0].condition == keys[0]:
+        # Only change in the last output tells a payment from the end of an escrow. Joint owners lack their condition.
+        if (
+            len(keys) > 1
+            or payment.outputs[0].condition == keys[0]
+            or payment.outputs[-1].condition != keys[0]
+        ):
             raise
         return str(keys[0])
     condition = maker.outputs[first.output_index].condition
@@ -126,6 +132,20 @@ def _payer_of(session: Session, payment: Parsed) -> Flow[Condition]:
         if escrow["output"] == first.output_index:
             return next(it for it in keys_of(condition) if it != escrow["receiver"])
     return condition
+
+
+def _keys_ever(session: Session, now: models.Standing) -> Flow[list[str]]:
+    """The keys that the authority over an asset has had. A former one may have reversed the payment."""
+    if not now["class"] or "authority" not in now["rules"]:
+        return []
+    name, keys = now["class"]["name"], set[str]()
+    with answer_of(session.url):
+        for version in range(
+            now["class"]["version"], (yield from reads.listed_class(session, name))["version"] + 1
+        ):
+            listed = yield from session.read(f"classes/{name}", version=version)
+            keys.update(listed["definition"].get("authority", {}).get("keys", ()))
+    return sorted(keys)
 
 
 def _earlier(session: Session, reversal: _Reversal, authority: Sequence[str]) -> Flow[Sent | None]:
