@@ -126,6 +126,10 @@ test('a clerk edits the record of a colleague, and sees a conflict', async () =>
   await close(page)
   const stranger = await edit(id, 'Visitor')
   assert.match(await save(stranger, { km: '1' }), /editor/)
+  await stranger.goto(`${root}/explorer/sign-in`)
+  await stranger.getByRole('button', { name: 'Sign out' }).click()
+  await stranger.waitForURL(`${root}/explorer`)
+  assert.equal(await stranger.evaluate(() => sessionStorage.length), 0)
   await close(stranger)
 })
 

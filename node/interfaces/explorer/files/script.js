@@ -17,6 +17,9 @@ for (const button of document.querySelectorAll('[data-print]')) {
   button.addEventListener('click', () => print())
 }
 
+// The next person at this browser must not sign with the key that key.js has stored.
+document.getElementById('sign-out')?.addEventListener('submit', () => sessionStorage.removeItem('cairn-loaded-key'))
+
 /** Says that the page may be old, or takes that back. */
 function warn (text) {
   const main = document.querySelector('main')

@@ -124,7 +124,11 @@ function handle (form, key, send) {
 function handleReader (key) {
   const offer = () => offerReaderFile(at('reader-file'))
   offer()
-  handle(at('publish'), key, async (_, progress) => [await publish(key, progress).finally(offer)])
+  handle(at('publish'), key, async (_, progress) => {
+    // This browser would keep the secret after it has forgotten the key.
+    if (!key.file) throw new Error('For a key from a file, run `cairn reader publish`: this browser may not be yours alone.')
+    return [await publish(key, progress).finally(offer)]
+  })
   handle(at('grant'), key, async ({ transaction, to }, progress) => {
     return [await grant(key, { transaction: transaction.value.trim().toLowerCase(), to: to.value.trim() }, progress)]
   })

@@ -61,7 +61,7 @@ pub(super) async fn page(State(api): ApiState) -> Response {
     let content = html! {
         h1 { "Sign in" }
         (form(false))
-        form method="post" action="/explorer/sign-in" {
+        form #sign-out method="post" action="/explorer/sign-in" {
             input type="hidden" name="credential" value="";
             button { "Sign out" }
         }
