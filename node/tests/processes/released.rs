@@ -282,7 +282,7 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
         };
         assert!(shell.fails(1, &words(&update("green"))).contains("colour"));
         shell.says(&words(&update("red")));
-        assert_eq!(shell.value(&["record", "show", id])["data"], data("red"));
+        assert_eq!(shell.value(&["record", "get", id])["data"], data("red"));
     }
     federation.each_commits();
     let admin = format!("127.0.0.1:{}", node.admin);

@@ -102,11 +102,15 @@ impl Connections {
     ) -> Arc<Self> {
         let tally = Arc::new(Tally::new());
         let index = if members.has_fixed_indexes { me } else { hello::ANY_INDEX };
+        let version = match members.excludes_released {
+            true => hello::VERSION_WITHOUT_RELEASED,
+            false => hello::VERSION,
+        };
         Arc::new(Self {
             me,
             services: Arc::default(),
             identity: Identity::new(credential, members.chain, Arc::clone(&tally)),
-            hello: Hello { chain: members.chain, index, incarnation },
+            hello: Hello { version, chain: members.chain, index, incarnation },
             tally,
             events: broadcast::Sender::new(EVENTS),
             dial_now: members.keys.iter().map(|_| Notify::new()).collect(),

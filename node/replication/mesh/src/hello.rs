@@ -14,8 +14,12 @@ const TAG: &[u8; 16] = b"cairn/mesh/hello";
 /// The index that says nothing: the two sides may know other validators.
 pub(super) const ANY_INDEX: Peer = Peer::MAX;
 
-/// The protocol version of this build.
-const VERSION: u16 = 1;
+/// The version that released programs speak.
+pub(super) const VERSION: u16 = 1;
+
+/// The same messages between the validators of a chain whose first protocol released programs overlook. They would
+/// vote by other rules, and refuse this version instead.
+pub(super) const VERSION_WITHOUT_RELEASED: u16 = 2;
 
 /// Tag and version, which every version begins with.
 const OPENING_BYTES: usize = TAG.len() + 2;
@@ -26,6 +30,7 @@ const REST_BYTES: usize = 32 + 2 + 8;
 /// The identity of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
+    pub(super) version: u16,
     pub(super) chain: ChainId,
     pub(super) index: Peer,
     /// Random for each start of a process: distinguishes a restart from a reconnect.
@@ -39,8 +44,10 @@ pub(super) enum HelloError {
     Broken(#[from] std::io::Error),
     #[error("it does not begin with a mesh hello")]
     Tag,
-    #[error("it speaks mesh version {0}; this build speaks {VERSION}")]
-    Version(u16),
+    #[error(
+        "it speaks mesh version {theirs}, this validator {ours}: both need the same genesis file, and a version of Cairn that supports its protocol"
+    )]
+    Version { theirs: u16, ours: u16 },
     #[error("it is of chain {theirs}, this validator of {ours}")]
     Chain { theirs: ChainId, ours: ChainId },
     #[error("it says to be validator {said}, its key is that of {known}")]
@@ -55,7 +62,7 @@ impl HelloError {
         match self {
             Self::Broken(_) => "HELLO_BROKEN",
             Self::Tag => "HELLO_TAG",
-            Self::Version(_) => "HELLO_VERSION",
+            Self::Version { .. } => "HELLO_VERSION",
             Self::Chain { .. } => "HELLO_CHAIN_ID",
             Self::Index { .. } => "HELLO_INDEX",
             Self::Key(_) => "HELLO_KEY",
@@ -75,7 +82,7 @@ pub(super) async fn exchange(
     mine: &Hello,
     known: Peer,
 ) -> Result<Hello, HelloError> {
-    stream.write_all(&encode(mine, VERSION)).await?;
+    stream.write_all(&encode(mine, mine.version)).await?;
     stream.flush().await?;
     let mut opening = [0; OPENING_BYTES];
     stream.read_exact(&mut opening).await?;
@@ -84,12 +91,12 @@ pub(super) async fn exchange(
         return Err(HelloError::Tag);
     }
     let version = u16::from_be_bytes([version[0], version[1]]);
-    if version != VERSION {
-        return Err(HelloError::Version(version));
+    if version != mine.version {
+        return Err(HelloError::Version { theirs: version, ours: mine.version });
     }
     let mut rest = [0; REST_BYTES];
     stream.read_exact(&mut rest).await?;
-    let theirs = decode(&rest);
+    let theirs = decode(version, &rest);
     if theirs.chain != mine.chain {
         return Err(HelloError::Chain { theirs: theirs.chain, ours: mine.chain });
     }
@@ -100,10 +107,11 @@ pub(super) async fn exchange(
     Ok(Hello { index: known, ..theirs })
 }
 
-fn decode(rest: &[u8; REST_BYTES]) -> Hello {
+fn decode(version: u16, rest: &[u8; REST_BYTES]) -> Hello {
     const FIXED: &str = "the buffer has the layout's exact length";
     let mut reader = Reader::new("hello", rest);
     Hello {
+        version,
         chain: ChainId(reader.array().expect(FIXED)),
         index: reader.u16().expect(FIXED),
         incarnation: reader.u64().expect(FIXED),
@@ -115,7 +123,7 @@ mod tests {
     use super::*;
 
     fn hello(chain: u8, index: Peer) -> Hello {
-        Hello { chain: ChainId([chain; 32]), index, incarnation: 77 }
+        Hello { version: VERSION, chain: ChainId([chain; 32]), index, incarnation: 77 }
     }
 
     async fn received(theirs: Vec<u8>) -> Result<Hello, HelloError> {
@@ -143,5 +151,15 @@ mod tests {
         for (bytes, code, why) in table {
             assert_eq!(received(bytes).await.unwrap_err().code(), code, "{why}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_chain_without_released_programs_refuses_their_hello() {
+        let (mut here, mut there) = tokio::io::duplex(1024);
+        let mine = Hello { version: VERSION_WITHOUT_RELEASED, ..hello(1, 0) };
+        let released = hello(1, 3);
+        let (ours, theirs) =
+            tokio::join!(exchange(&mut here, &mine, 3), exchange(&mut there, &released, 0));
+        assert_eq!([ours, theirs].map(|it| it.unwrap_err().code()), ["HELLO_VERSION"; 2]);
     }
 }

@@ -85,11 +85,11 @@ pub(super) async fn answer(
     let _ = timeout(SERVED_WITHIN, answer).await;
 }
 
-/// Compares chain and version. The sides may count different validators.
+/// Compares chain and version. The sides may count different validators, and neither votes here.
 pub(super) async fn exchange_hello(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     hello: Hello,
 ) -> io::Result<()> {
-    let mine = Hello { index: ANY_INDEX, ..hello };
+    let mine = Hello { version: hello::VERSION, index: ANY_INDEX, ..hello };
     hello::exchange(stream, &mine, ANY_INDEX).await.map(drop).map_err(io::Error::other)
 }

@@ -203,6 +203,8 @@ pub struct MeshConfig<Key = SigningKey> {
     pub is_guest: bool,
     /// Whether the validators never change, so that an index means the same on all sides.
     pub has_fixed_indexes: bool,
+    /// Whether released programs take the chain's genesis for that of an earlier protocol. They then get no connection.
+    pub excludes_released: bool,
     /// This member's key, or a [`SharedCredential`] with its delegate.
     pub member_key: Key,
     /// Random for each start of the process.
@@ -254,6 +256,7 @@ struct Members {
     names: Vec<String>,
     is_guest: bool,
     has_fixed_indexes: bool,
+    excludes_released: bool,
 }
 
 /// Connections to all peers.
@@ -277,13 +280,15 @@ impl Mesh {
     /// # Panics
     /// When `member_key` is not that of the peer `me`.
     pub fn new(config: MeshConfig<impl Into<SharedCredential>>) -> Arc<Self> {
-        let MeshConfig { chain, peers, me, is_guest, has_fixed_indexes, .. } = config;
+        let MeshConfig { chain, peers, me, is_guest, has_fixed_indexes, excludes_released, .. } =
+            config;
         let members = Members {
             chain,
             keys: peers.iter().map(|peer| peer.member_key).collect(),
             names: peers.iter().map(|peer| peer.name.clone()).collect(),
             is_guest,
             has_fixed_indexes,
+            excludes_released,
         };
         let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.addresses)).collect();
         Self::among(members, me, config.member_key.into(), addresses, config.incarnation)

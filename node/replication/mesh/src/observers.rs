@@ -25,7 +25,7 @@ use super::{
     Channel, Hello, Identity, SharedCredential,
     counters::Tally,
     frame::{self, Frame, Kind},
-    hello::ANY_INDEX,
+    hello::{ANY_INDEX, VERSION},
     inquiry::exchange_hello,
     packing::{self, READS_PACKED},
     tls,
@@ -190,7 +190,8 @@ impl SourceConnection {
                 }
                 _ => return Err(DialError::Refused(ObserverRefusal::NotAdmitted)),
             }
-            exchange_hello(&mut stream, Hello { chain, index: ANY_INDEX, incarnation: 0 }).await?;
+            let hello = Hello { version: VERSION, chain, index: ANY_INDEX, incarnation: 0 };
+            exchange_hello(&mut stream, hello).await?;
             let (requests, queue) = mpsc::channel(REQUESTS_MAX);
             tokio::spawn(exchange(stream, queue));
             Ok(Self { member_key, requests })

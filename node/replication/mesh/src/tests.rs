@@ -71,6 +71,7 @@ fn members(count: u8, chain: u8) -> Members {
         names: (0..count).map(|n| format!("validator-{n}")).collect(),
         is_guest: false,
         has_fixed_indexes: true,
+        excludes_released: false,
     }
 }
 
@@ -282,7 +283,7 @@ async fn cut_off_after(bytes: &[u8]) -> Counters {
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(&at[1]).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
-    let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 1 };
+    let mine = Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 1 };
     hello::exchange(&mut stream, &mine, 1).await.unwrap();
     eventually("known", || honest.mesh.connected() == [0]).await;
     stream.write_all(bytes).await.unwrap();
@@ -314,7 +315,7 @@ async fn a_peer_gets_packed_frames_only_after_it_has_said_that_it_reads_them() {
     let stream = TcpStream::connect(&at[1]).await.unwrap();
     let connector = tokio_rustls::TlsConnector::from(client);
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
-    let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 1 };
+    let mine = Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 1 };
     hello::exchange(&mut stream, &mine, 1).await.unwrap();
     let (plain, mut arrived) = (packing::tests::payload(3), bytes::BytesMut::new());
     let packed = packing::pack(&plain).unwrap();
@@ -397,7 +398,7 @@ async fn a_validator_that_is_not_dialled_asks_for_it() {
     let acceptor = tokio_rustls::TlsAcceptor::from(identity.server(vec![key(1).public()]));
     let (stream, _) = listeners[0].accept().await.unwrap();
     let mut stream = acceptor.accept(stream).await.unwrap();
-    let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 1 };
+    let mine = Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 1 };
     assert_eq!(hello::exchange(&mut stream, &mine, 1).await.unwrap().index, 1);
     assert!(waiting.mesh.connected().is_empty(), "the request is no connection");
 }
@@ -407,7 +408,12 @@ async fn a_new_process_that_asks_to_be_dialled_ends_the_connection_to_the_old_on
     let (nodes, _) = connected(2).await;
     let connections = &nodes[0].mesh.connections;
     let known = connections.to(1).unwrap().incarnation;
-    let theirs = |incarnation| Hello { chain: ChainId([1; 32]), index: 1, incarnation };
+    let theirs = |incarnation| Hello {
+        version: hello::VERSION,
+        chain: ChainId([1; 32]),
+        index: 1,
+        incarnation,
+    };
     connections.redial(theirs(known));
     let answer = nodes[0].mesh.ask(1, Channel::Blocks, Bytes::from_static(b"ab"), DEADLINE).await;
     assert_eq!((answer, nodes[0].mesh.counters().connects), (Ok(Bytes::from_static(b"ba")), 1));
@@ -451,7 +457,7 @@ async fn paused_process(at: &str, incarnation: u64) -> impl tokio::io::AsyncRead
     let connector = tokio_rustls::TlsConnector::from(identity.client(Some(key(1).public()), None));
     let stream = TcpStream::connect(at).await.unwrap();
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
-    let mine = Hello { chain: ChainId([1; 32]), index: 0, incarnation };
+    let mine = Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation };
     hello::exchange(&mut stream, &mine, 1).await.unwrap();
     stream
 }
@@ -479,7 +485,8 @@ async fn a_process_that_returns_after_another_took_its_place_is_a_duplicate() {
 async fn a_handshake_from_before_the_other_process_connected_proves_nothing() {
     let began = Stopwatch::start();
     let (nodes, _) = connected(2).await;
-    let hello = Hello { chain: ChainId([1; 32]), index: 0, incarnation: 7 };
+    let hello =
+        Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 7 };
     let address = "127.0.0.1".parse().unwrap();
     let connections = &nodes[1].mesh.connections;
     for (began, proves) in [(began, false), (Stopwatch::start(), true)] {
