@@ -90,7 +90,7 @@ pub enum ApiError {
     #[error("this observer may be behind the validators: {0}")]
     ObserverBehind(String),
     #[error(
-        "block {0} is damaged on this validator, which fetches it from another one; try again in \
+        "block {0} is damaged on this validator, which replaces it if a peer or its backup has it; try again in \
          {RETRY_DAMAGED_S} s, or ask another validator"
     )]
     BlockDamaged(Height),

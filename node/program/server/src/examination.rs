@@ -200,7 +200,7 @@ fn check_replaceable(
     if is_alone && !damaged.iter().max().is_none_or(is_backed_up) {
         let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
         let why = format!(
-            "blocks {} are damaged, and no other validator has them: put the files back from a copy, or name a backup with these blocks in `retention.backup`, from which a start takes them",
+            "blocks {} are damaged, and no other validator has them: put the files back from a copy, or name a backup with these blocks in `retention.backup`, from which the running validator takes them once a read or its scrub finds the damage (docs/runbooks/CairnStoreDamaged.md)",
             blocks.join(", ")
         );
         return Err(Failure::new(ExitCode::Corrupt, why));

@@ -195,7 +195,8 @@ fn of_diagnosis(diagnosis: &Diagnosis, place: &str) -> String {
             let first = unrecorded.as_deref().map(sentence).map(|why| {
                 format!("this was not recorded ({why}); after cairn backup verify with the right to write, ")
             });
-            let earlier = earlier.map(|it| format!(", and --to-height {it} does without it"));
+            let earlier = earlier
+                .map(|it| format!("; cairn backup restore --to-height {it} does without it"));
             let (first, earlier) = (first.unwrap_or_default(), earlier.unwrap_or_default());
             format!(
                 "{first}cairn backup create --destination {place} writes the file again from a validator, or with --repair-from from another backup{earlier}"
