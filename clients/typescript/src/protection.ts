@@ -24,7 +24,7 @@ export class Protection {
     private readonly chain: string,
     /** Lets a repetition compare sealed values. */
     private readonly checker?: SigningKey,
-    /** For each path that the class seals, the readers that the caller has named. A later version can change the rest. */
+    /** For each path that the class seals, the readers that the caller has named. A later version can add others. */
     private readonly chosen = new Map<string, Set<PublicKey>>(),
   ) {}
 
@@ -97,10 +97,11 @@ export class Protection {
     const names = (readers: Reader[] = []) => readers.map((it) => it.reader).sort()
     for (const path of new Set([...envelopes.keys(), ...this.readers.keys()])) {
       const found = envelopes.has(path) ? names(checked(envelopes.get(path)).readers) : []
-      const isAlike = [...this.chosen.keys()].some((it) => isWithin(path, it))
-        ? this.values.has(path) && [...(this.chosen.get(path) ?? [])].every((it) => found.includes(it))
-        : found.length > 0 && String(found) === String(names(this.readers.get(path)))
-      if (!isAlike) return false
+      const outer = [...this.chosen.keys()].find((it) => isWithin(path, it))
+      const allowed = names(this.readers.get(outer ?? path))
+      const needed = outer ? [...(this.chosen.get(path) ?? [])] : allowed
+      const isAlike = needed.every((it) => found.includes(it)) && found.every((it) => allowed.includes(it))
+      if (!isAlike || !this.values.has(path)) return false
     }
     for (const [path, it] of envelopes) {
       const { check, key_hash } = checked(it)

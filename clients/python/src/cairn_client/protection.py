@@ -29,7 +29,7 @@ class Protection:
     checker: SigningKey | None
     # Whether the demands may rest on a proof, which holds only on `chain`.
     names_chain: bool = False
-    # For each path that the class seals, the readers that the caller has named. A later version can change the rest.
+    # For each path that the class seals, the readers that the caller has named. A later version can add others.
     chosen: Mapping[str, set[str]] = field(default_factory=dict)
 
     def apply(self, prepared: Prepared, salt: str | None = None) -> Prepared:
@@ -58,8 +58,10 @@ class Protection:
         envelopes, values = envelopes_of(earlier.body), fields_of(self.content)
         for path in envelopes.keys() | self.readers.keys():
             found = set(readers_of(envelopes[path])) if path in envelopes else set()
-            if covering(path, self.chosen):
-                if path not in values or not self.chosen.get(path, set()) <= found:
+            if outer := covering(path, self.chosen):
+                if path not in values or not self.chosen.get(path, set()) <= found <= set(
+                    self.readers[outer]
+                ):
                     return False
             elif found != set(self.readers.get(path, ())) or not found:
                 return False
