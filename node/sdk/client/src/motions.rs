@@ -88,7 +88,10 @@ impl Client {
             })
         };
         let ballot = MotionBallot { motion: replacement(class, &wanted), version: &version };
-        let open = self.vote_for(&ballot, member, || self.has_authority(class, &wanted))?;
+        let open = match self.motion_votes(&ballot.motion)?.result {
+            Some(_) => None,
+            None => self.vote_for(&ballot, member, || self.has_authority(class, &wanted))?,
+        };
         if open.is_none() && !self.has_authority(class, &wanted)? {
             let why = "the members have voted for these keys before, and a motion is carried out once: choose other keys";
             return Err(TermsError::ClassField("authority".to_owned(), why.to_owned()).into());
