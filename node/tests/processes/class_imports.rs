@@ -100,7 +100,7 @@ fn an_import_takes_what_its_class_takes() {
     shell.key("a.key");
     let price = json!({"type": "string", "format": "decimal", "minimum": 0, "pattern": r"\.\d\d$"});
     let grade = json!({"oneOf": [{"const": "1"}, {"const": "2"}]});
-    let schema = json!({"properties": {"price": price, "grade": grade}});
+    let schema = json!({"properties": {"price": price, "grade": grade, "valid_until": {}}});
     fs::write(shell.home.join("s.json"), schema.to_string()).unwrap();
     shell.says(&words(
         "class create bond --schema s.json --expires-field valid_until --decimals 3 --key a.key",
