@@ -327,7 +327,8 @@ fn an_import_follows_the_rules_of_its_register() {
     market.run("record delete car/W1 --revision 2");
     let second = market.run(import);
     assert_eq!(market.run("record get car/W1")["id"], second["id"], "it takes the next claim");
-    market.run("record delete car/W1 --revision 1");
+    market.refuses("record delete car/W1 --revision 1", "give the id");
+    market.run(&format!("record delete {} --revision 1", second["id"].as_str().unwrap()));
     assert_eq!(market.run(import)["id"], second["id"], "a deleted record does not return");
 
     market.run("class create pass");
