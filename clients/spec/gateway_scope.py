@@ -16,7 +16,7 @@ UNCOVERED_FIELDS = {"file", "merge_metadata", "erasure", "custody", "conserved_f
 
 def is_covered(step: Step) -> bool:
     """Whether the gateway has a route for a step."""
-    has_asset_name = "do" in step and re.match(r"\$name\b", step.get("asset", step.get("id", "")))
+    has_asset_name = "do" in step and re.match(r"\$name\b", str(step.get("asset", step.get("id"))))
     return (
         step.get("do") not in UNCOVERED_OPERATIONS
         and not step.keys() & UNCOVERED_FIELDS

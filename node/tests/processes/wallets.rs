@@ -255,7 +255,7 @@ fn equal_prepared_payments_are_different_payments() {
 
 #[test]
 fn an_update_takes_three_requests_and_concurrent_creations_share_theirs() {
-    let mut shop = Shop::open(4, "wallet-records", 1);
+    let mut shop = Shop::open(5, "wallet-records", 1);
     let (client, signers) = (&shop.client, [&shop.owner]);
     let mut class = ClassDefinition::new("car", shop.owner.public());
     class.unique = vec!["vin".to_owned()];
