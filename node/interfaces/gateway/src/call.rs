@@ -145,7 +145,8 @@ fn parameter_values<'a>(route: &Route, texts: &'a [(&'static str, String)]) -> V
         route.parameters.iter().any(|it| it.name == name && matches!(it.kind, Kind::Integer(_)))
     };
     let member = |(name, text): &'a (&'static str, String)| {
-        let value = if is_number(name) { Value::Number(text) } else { Value::String(text.into()) };
+        let value =
+            if is_number(name) { Value::Number(text) } else { Value::String(text.clone().into()) };
         ((*name).into(), value)
     };
     Value::Object(texts.iter().map(member).collect())

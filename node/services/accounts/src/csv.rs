@@ -67,7 +67,7 @@ fn unique_value(field: UniqueField<'_>, data: &Value<'_>) -> Option<String> {
         return Some(parts.join("+"));
     }
     let mut array = Vec::new();
-    let strings = parts.into_iter().map(|it| Value::String(it.into()));
+    let strings = parts.into_iter().map(|it| Value::String(it.to_owned().into()));
     json::write_canonical(&Value::Array(strings.collect()), &mut array);
     String::from_utf8(array).ok()
 }
