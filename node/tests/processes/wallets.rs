@@ -254,7 +254,7 @@ fn equal_prepared_payments_are_different_payments() {
 }
 
 #[test]
-fn an_update_takes_three_requests_and_concurrent_creations_share_theirs() {
+fn an_update_takes_four_requests_and_concurrent_creations_share_theirs() {
     let mut shop = Shop::open(5, "wallet-records", 1);
     let (client, signers) = (&shop.client, [&shop.owner]);
     let mut class = ClassDefinition::new("car", shop.owner.public());
@@ -266,7 +266,7 @@ fn an_update_takes_three_requests_and_concurrent_creations_share_theirs() {
     let car = client.create(&car, &shop.owner).unwrap().asset;
     let update = |revision, vin| Update::new(car, revision, json!({ "vin": vin, "km": revision }));
     client.status().unwrap();
-    assert_eq!(shop.count(|| client.update_record(&update(1, "A"), &signers).unwrap()).1, 3);
+    assert_eq!(shop.count(|| client.update_record(&update(1, "A"), &signers).unwrap()).1, 4);
     client.update_record(&update(2, "B"), &signers).unwrap();
     client.update_record(&update(3, "A"), &signers).unwrap();
     let stale = client.update_record(&update(3, "A"), &signers).unwrap_err();
