@@ -309,6 +309,8 @@ impl Indexer {
 
     /// Records that an index is damaged. The one in use is rebuilt, unless it is irreplaceable.
     pub(crate) fn found_damaged(&self, index: &Arc<Index>, error: &StoreError) {
+        // Locked first, so that a second finder does not return before the repair has been requested.
+        let mut work = self.work.lock();
         if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
             return;
         }
@@ -322,10 +324,9 @@ impl Indexer {
             tracing::warn!(target: "cairn_node::store::index", path = %path.display(), why = %error, "a file is damaged or missing: it is made again");
             self.findings.add(Problem::DamagedIndexFile, path, error);
         }
-        self.work.update(|work| {
-            work.counts.damaged += 1;
-            work.renewal = work.renewal.or((!is_irreplaceable).then_some(Height(1)));
-        });
+        work.counts.damaged += 1;
+        work.renewal = work.renewal.or((!is_irreplaceable).then_some(Height(1)));
+        self.work.wake();
     }
 
     /// Whether blocks are pruned, and no backup is known that has them.

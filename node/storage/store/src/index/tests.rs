@@ -2,7 +2,7 @@
 
 mod unspent;
 
-use std::collections::HashMap;
+use std::{collections::HashMap, thread, time::Duration};
 
 use cairn_base::pace::Pace;
 use cairn_ledger::{
@@ -10,11 +10,12 @@ use cairn_ledger::{
     condition::Fingerprint,
     ids::{ChainId, OutputReference, PublicKey, TransactionId},
     rules::{OutputRow, OutputState, Reads},
+    state::StateHash,
 };
 use cairn_testing::{Scratch, files_below};
 
 use super::*;
-use crate::{AssetRange, Committed, Created, Located, Rows, Spent};
+use crate::{AssetRange, Committed, Created, DamageCounts, Located, Rows, Spent};
 
 /// Blocks without texts, and what an index must say of them.
 #[derive(Default)]
@@ -211,6 +212,48 @@ fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
         }
         fs::write(&path, bytes).unwrap();
     }
+}
+
+/// The blocks of an empty store.
+struct NoBlocks;
+
+impl StoredBlocks for NoBlocks {
+    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+        Err(StoreError::Damaged { height })
+    }
+
+    fn lacks(&self, _height: Height) -> bool {
+        true
+    }
+
+    fn pruned_to(&self) -> Height {
+        Height(0)
+    }
+}
+
+#[test]
+fn damage_that_two_threads_find_is_counted_before_either_returns() {
+    let scratch = Scratch::in_memory();
+    let index = Arc::new(Index::create(&home(&scratch)).unwrap());
+    let head = Head {
+        tip: Tip::genesis(ChainId([1; 32])),
+        header: None,
+        state: StateHash::default(),
+        index: Arc::clone(&index),
+    };
+    let indexer = Indexer::new(head, Arc::new(NoBlocks), Limits::default(), &Findings::ignored());
+    let find = || {
+        indexer.found_damaged(&index, &corrupt(&scratch.0, 0, "it is too short"));
+        indexer.with_counts(DamageCounts::default()).damaged
+    };
+    thread::scope(|scope| {
+        // As a flush does, this holds up the first thread while it writes the note.
+        let manifest = index.saved.lock();
+        let finders = [scope.spawn(find), scope.spawn(find)];
+        thread::sleep(Duration::from_millis(100));
+        drop(manifest);
+        assert_eq!(finders.map(|it| it.join().unwrap()), [1, 1]);
+    });
 }
 
 #[test]
