@@ -126,7 +126,8 @@ impl History {
         Self::of_copies(genesis, data).map(|history| history.rules())
     }
 
-    fn of_copies(genesis: &Genesis, data: &Path) -> Option<Self> {
+    /// The history that the copies in a data directory have. `None` if copies before the last one are lost.
+    pub fn of_copies(genesis: &Genesis, data: &Path) -> Option<Self> {
         let copies = Copies::of(data, genesis.validators().len());
         let mut history = Self::founded(genesis);
         let mut heights = copies.heights();
@@ -389,6 +390,11 @@ impl History {
     /// The first check that fails.
     pub fn verify(&self, block: &Block) -> Result<(), ChainFault> {
         check_decided(&block.header, &block.certificate, self.at(block.header.height))
+    }
+
+    /// Whether it has all changes of the federation before a block.
+    pub fn reaches(&self, header: &Header) -> bool {
+        header.federation.as_ref().is_none_or(|link| link.changed <= self.tip.read().changed())
     }
 
     /// The validators that vote on the block at a height.

@@ -10,11 +10,14 @@ const SKIPPED_MAX: u64 = 1024;
 /// The binary form of consecutive blocks. An error is a sentence for a person.
 pub type EncodedBlocks = Box<dyn Iterator<Item = Result<Vec<u8>, String>>>;
 
+type VerifyCertificate = dyn Fn(&Block) -> Result<(), String> + Send + Sync;
+
 /// The backup that has the blocks which a store has pruned. It is not trusted.
 #[derive(Clone)]
 pub struct BackupBlocks {
     founders: usize,
     open: Arc<dyn Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync>,
+    verify_certificate: Arc<VerifyCertificate>,
 }
 
 impl BackupBlocks {
@@ -23,7 +26,22 @@ impl BackupBlocks {
         genesis: &Genesis,
         open: impl Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync + 'static,
     ) -> Self {
-        Self { founders: genesis.validators().len(), open: Arc::new(open) }
+        let founders = genesis.validators().len();
+        Self { founders, open: Arc::new(open), verify_certificate: Arc::new(|_| Ok(())) }
+    }
+
+    /// Sets the check of a certificate before a lost block is written again. The store itself knows the validators
+    /// only in protocol 1.
+    #[must_use]
+    pub fn with_certificate_check(
+        self,
+        verify: impl Fn(&Block) -> Result<(), String> + Send + Sync + 'static,
+    ) -> Self {
+        Self { verify_certificate: Arc::new(verify), ..self }
+    }
+
+    pub(crate) fn verify_certificate(&self, block: &Block) -> Result<(), String> {
+        (self.verify_certificate)(block)
     }
 
     /// Begins to read at the first block.

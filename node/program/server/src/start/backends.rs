@@ -2,7 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use cairn_archive::backup::blocks_at;
@@ -122,13 +122,14 @@ impl StoreLocation {
                 uses_log,
             });
         }
+        let backup = config.pruning_backup().map(|place| checked_backup(place, genesis, &path));
         Ok(Self {
             path,
             validator,
             record,
             wanted: config.store,
             genesis: Arc::clone(genesis),
-            backup: config.pruning_backup().map(|place| blocks_at(place, genesis)),
+            backup,
             metrics,
             tikv,
         })
@@ -254,4 +255,19 @@ impl Backends for LockedStores {
         let space = tikv.as_ref().filter(|_| has_keys).map(Tikv::space).transpose()?;
         TikvStore::delete(space.as_ref(), &self.directory, validator)
     }
+}
+
+/// The backup of a store that is not open yet. The copies of the changes of the federation name the validators. If
+/// those copies are lost too, the store's own ids still prove all of a block but the signatures in its certificate.
+fn checked_backup(place: PathBuf, genesis: &Arc<Genesis>, data: &Path) -> BackupBlocks {
+    let backup = blocks_at(place, genesis);
+    let genesis = Arc::clone(genesis);
+    let data = data.to_owned();
+    let history = LazyLock::new(move || History::of_copies(&genesis, &data));
+    backup.with_certificate_check(move |block| match &*history {
+        Some(history) if history.reaches(&block.header) => {
+            history.verify(block).map_err(|fault| fault.to_string())
+        }
+        Some(_) | None => Ok(()),
+    })
 }

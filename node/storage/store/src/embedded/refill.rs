@@ -1,8 +1,8 @@
 //! Writes the lost blocks of a store without peers again, from its backup.
 //!
 //! The backup is not trusted. Each run of lost blocks must lead to an id that the store has: in the next block, in its
-//! index, or in its tree of blocks. Nothing is written unless that holds for all of them, so after a failure the lost
-//! files can still be put back.
+//! index, or in its tree of blocks. An id does not cover the certificate, so that is verified too. Nothing is written
+//! unless both hold for all blocks, so after a failure the lost files can still be put back.
 
 use cairn_ledger::{
     block::Block,
@@ -13,8 +13,8 @@ use cairn_ledger::{
 
 use super::segments::{Log, Survey, binary_form};
 use crate::{
-    BackupBlocks, BackupCursor, BlockTree, Findings, Problem, StoreError, index::Progress,
-    packed_block,
+    BackupBlocks, BackupCursor, BlockTree, Findings, Problem, StoreError, certified,
+    index::Progress, packed_block,
 };
 
 /// Why no block was written.
@@ -56,7 +56,7 @@ impl Refill<'_> {
         let problem = Problem::BlocksRefilled { blocks };
         self.findings.add(problem, log.directory(), "");
         for (height, id) in lost.ids {
-            let mut block = cursor.block(height).map_err(RefillError::Backup)?;
+            let mut block = self.read_certified(&mut cursor, height)?;
             check_id(height, block.header.id(), Some(id))?;
             lost.erasures.apply(&mut block);
             let payload = packed_block::pack(&block, self.genesis.validators().len());
@@ -109,7 +109,21 @@ impl Refill<'_> {
             Some(cursor) => cursor,
             None => cursor.insert(self.backup.open_at(height).map_err(RefillError::Backup)?),
         };
-        cursor.block(height).map_err(RefillError::Backup)
+        self.read_certified(cursor, height)
+    }
+
+    fn read_certified(
+        &self,
+        cursor: &mut BackupCursor,
+        height: Height,
+    ) -> Result<Block, RefillError> {
+        let block = cursor.block(height).map_err(RefillError::Backup)?;
+        certified::check(&block, self.genesis)
+            .map_err(|error| RefillError::Backup(error.to_string()))?;
+        self.backup
+            .verify_certificate(&block)
+            .map_err(|why| RefillError::Backup(format!("block {height}: {why}")))?;
+        Ok(block)
     }
 }
 

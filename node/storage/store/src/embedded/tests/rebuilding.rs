@@ -254,18 +254,26 @@ fn lost_segments_are_refilled_from_the_backup_without_erased_data() {
 }
 
 #[test]
-fn no_segment_is_refilled_from_a_backup_that_is_away_short_or_of_another_branch() {
+fn no_segment_is_refilled_from_a_backup_that_is_away_short_or_forged() {
     let (scratch, federation, blocks) = with_several_segments();
     let last = kept_segments(&scratch.0).into_iter().max().unwrap();
     fs::remove_file(scratch.0.join(last)).unwrap();
     let mut twin = Block::clone(&blocks[49]);
     twin.header.time_ms += 1;
     twin.certificate = federation.certify(&twin.header);
+    let refuse_last = |block: &Block| match block.header.height {
+        Height(50) => Err("a signature is wrong".to_owned()),
+        _ => Ok(()),
+    };
     let before = contents(&scratch.0);
     for (backup, cause) in [
         (away(), "the bucket is away"),
         (backup_of(&federation, &blocks[..49]), "it ends before block 50"),
         (backup_of(&federation, &[&blocks[..49], &[twin.into()]].concat()), "another block 50"),
+        (
+            backup_of(&federation, &blocks).with_certificate_check(refuse_last),
+            "block 50: a signature is wrong",
+        ),
     ] {
         let error = open_alone(&scratch.0, &federation, Some(backup)).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
