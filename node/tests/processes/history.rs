@@ -1,12 +1,16 @@
 //! Nodes with `history = "backup"`, whose backup is a directory. `e2e/suites/backup/history.py` compares all routes, with S3.
 
-use std::fs;
+use std::{fs, io::Read, path::PathBuf};
 
+use flate2::{
+    Compression,
+    read::{GzDecoder, GzEncoder},
+};
 use serde_json::Value;
 
 use super::{
     commands::{Shell, text},
-    federation::{Federation, Node, until},
+    federation::{Ended, Federation, Node, until},
     observers::{admit, set_up},
     pruning::run,
 };
@@ -347,23 +351,89 @@ fn a_single_validator_takes_lost_and_damaged_blocks_from_its_backup() {
     assert!(run(&shell, verify)["incremental"].is_null(), "the first run verifies all");
     assert_eq!(run(&shell, verify)["new_blocks"], 0);
 
-    let blocks = validator.data().join("blocks");
-    let flip = || {
-        for file in cairn_testing::files_below(&blocks) {
-            let mut bytes = fs::read(&file).unwrap();
-            let written = &bytes[..bytes.len().min(1 << 20)];
-            if let Some(at) = written.windows(NAME.len()).position(|it| it == NAME.as_bytes()) {
-                bytes[at] ^= 1;
-                return fs::write(file, bytes).unwrap();
-            }
-        }
-        panic!("no segment has the asset");
-    };
-    for damage in [&flip as &dyn Fn(), &|| fs::remove_dir_all(&blocks).unwrap()] {
-        validator.stop();
-        damage();
-        validator.start_and_serve();
-        assert_eq!(answer(validator, &path), expected);
-    }
+    validator.stop();
+    damage_block_with(validator, NAME);
+    validator.start_and_serve();
+    assert_eq!(answer(validator, &path), expected);
+
+    validator.stop();
+    fs::remove_dir_all(validator.data().join("blocks")).unwrap();
+    let last_file = backup_files(&shell).pop().unwrap();
+    let intact = fs::read(&last_file).unwrap();
+    fs::write(&last_file, with_wrong_last_signature(&intact)).unwrap();
+    let Ended { code, said } = validator.fails();
+    assert!(code == Some(15) && said.contains("the backup does not replace the lost"), "{said}");
+    fs::write(&last_file, intact).unwrap();
+    validator.start_and_serve();
+    assert_eq!(answer(validator, &path), expected);
     validator.commits();
+}
+
+#[test]
+fn a_block_that_the_backup_lacks_stops_neither_a_start_nor_the_repair_of_later_ones() {
+    let mut federation = Federation::found_changing("history-skip", 1, 1);
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let validator = &mut federation.nodes[0];
+    let line = "retention = { age = '100y', backup = '../backup', history = 'backup' }\n";
+    validator.edit_config(|config| line.to_owned() + &config);
+    validator.start_and_serve();
+    shell.key("alice.key");
+    let names = [NAME, "Zwackelmyx"];
+    let [lost, saved] = names.map(|name| {
+        let line = format!(r#"asset create --data {{"name":"{name}"}} --key alice.key"#);
+        let asset = run(&shell, &line);
+        run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{}", validator.admin));
+        format!("/api/v1/transactions/{}", text(&asset, "asset_id"))
+    });
+    let expected = answer(validator, &saved);
+    validator.commits();
+    validator.stop();
+    for name in names {
+        damage_block_with(validator, name);
+    }
+    fs::remove_file(&backup_files(&shell)[0]).unwrap();
+
+    let config = validator.config().display().to_string();
+    let doctor = shell.run(&["doctor", "--output", "json", "--config", &config]);
+    let said = String::from_utf8_lossy(&doctor.stderr);
+    let report: Value = serde_json::from_slice(&doctor.stdout).unwrap();
+    assert_eq!((doctor.status.code(), report["can_start"].as_bool()), (Some(15), Some(true)));
+    let first = &report["blocks_to_fetch"][0];
+    assert!(said.contains(&format!("blocks {first} are damaged")), "{said}");
+
+    validator.start_and_serve();
+    assert_ne!(validator.asks(validator.api, &lost).unwrap().0, 200);
+    assert_eq!(answer(validator, &saved), expected);
+    validator.commits();
+}
+
+/// Flips a bit of this text in the block log of a stopped node.
+fn damage_block_with(node: &Node, text: &str) {
+    for file in cairn_testing::files_below(&node.data().join("blocks")) {
+        let mut bytes = fs::read(&file).unwrap();
+        let written = &bytes[..bytes.len().min(1 << 20)];
+        if let Some(at) = written.windows(text.len()).position(|it| it == text.as_bytes()) {
+            bytes[at] ^= 1;
+            return fs::write(file, bytes).unwrap();
+        }
+    }
+    panic!("no segment has {text}");
+}
+
+/// The files of blocks of the backup in the shell's home, the oldest first.
+fn backup_files(shell: &Shell) -> Vec<PathBuf> {
+    let mut files = cairn_testing::files_below(&shell.home.join("backup/blocks"));
+    files.sort();
+    files
+}
+
+/// A file of a backup ends with a certificate, which neither the manifest's hash nor a block's id covers.
+fn with_wrong_last_signature(file: &[u8]) -> Vec<u8> {
+    let mut records = Vec::new();
+    GzDecoder::new(file).read_to_end(&mut records).unwrap();
+    let in_signature = records.len() - 20;
+    records[in_signature] ^= 1;
+    let mut changed = Vec::new();
+    GzEncoder::new(&*records, Compression::fast()).read_to_end(&mut changed).unwrap();
+    changed
 }

@@ -35,14 +35,17 @@ pub(super) fn run(arguments: &Arguments, output: Output) -> Result<Printed, Fail
     validator_config::note_conversion(&config.data);
     let Examination { findings, outcome } = examine(&config);
     let printed = printed(&findings, outcome.as_ref().ok());
-    let Err(reason) = outcome else { return Ok(printed) };
-    print::out(&printed.text(output))?;
-    Err(match reason {
-        CannotStart::InUse(failure) => {
+    let failure = match outcome {
+        Ok(Examined { irreparable: None, .. }) => return Ok(printed),
+        Ok(Examined { irreparable: Some(failure), .. }) | Err(CannotStart::Other(failure)) => {
+            failure
+        }
+        Err(CannotStart::InUse(failure)) => {
             failure.advise("a running validator repairs itself, and says so in /status")
         }
-        CannotStart::Other(failure) => failure,
-    })
+    };
+    print::out(&printed.text(output))?;
+    Err(failure)
 }
 
 fn printed(findings: &[Finding<Problem>], examined: Option<&Examined>) -> Printed {
@@ -52,9 +55,9 @@ fn printed(findings: &[Finding<Problem>], examined: Option<&Examined>) -> Printe
     let mut rows: Vec<_> = findings.iter().map(row).collect();
     let findings: Vec<_> = findings.iter().map(Wording::of).collect();
     let mut json = json!({ "can_start": examined.is_some(), "findings": findings });
-    if let Some(Examined { height, damaged, absent, not_voting_because, needs_attention }) =
-        examined
-    {
+    if let Some(examined) = examined {
+        let Examined { height, damaged, absent, not_voting_because, needs_attention, .. } =
+            examined;
         let votes =
             not_voting_because.as_ref().map_or("yes".to_owned(), |why| format!("no: {why}"));
         rows.push(("height", height.to_string()));

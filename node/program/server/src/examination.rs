@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use cairn_api::server::Expiry;
 use cairn_api_types::attention::{Attention, Cause};
-use cairn_archive::backup::unreadable_in;
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_query::Query;
 use cairn_search::{IndexProblem, Search};
-use cairn_store::{Finding, Findings, Snapshots, StoreError};
+use cairn_store::{Finding, Findings, Snapshots, StoreError, embedded::Embedded};
 
 use crate::{
     catching_up::lost_blocks_because,
     config::{Config, OrderKind},
     epoch::raft_of,
     observer::NO_VOTE,
+    refill::not_in_backup,
     start::{OpenedNode, founding},
     store_failure,
 };
@@ -99,6 +99,8 @@ pub struct Examined {
     pub not_voting_because: Option<String>,
     /// What will need a person after the start, as far as its files show that.
     pub needs_attention: Vec<Attention>,
+    /// Damage that neither a peer nor the backup repairs. The reads that meet it fail.
+    pub irreparable: Option<Failure>,
 }
 
 /// The findings of each part.
@@ -133,10 +135,8 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         found.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
     }
     let store = &opened.store;
-    store.scrub()?;
-    store.block_tree().scrub(&**store, &found.store)?;
+    let irreparable = scrub_store(config, &opened, &found.store)?;
     let (height, damaged) = (store.tip().0.height, store.damaged());
-    check_replaceable(config, &opened, &damaged)?;
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
         let (directory, metrics) = (config.data.join("search"), opened.http.api.metrics.clone());
         let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
@@ -183,29 +183,42 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let needs_attention = needs_attention(config, &opened);
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
-    Ok(Examined { height, damaged, absent, not_voting_because, needs_attention })
+    Ok(Examined { height, damaged, absent, not_voting_because, needs_attention, irreparable })
 }
 
-/// Fails if neither a peer nor the backup has these damaged blocks.
-fn check_replaceable(
+/// Reads and repairs the store. Returns the damage that nothing replaces, but with which the validator starts.
+fn scrub_store(
     config: &Config,
     opened: &OpenedNode,
-    damaged: &[Height],
-) -> Result<(), Failure> {
-    let is_alone = config.observer.is_none() && opened.history.epoch().set.validators().len() == 1;
-    let is_backed_up = |last: &Height| {
-        let place = config.pruning_backup();
-        place.is_some_and(|it| unreadable_in(&it, opened.genesis.chain(), *last).is_none())
+    findings: &Findings,
+) -> Result<Option<Failure>, StoreError> {
+    let store = &opened.store;
+    let lost_index = match store.scrub() {
+        Ok(()) => None,
+        // The next start opens it, as this one has.
+        Err(error @ StoreError::Corrupt { .. })
+            if Embedded::is_about_index(&config.data, &error) =>
+        {
+            Some(store_failure(error))
+        }
+        Err(error) => return Err(error),
     };
-    if is_alone && !damaged.iter().max().is_none_or(is_backed_up) {
-        let blocks: Vec<_> = damaged.iter().take(10).map(ToString::to_string).collect();
-        let why = format!(
-            "blocks {} are damaged, and no other validator has them: put the files back from a copy, or name a backup with these blocks in `retention.backup`, from which the running validator takes them once a read or its scrub finds the damage (docs/runbooks/CairnStoreDamaged.md)",
-            blocks.join(", ")
-        );
-        return Err(Failure::new(ExitCode::Corrupt, why));
+    store.block_tree().scrub(&**store, findings)?;
+    Ok(lost_index.or_else(|| lost_blocks(config, opened)))
+}
+
+/// Names the damaged blocks that neither a peer nor the backup has.
+fn lost_blocks(config: &Config, opened: &OpenedNode) -> Option<Failure> {
+    if config.observer.is_some() || opened.history.epoch().set.validators().len() > 1 {
+        return None;
     }
-    Ok(())
+    let lost = not_in_backup(config, opened, &opened.store.damaged());
+    let blocks: Vec<_> = lost.iter().take(10).map(ToString::to_string).collect();
+    let why = format!(
+        "blocks {} are damaged, and no other validator has them: put the files back from a copy, or name a backup with these blocks in `retention.backup`, from which the running validator takes them once a read or its scrub finds the damage (docs/runbooks/CairnStoreDamaged.md)",
+        blocks.join(", ")
+    );
+    (!lost.is_empty()).then(|| Failure::new(ExitCode::Corrupt, why))
 }
 
 fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {

@@ -1,18 +1,19 @@
 //! Replaces damaged blocks of a running node from its backup, if no peer does.
 
-use std::{sync::Arc, thread, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, thread, time::Duration};
 
 use cairn_archive::backup::blocks_at;
-use cairn_base::backoff::Backoff;
+use cairn_base::{backoff::Backoff, clock::Stopwatch};
+use cairn_history::History;
 use cairn_ledger::{block::Block, ids::Height};
-use cairn_store::{BackupBlocks, StoreError};
+use cairn_store::{BackupBlocks, Store, StoreError};
 use tokio::{
     sync::{mpsc, watch},
     task::block_in_place,
     time::sleep,
 };
 
-use crate::{LOG_TARGET, epoch::Node};
+use crate::{LOG_TARGET, config::Config, epoch::Node, start::OpenedNode};
 
 /// The interval at which the store is asked for damaged blocks. Peers have so long to send them first.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
@@ -33,55 +34,105 @@ pub(crate) async fn keep_refilling(node: Arc<Node>, mut stop: watch::Receiver<bo
 
 async fn watch_damage(node: &Node, backup: &BackupBlocks) {
     let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
+    let mut failed: Option<FailedAttempt> = None;
     loop {
-        let before = node.store.damaged();
+        let before = BTreeSet::from_iter(node.store.damaged());
         sleep(LOOK_EVERY).await;
-        let mut damaged = node.store.damaged();
-        damaged.sort_unstable();
-        if damaged.first().is_none_or(|first| !before.contains(first)) {
+        let damaged = &before & &BTreeSet::from_iter(node.store.damaged());
+        if damaged.is_empty() {
             backoff.reset();
+            failed = None;
             continue;
         }
-        let blocks = damaged.len();
-        match refill(node, backup.clone(), damaged).await {
-            Ok(()) => {
-                tracing::info!(target: LOG_TARGET, blocks, "damaged blocks were replaced from the backup");
-            }
-            Err(why) => {
-                tracing::warn!(target: LOG_TARGET, why, "the backup does not replace a damaged block");
-                sleep(backoff.next_pause()).await;
-            }
+        if failed.as_ref().is_some_and(|it| it.defers(&damaged)) {
+            continue;
         }
+        let Refilled { blocks, failure } = refill(node, backup.clone(), &damaged).await;
+        if blocks > 0 {
+            tracing::info!(target: LOG_TARGET, blocks, "damaged blocks were replaced from the backup");
+        }
+        failed = failure.map(|why| {
+            tracing::warn!(target: LOG_TARGET, why, "the backup does not replace a damaged block");
+            FailedAttempt { damaged, ended: Stopwatch::start(), pause: backoff.next_pause() }
+        });
     }
 }
 
-/// Ends at the first block that fails.
-async fn refill(node: &Node, backup: BackupBlocks, heights: Vec<Height>) -> Result<(), String> {
+struct FailedAttempt {
+    damaged: BTreeSet<Height>,
+    ended: Stopwatch,
+    pause: Duration,
+}
+
+impl FailedAttempt {
+    /// Damage that was found since the attempt does not wait for its pause.
+    fn defers(&self, damaged: &BTreeSet<Height>) -> bool {
+        self.ended.elapsed() < self.pause && damaged.is_subset(&self.damaged)
+    }
+}
+
+#[derive(Default)]
+struct Refilled {
+    blocks: usize,
+    /// Why the first block that is still damaged was not replaced.
+    failure: Option<String>,
+}
+
+/// Replaces each block that the backup has.
+async fn refill(node: &Node, backup: BackupBlocks, heights: &BTreeSet<Height>) -> Refilled {
     let (sender, mut blocks) = mpsc::channel(1);
+    let heights = Vec::from_iter(heights.iter().copied());
     // A bucket may take minutes to answer, and the end of the process must not wait for it.
-    let download = move || match backup.open_at(heights[0]) {
-        Ok(mut cursor) => {
-            // The receiver is gone after a failure.
-            heights.iter().all(|it| sender.blocking_send(cursor.block(*it)).is_ok())
+    let download = move || {
+        if let Err(why) = backup.read_each(&heights, |_, it| sender.blocking_send(it).is_ok()) {
+            // Ignore errors: the receiver is gone only when the node stops.
+            let _ = sender.blocking_send(Err(why));
         }
-        Err(why) => sender.blocking_send(Err(why)).is_ok(),
     };
-    let thread = thread::Builder::new().name("backup-read".to_owned());
-    thread.spawn(download).map_err(|error| format!("no thread for a download: {error}"))?;
-    while let Some(block) = blocks.recv().await {
-        let block = block?;
-        block_in_place(|| replace(node, &block)).map_err(|error| error.to_string())?;
+    let mut refilled = Refilled::default();
+    if let Err(error) = thread::Builder::new().name("backup-read".to_owned()).spawn(download) {
+        refilled.failure = Some(format!("no thread for a download: {error}"));
     }
-    Ok(())
+    let replace = |block: Block| {
+        check_copy(&*node.store, &node.query.history(), &block)
+            .and_then(|()| node.eraser.repair(&block))
+            .map_err(|error| error.to_string())
+    };
+    while let Some(block) = blocks.recv().await {
+        match block.and_then(|it| block_in_place(|| replace(it))) {
+            Ok(()) => refilled.blocks += 1,
+            Err(why) => refilled.failure = refilled.failure.or(Some(why)),
+        }
+    }
+    refilled
 }
 
-/// Checks the block like that of a peer. The backup may also be of an abandoned branch.
-fn replace(node: &Node, block: &Block) -> Result<(), StoreError> {
+/// The damaged blocks that a running node could not take from its backup.
+pub(crate) fn not_in_backup(
+    config: &Config,
+    node: &OpenedNode,
+    damaged: &[Height],
+) -> BTreeSet<Height> {
+    let mut lacking = BTreeSet::from_iter(damaged.iter().copied());
+    let Some(place) = config.pruning_backup() else { return lacking };
+    let heights = Vec::from_iter(lacking.iter().copied());
+    // Ignore errors: a backup that cannot be opened has none of the remaining blocks.
+    let _ = blocks_at(place, &node.genesis).read_each(&heights, |height, block| {
+        if block.is_ok_and(|it| check_copy(&*node.store, &node.history, &it).is_ok()) {
+            lacking.remove(&height);
+        }
+        true
+    });
+    lacking
+}
+
+/// Checks a block of the backup like that of a peer. The backup may also be of an abandoned branch.
+fn check_copy(store: &dyn Store, history: &History, block: &Block) -> Result<(), StoreError> {
     let height = block.header.height;
     let foreign = |why: String| StoreError::Foreign(format!("block {height}: {why}"));
-    node.query.history().verify(block).map_err(|fault| foreign(fault.to_string()))?;
-    if node.store.block_tree().id(height)?.is_some_and(|own| own != block.header.id()) {
+    history.verify(block).map_err(|fault| foreign(fault.to_string()))?;
+    if store.block_tree().id(height)?.is_some_and(|own| own != block.header.id()) {
         return Err(foreign("this chain has another block at that height".to_owned()));
     }
-    node.eraser.repair(block)
+    Ok(())
 }

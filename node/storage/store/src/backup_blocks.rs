@@ -7,7 +7,7 @@ use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
 /// A cursor begins again rather than skip more blocks, because it downloads those that it skips.
 const SKIPPED_MAX: u64 = 1024;
 
-/// The binary form of consecutive blocks. An error is a sentence for a person.
+/// The binary form of consecutive blocks. An error is a sentence for a person, and takes the place of one block.
 pub type EncodedBlocks = Box<dyn Iterator<Item = Result<Vec<u8>, String>>>;
 
 type VerifyCertificate = dyn Fn(&Block) -> Result<(), String> + Send + Sync;
@@ -54,6 +54,27 @@ impl BackupBlocks {
         let blocks = (self.open)(first)?;
         Ok(BackupCursor { backup: self.clone(), blocks, read_to: Height(first.0 - 1) })
     }
+
+    /// Passes the block at each of some ascending heights to `visit`, or why the backup lacks it, until that returns
+    /// false.
+    ///
+    /// # Errors
+    /// When the backup cannot be opened.
+    pub fn read_each(
+        &self,
+        heights: &[Height],
+        mut visit: impl FnMut(Height, Result<Block, String>) -> bool,
+    ) -> Result<(), String> {
+        let Some(first) = heights.first() else { return Ok(()) };
+        let mut cursor = self.open_at(*first)?;
+        for height in heights {
+            cursor.reopen_if_far(*height)?;
+            if !visit(*height, cursor.read(*height)) {
+                break;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl fmt::Debug for BackupBlocks {
@@ -72,16 +93,25 @@ pub struct BackupCursor {
 impl BackupCursor {
     /// Skips to a later block, whose header proves its transactions. The caller has to prove the header.
     pub fn block(&mut self, height: Height) -> Result<Block, String> {
+        self.reopen_if_far(height)?;
+        self.read(height)
+    }
+
+    fn reopen_if_far(&mut self, height: Height) -> Result<(), String> {
         if height.0 > self.read_to.0 + SKIPPED_MAX {
             *self = self.backup.open_at(height)?;
         }
-        let mut bytes = Vec::new();
+        Ok(())
+    }
+
+    /// The skipped blocks may be damaged.
+    fn read(&mut self, height: Height) -> Result<Block, String> {
+        let mut bytes = Ok(Vec::new());
         while self.read_to < height {
-            bytes =
-                self.blocks.next().ok_or_else(|| format!("it ends before block {height}"))??;
+            bytes = self.blocks.next().ok_or_else(|| format!("it ends before block {height}"))?;
             self.read_to = self.read_to.next();
         }
-        let block = Block::decode(&bytes, self.backup.founders)
+        let block = Block::decode(&bytes?, self.backup.founders)
             .map_err(|it| format!("block {height}: {it}"))?;
         if block.header.height != height {
             return Err(format!("it has another block in place of block {height}"));

@@ -145,3 +145,23 @@ fn a_manifest_shows_exactly_which_dropped_blocks_cannot_be_read() {
     }
     assert_eq!(unreadable_by(&manifest, chain, Height(1)), None);
 }
+
+#[test]
+fn the_blocks_after_a_lost_file_are_read_for_a_repair() {
+    let mut world = World::embedded();
+    let manifest = (0..3).map(|_| world.add_file()).last().unwrap();
+    fs::remove_file(world.backup().join(&manifest.files[1].name)).unwrap();
+    let backup = backup::blocks_at(world.backup(), &world.federation.genesis);
+    for (wanted, expected) in
+        [(vec![1, 2, 3, 4, 5, 6, 7], vec![1, 2, 5, 6]), (vec![2, 6], vec![2, 6])]
+    {
+        let heights = Vec::from_iter(wanted.into_iter().map(Height));
+        let mut found = Vec::new();
+        let visit = |_, block: Result<Block, String>| {
+            found.extend(block.ok().map(|it| it.header.height.0));
+            true
+        };
+        backup.read_each(&heights, visit).unwrap();
+        assert_eq!(found, expected);
+    }
+}
