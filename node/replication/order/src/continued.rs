@@ -78,6 +78,10 @@ impl Order for Continued {
         self.log.deposed()
     }
 
+    fn other_writers(&self) -> Vec<Peer> {
+        self.log.other_writers()
+    }
+
     fn lead(&self, reachable: &[Peer]) -> Lead {
         self.log.lead(reachable)
     }

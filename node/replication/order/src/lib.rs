@@ -175,6 +175,11 @@ pub trait Order: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The validators that announce another log, so that nothing orders the batches of all.
+    fn other_writers(&self) -> Vec<Peer> {
+        Vec::new()
+    }
+
     /// The leader, given the reachable validators. It uses local information only.
     fn lead(&self, reachable: &[Peer]) -> Lead;
 

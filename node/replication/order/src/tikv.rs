@@ -15,6 +15,7 @@
 //!   TiKV.
 //! * [`retention`]: each validator records up to which position its blocks contain the log. Slots that
 //!   are no longer needed are deleted.
+//! * [`other_writers`]: finds validators that write another log.
 //!
 //! An independent log waits for no block and for no other validator. Its reader begins at the end,
 //! damaged slots are skipped, and the writer deletes what it has read itself.
@@ -28,7 +29,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | hint | Reads from TiKV. With a higher term, the writer seems to be alive, and slots are read later. |
+//! | hint | Reads from TiKV. With a higher term, the writer seems to be alive, and slots are read later. The status names the sender as the writer of another log. |
 //! | slot | None, unless it is the writer: that can show members different slots, which delays blocks. |
 //! | batch | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
 //! | answer to a batch | A false position or writer delays a batch, and counts as not served. |
@@ -55,6 +56,7 @@ use tokio::{
 use self::{
     append_queue::AppendQueue,
     keys::{ChainKeys, Keys},
+    other_writers::OtherWriters,
     slot::{NUMBER_MAX, SLOT_BYTES_MAX, Slot, SlotError},
     view::LogView,
 };
@@ -73,6 +75,7 @@ mod append_queue;
 mod follow;
 mod keys;
 mod lease;
+mod other_writers;
 mod prefix;
 mod purge;
 mod read;
@@ -218,6 +221,7 @@ struct Inner {
     supervisor: Arc<Supervisor>,
     hint: Mutex<Hint>,
     hinted: Notify,
+    other_writers: Mutex<OtherWriters>,
     last_error: Mutex<Option<String>>,
     stopping: watch::Sender<bool>,
 }
@@ -351,6 +355,7 @@ impl Tikv {
             supervisor,
             hint: Mutex::default(),
             hinted: Notify::new(),
+            other_writers: Mutex::new(OtherWriters::new(tuning.lease)),
             last_error: Mutex::default(),
             stopping: watch::channel(false).0,
         });
@@ -402,6 +407,10 @@ impl Order for Tikv {
 
     fn deposed(&self) -> Vec<Peer> {
         self.inner.supervisor.deposed()
+    }
+
+    fn other_writers(&self) -> Vec<Peer> {
+        self.inner.other_writers.lock().at(Instant::now())
     }
 
     fn lead(&self, _reachable: &[Peer]) -> Lead {
@@ -520,6 +529,10 @@ impl Service for Receiver {
         match self.receive(from, &message) {
             Ok(hint) => {
                 let known = *self.0.known.lock();
+                let lease = self.0.tuning.lease;
+                let is_renewed = self.0.renewal.lock().is_some_and(|at| at.elapsed() < lease);
+                let writer = known.holder.filter(|_| is_renewed);
+                self.0.other_writers.lock().record(from, writer, Instant::now());
                 // Only the writer knows the end. A new one first sends a higher term.
                 if known.holder != Some(from) && hint.term <= known.term {
                     return;

@@ -18,6 +18,9 @@ pub const DISK_FULL: &str =
 pub const UNPROVEN_REMEDY: &str =
     "if a restore has taken back their erasure, run `cairn erase --unproven`";
 
+/// The end of `order` in the status, after `; ` and the names of validators that write another log.
+pub const SEVERAL_LOGS: &str = "announced another log in TiKV: give all validators one TiKV and prefix, or the order raft or direct";
+
 /// Why a node needs a person. The most severe cause is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
@@ -34,6 +37,8 @@ pub enum Cause {
     SignerFailing,
     /// In protocol 4, transactions lack their data, and no committed erasure covers them.
     UnprovenMarks,
+    /// The validators order through different logs, because they do not share one TiKV and prefix.
+    SeveralLogs,
 }
 
 impl Cause {
@@ -45,6 +50,7 @@ impl Cause {
         Self::SinkStopped,
         Self::SignerFailing,
         Self::UnprovenMarks,
+        Self::SeveralLogs,
     ];
 
     /// Its name in JSON, which is also the reason of the operator's condition.
@@ -56,6 +62,7 @@ impl Cause {
             Self::SinkStopped => "SinkStopped",
             Self::SignerFailing => "SignerFailing",
             Self::UnprovenMarks => "UnprovenMarks",
+            Self::SeveralLogs => "SeveralLogs",
         }
     }
 
@@ -68,6 +75,7 @@ impl Cause {
             Self::SinkStopped => "CairnSinkStopped",
             Self::SignerFailing => "CairnSignerFailing",
             Self::UnprovenMarks => "CairnFalseErasure",
+            Self::SeveralLogs => "CairnLogBypassed",
         }
     }
 }
@@ -101,6 +109,12 @@ impl Attention {
         Self::new(Cause::UnprovenMarks, format!("{state}: {UNPROVEN_REMEDY}"))
     }
 
+    /// Several logs, if this `order` of a status names writers of other logs.
+    fn of_order(order: &str) -> Option<Self> {
+        let (_, last) = order.rsplit_once("; ")?;
+        last.ends_with(SEVERAL_LOGS).then(|| Self::new(Cause::SeveralLogs, last))
+    }
+
     /// The link of this name, if it is frozen.
     pub fn of_link(name: &str, state: LinkState) -> Option<Self> {
         (state == LinkState::Frozen).then(|| {
@@ -130,6 +144,7 @@ impl NodeStatus {
         {
             all.push(Attention::unproven_marks());
         }
+        all.extend(Attention::of_order(&self.order));
         all
     }
 }
@@ -139,7 +154,10 @@ impl Status {
     /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention()
+        let mut all =
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        all.extend(Attention::of_order(&self.order));
+        all
     }
 }
 
@@ -206,6 +224,7 @@ mod tests {
         status.signer_problem = Some("no answer".to_owned());
         let problem = Some(format!("no committed erasure covers 2: {UNPROVEN_REMEDY}"));
         status.erasure = Some(ErasureProgress { problem, ..ErasureProgress::default() });
+        status.order = format!("tikv writes; bob, carol {SEVERAL_LOGS}");
         status.protocol = 3;
         assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
         status.protocol = 4;

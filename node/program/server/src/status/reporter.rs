@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
-use cairn_api_types::attention::DISK_FULL;
+use cairn_api_types::attention::{DISK_FULL, SEVERAL_LOGS};
 use cairn_base::clock::Stopwatch;
 use cairn_chain::{
     role::Role,
@@ -340,7 +340,7 @@ impl StatusReporter {
             direct_batches_percent: self.traffic.direct_batches_percent(now),
             passed_over_proposers: self.names(&chain.passed_over),
             deposed_leaders: self.names(&self.order.deposed()),
-            order: self.order.describe(),
+            order: self.describe_order(),
             clock_offset_ms: self.reports.clock_offset().map(|offset| offset.ms),
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
             rejected_files: cairn_api::rejected_files(),
@@ -353,6 +353,15 @@ impl StatusReporter {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             ..NodeStatus::default()
         }
+    }
+
+    fn describe_order(&self) -> String {
+        let line = self.order.describe();
+        let others = self.names(&self.order.other_writers());
+        if others.is_empty() {
+            return line;
+        }
+        format!("{line}; {} {SEVERAL_LOGS}", others.join(", "))
     }
 
     fn names(&self, peers: &[Peer]) -> Vec<String> {

@@ -24,6 +24,7 @@ mod fake_keys;
 mod independent;
 mod races;
 mod schedules;
+mod several_logs;
 
 const CHAIN: ChainId = ChainId([7; 32]);
 
