@@ -15,7 +15,7 @@ use crate::{
     crd::{
         BlockchainCluster, BlockchainClusterSpec, OrderKind, RestoreSpec, StoreKind, ValidatorSpec,
     },
-    names::{ANNOTATION_APPROVE, ClusterName},
+    names::{ANNOTATION_APPROVE, ANNOTATION_UPDATE_WITHOUT, ClusterName},
     observe::Observed,
     power::Power,
 };
@@ -82,6 +82,8 @@ pub struct Checked {
     pub has_default_requests: bool,
     /// Whether a person approved this generation's update.
     pub approved: bool,
+    /// Validators elsewhere whose votes this generation's update does not wait for, as a person decided.
+    pub approved_without: Vec<String>,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
     /// What exists of the observers.
@@ -221,6 +223,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         pod_defaults: observed.pod_defaults.clone(),
         has_default_requests: requests::has_default_requests(observed),
         approved: approval.is_some_and(|approval| *approval == generation.to_string()),
+        approved_without: approved_without(cluster, generation),
         membership,
         observers: observers::existing(cluster, &name, observed),
         order_change: OrderChange::default(),
@@ -296,4 +299,11 @@ pub(crate) fn controller_of(live: &serde_json::Value) -> Option<&str> {
 fn controller(live: &serde_json::Value) -> Option<&serde_json::Value> {
     let owners = live.pointer("/metadata/ownerReferences")?.as_array()?;
     owners.iter().find(|owner| owner["controller"] == true)
+}
+
+/// The names in the annotation [`ANNOTATION_UPDATE_WITHOUT`], if it is for this generation.
+fn approved_without(cluster: &BlockchainCluster, generation: i64) -> Vec<String> {
+    let value = cluster.annotations().get(ANNOTATION_UPDATE_WITHOUT);
+    let names = value.and_then(|value| value.strip_prefix(&format!("{generation}:")));
+    names.into_iter().flat_map(|names| names.split(',')).map(|it| it.trim().to_owned()).collect()
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 pub(crate) use cairn_base::clock::Stopwatch;
 use jiff::Timestamp;
 
-/// The time of day by this machine's clock. It is only compared with deadlines that are minutes
-/// away, never with another machine's clock.
+/// The time of day by this machine's clock. It is compared with deadlines that are minutes
+/// away. Turns between clusters use it after a correction by the clocks of the federation.
 #[must_use]
 pub(crate) fn now() -> Timestamp {
     Timestamp::now()

@@ -37,6 +37,8 @@ pub const ANNOTATION_CONFIG: &str = "cairndb.io/config";
 pub const ANNOTATION_TEMPLATE: &str = "cairndb.io/template";
 /// Annotation of a PodDisruptionBudget that allows no eviction: the reason.
 pub const ANNOTATION_BECAUSE: &str = "cairndb.io/because";
+/// Annotation of a PodDisruptionBudget that allows evictions only in this cluster's turns: for how long.
+pub const ANNOTATION_TURNS: &str = "cairndb.io/turns";
 /// Annotation of a running pod: the chain whose genesis was published. Setting it makes the kubelet
 /// update the pod's files at once.
 pub const ANNOTATION_GENESIS: &str = "cairndb.io/genesis";
@@ -48,6 +50,9 @@ pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
 pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";
 /// Annotation of the cluster: the generation whose update a person has approved.
 pub const ANNOTATION_APPROVE: &str = "cairndb.io/approve-update";
+/// Annotation of the cluster, such as `7:carol,dave`: a generation, and the validators elsewhere whose votes its
+/// update does not wait for, although writes then pause.
+pub const ANNOTATION_UPDATE_WITHOUT: &str = "cairndb.io/update-without";
 /// Annotation of pod templates: `spec.restartedAt`.
 pub const ANNOTATION_RESTARTED: &str = "cairndb.io/restarted-at";
 /// On a pod that has the default requests.

@@ -28,7 +28,7 @@ pub type ProbeResult = Result<NodeReport, ProbeError>;
 /// The complete input of `check`, `plan` and `report`, apart from the cluster itself.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    /// The time of the observation. It is only compared with deadlines.
+    /// The time of the observation. It decides deadlines and turns.
     pub now: Timestamp,
     /// The objects that the operator wrote for this cluster, by kind and name, as the API server
     /// returns them.
@@ -161,12 +161,14 @@ pub struct NodeReport {
     pub links_problem: Option<String>,
     /// The heights of the chain's recoveries.
     pub recoveries: Vec<u64>,
+    /// By how many seconds the clocks of the federation are ahead of the operator's; 0 if they nearly agree.
+    pub clock_ahead_seconds: i64,
     /// Its version.
     pub version: String,
 }
 
 impl NodeReport {
-    /// The report of these responses, without a genesis and the newest protocol.
+    /// The report of these responses, without a genesis, the newest protocol and the clocks.
     fn of(status: NodeStatus, identity: &NodeIdentity) -> Self {
         // A validator that votes lists itself, unless its version reports no votes.
         let reports_votes = !status.voting_validators.is_empty();
@@ -188,6 +190,7 @@ impl NodeReport {
             voting_power: Some(status.voting_power).filter(|power| !power.is_empty()),
             genesis: None,
             newest_protocol: None,
+            clock_ahead_seconds: 0,
             validator: status.validator,
             chain_id: status.chain_id,
             height: status.height,

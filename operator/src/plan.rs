@@ -8,6 +8,7 @@ mod endpoints;
 mod founding;
 mod guard;
 mod input;
+mod turns;
 mod update;
 mod validators;
 mod writes;
@@ -113,7 +114,7 @@ pub enum Progress {
     },
     /// An update waits for a person, a quorum or a validator.
     Waiting {
-        /// CamelCase, such as AwaitingApproval, AwaitingDeletion, QuorumAtRisk, NotCaughtUp.
+        /// CamelCase, such as AwaitingApproval, AwaitingTurn, QuorumAtRisk, NotCaughtUp.
         reason: &'static str,
         /// One sentence.
         message: String,

@@ -39,6 +39,9 @@ mod simulation;
 #[cfg(test)]
 #[path = "simulation/stores.rs"]
 mod stores;
+#[cfg(test)]
+#[path = "simulation/turns.rs"]
+mod turns;
 
 use std::{error::Error, fmt::Write as _, fs, path::Path};
 

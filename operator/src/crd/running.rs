@@ -65,7 +65,8 @@ pub enum UpdateStrategy {
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilitySpec {
     /// Auto allows an eviction only if more than 2/3 of the voting power still votes afterwards.
-    /// Disabled creates no PodDisruptionBudget. Auto by default.
+    /// InTurns also keeps it apart from the evictions of other organisations at all times, for which
+    /// the operator has to run. Disabled creates no PodDisruptionBudget. Auto by default.
     #[serde(default)]
     pub pod_disruption_budget: DisruptionBudget,
     /// Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there
@@ -104,6 +105,8 @@ pub enum DisruptionBudget {
     /// Computed from the voting power.
     #[default]
     Auto,
+    /// The same, and only in the turns of this cluster.
+    InTurns,
     /// There is none.
     Disabled,
 }

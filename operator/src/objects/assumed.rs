@@ -48,6 +48,7 @@ impl Checked {
             pod_defaults: PodDefaults::default(),
             image: resolve(&cluster.spec.image, image),
             approved: false,
+            approved_without: vec![],
         }
     }
 }

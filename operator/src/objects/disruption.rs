@@ -20,7 +20,7 @@ use crate::{
     check::Checked,
     crd::DisruptionBudget,
     manifest::{Kind, Manifest},
-    names::ANNOTATION_BECAUSE,
+    names::{ANNOTATION_BECAUSE, ANNOTATION_TURNS},
 };
 
 /// Votes that a disruption budget cannot count on. None are missing by default.
@@ -30,15 +30,17 @@ pub struct MissingVotes {
     pub followers: BTreeSet<String>,
     /// Validators that do not vote and have no pod that runs here.
     pub absent: BTreeSet<String>,
-    /// How many voting validators may be lost, by their own reports.
+    /// How many voting validators may be lost, by their own reports; 0 outside this cluster's turn.
     pub margin: Option<usize>,
+    /// For how long evictions take turns with other clusters, if they do.
+    pub turns: Option<String>,
 }
 
 /// One budget for all validators of the cluster, unless it is switched off.
 pub(super) fn budget(checked: &Checked, missing: &MissingVotes) -> Option<Manifest> {
     match checked.spec.availability.pod_disruption_budget {
         DisruptionBudget::Disabled => return None,
-        DisruptionBudget::Auto => {}
+        DisruptionBudget::Auto | DisruptionBudget::InTurns => {}
     }
     let all = federation_members(checked, checked.power.as_ref());
     let is_here =
@@ -59,9 +61,15 @@ pub(super) fn budget(checked: &Checked, missing: &MissingVotes) -> Option<Manife
     let least = pods.min_available();
     let because = (least >= pods.voting.len() + pods.silent.len()).then(|| {
         let total = pods.total;
-        format!("no pod may be evicted: more than 2/3 of the voting power of {total} has to vote")
+        let turns = if missing.turns.is_some() { ", and the members take turns" } else { "" };
+        format!(
+            "no pod may be evicted: more than 2/3 of the voting power of {total} has to vote{turns}"
+        )
     });
-    let annotations = because.map(|why| string_map([(ANNOTATION_BECAUSE, &why)]));
+    let mut annotations = because.map(|why| string_map([(ANNOTATION_BECAUSE, &why)]));
+    if let Some(turns) = &missing.turns {
+        annotations.get_or_insert_default().insert(ANNOTATION_TURNS.to_owned(), turns.clone());
+    }
     let spec = PodDisruptionBudgetSpec {
         min_available: Some(IntOrString::Int(least as i32)),
         selector: Some(selector(checked.name.selector())),

@@ -46,7 +46,7 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     if spec.network_policy.enabled {
         objects.push((Kind::NetworkPolicy, to_json(policy(checked, observers))));
     }
-    if spec.availability.pod_disruption_budget == DisruptionBudget::Auto {
+    if spec.availability.pod_disruption_budget != DisruptionBudget::Disabled {
         let spec = PodDisruptionBudgetSpec {
             max_unavailable: Some(IntOrString::Int(1)),
             selector: Some(selector(pods)),

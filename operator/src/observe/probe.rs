@@ -12,16 +12,21 @@ use hyper::{
     Request, StatusCode,
     body::Bytes,
     client::conn::http1::{SendRequest, handshake},
-    header::HOST,
+    header::{DATE, HOST},
 };
 use hyper_util::rt::TokioIo;
+use jiff::{SignedDuration, fmt::rfc2822::DateTimeParser};
 use k8s_openapi::api::core::v1::Pod;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use tokio::{net::TcpStream, sync::Semaphore};
 
 use super::{NodeReport, ProbeResult};
-use crate::{clock::Stopwatch, metrics::Metrics, names::PORT_ADMIN};
+use crate::{
+    clock::{self, Stopwatch},
+    metrics::Metrics,
+    names::PORT_ADMIN,
+};
 
 /// The largest response that is read. It has room for 128 validators, each with an open election.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
@@ -30,8 +35,17 @@ const TEXT_CHARS_MAX: usize = 512;
 /// The number of validators that are asked at the same time, over all clusters.
 const CONCURRENT_MAX: usize = 64;
 
-/// A response.
+/// Clocks that differ by less agree: the header `Date` has whole seconds.
+const CLOCKS_AGREE_SECONDS: i64 = 3;
+
+/// The body of a response.
 type JsonObject = Map<String, Value>;
+
+struct Response {
+    body: JsonObject,
+    /// How far the sender's clock is ahead of this machine's, if it has sent its time.
+    clock_ahead: Option<SignedDuration>,
+}
 
 /// Why a node has no report. The messages follow the node's name in conditions.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -101,8 +115,17 @@ impl Prober {
         let (status, identity, genesis) =
             answer.map_err(|_| ProbeError::Timeout(self.timeout))??;
         let genesis = genesis.map(|genesis| Value::Object(genesis).to_string());
-        Ok(NodeReport { genesis, ..merge(status, identity)? })
+        let clock_ahead_seconds = federation_ahead_seconds(&status);
+        Ok(NodeReport { genesis, clock_ahead_seconds, ..merge(status.body, identity)? })
     }
+}
+
+/// How far the clocks of a validator's peers are ahead of this machine's; 0 if they agree or are unknown.
+fn federation_ahead_seconds(status: &Response) -> i64 {
+    let offset_ms = status.body.get("clock_offset_ms").and_then(Value::as_i64);
+    let Some((ahead, offset_ms)) = status.clock_ahead.zip(offset_ms) else { return 0 };
+    let seconds = ahead.saturating_sub(SignedDuration::from_millis(offset_ms)).as_secs();
+    if seconds.abs() < CLOCKS_AGREE_SECONDS { 0 } else { seconds }
 }
 
 /// Sends all requests on one connection, and closes it: the validator would close an idle one
@@ -110,17 +133,17 @@ impl Prober {
 async fn fetch(
     address: SocketAddr,
     with_genesis: bool,
-) -> Result<(JsonObject, JsonObject, Option<JsonObject>), ProbeError> {
+) -> Result<(Response, JsonObject, Option<JsonObject>), ProbeError> {
     let stream = TcpStream::connect(address).await;
     let stream =
         stream.map_err(|error| ProbeError::Transport(format!("cannot connect: {error}")))?;
     let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
     let requests = async move {
         let status = get(&mut sender, address, "/status").await?;
-        let identity = get(&mut sender, address, "/identity").await?;
+        let identity = get(&mut sender, address, "/identity").await?.body;
         let has_chain = identity.get("chain_id").is_some_and(Value::is_string);
         let genesis = match with_genesis && has_chain {
-            true => Some(get(&mut sender, address, "/genesis").await?),
+            true => Some(get(&mut sender, address, "/genesis").await?.body),
             false => None,
         };
         Ok((status, identity, genesis))
@@ -134,7 +157,7 @@ async fn get(
     sender: &mut SendRequest<Empty<Bytes>>,
     address: SocketAddr,
     path: &'static str,
-) -> Result<JsonObject, ProbeError> {
+) -> Result<Response, ProbeError> {
     let request = Request::get(path).header(HOST, address.to_string()).body(Empty::new());
     let request = request.map_err(|error| ProbeError::Transport(error.to_string()))?;
     sender.ready().await?;
@@ -143,9 +166,14 @@ async fn get(
     if status != StatusCode::OK {
         return Err(ProbeError::HttpStatus(path, status));
     }
+    let date = answer.headers().get(DATE);
+    let date = date.and_then(|date| DateTimeParser::new().parse_timestamp(date.as_bytes()).ok());
+    let clock_ahead = date.map(|date| date.duration_since(clock::now()));
     let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
     let bytes = body.map_err(|error| ProbeError::Transport(format!("{path}: {error}")))?.to_bytes();
-    serde_json::from_slice(&bytes).map_err(|error| ProbeError::InvalidJson(path, error.to_string()))
+    let body = serde_json::from_slice(&bytes)
+        .map_err(|error| ProbeError::InvalidJson(path, error.to_string()))?;
+    Ok(Response { body, clock_ahead })
 }
 
 /// Combines both responses.
@@ -268,8 +296,27 @@ mod tests {
         let both = async { tokio::join!(fetch(address, false), validator) };
         let (responses, ()) = tokio::time::timeout(Duration::from_secs(10), both).await.unwrap();
         let (status, identity, _) = responses.unwrap();
-        assert_eq!(status, object(json!({"asked": "/status"})));
+        assert!(status.clock_ahead.is_some());
+        assert_eq!(status.body, object(json!({"asked": "/status"})));
         assert_eq!(identity, object(json!({"asked": "/identity"})));
+    }
+
+    #[test]
+    fn the_time_is_that_of_the_peers() {
+        #[rustfmt::skip]
+        let table = [ // seconds by which the validator is ahead of the operator, of its peers; expected
+            (Some(-1), Some(0),  0,   "all agree"),
+            (Some(40), Some(0),  40,  "the operator is behind"),
+            (Some(40), Some(40), 0,   "the validator is ahead"),
+            (Some(0),  Some(40), -40, "the whole cluster is ahead"),
+            (Some(40), None,     0,   "no peer reports its time"),
+            (None,     Some(40), 0,   "no header"),
+        ];
+        for (ahead, offset, expected, why) in table {
+            let body = object(json!({ "clock_offset_ms": offset.map(|it: i64| it * 1000) }));
+            let status = Response { body, clock_ahead: ahead.map(SignedDuration::from_secs) };
+            assert_eq!(federation_ahead_seconds(&status), expected, "{why}");
+        }
     }
 
     #[test]

@@ -120,7 +120,8 @@ fn validator_of(checked: &Checked, stateful_set: &str) -> String {
 
 /// Checks that the remaining validators have strictly more than two thirds of the voting power. A
 /// validator may also be stopped if it does not vote, or if all others vote and even they are no
-/// quorum. With an approval, those that have lost their keys do not count among all others.
+/// quorum. With an approval, those that have lost their keys do not count among all others, nor do
+/// the validators elsewhere that a person has named.
 fn others_decide(
     stopped: &str,
     voters: &[(&str, u64)],
@@ -172,7 +173,20 @@ fn others_decide(
             && is_keyless(name, checked, observed)
     });
     let most = total - own - lost.map(|(_, held)| held).sum::<u64>();
-    if enough(left) || left == most {
+    let is_approved = |name: &str| checked.approved_without.iter().any(|it| it == name);
+    let is_in_order = |name: &str| {
+        let mut reports = observed.nodes.values().flatten();
+        if elsewhere(name) {
+            reports.any(|it| it.voting_validators.as_ref().is_some_and(|it| it.contains(name)))
+        } else {
+            checked.spec.fenced_validators.iter().any(|fenced| fenced == name)
+                || matches!(observed.nodes.get(name), Some(Ok(report)) if report.ready)
+        }
+    };
+    let mut others = voters.iter().map(|(name, _)| *name).filter(|name| *name != stopped);
+    let pause_is_approved = others.clone().any(|name| elsewhere(name) && is_approved(name))
+        && others.all(|name| is_in_order(name) || (elsewhere(name) && is_approved(name)));
+    if enough(left) || left == most || pause_is_approved {
         return Ok(());
     }
     Err(Violation::BelowQuorum { stopped: stopped.to_owned(), left, total })

@@ -1,10 +1,10 @@
 //! Decides whether a validator may be stopped: only if the others keep a quorum, or if it does not
 //! vote anyway.
 
-use super::input::PlanInput;
+use super::{input::PlanInput, turns::Turns};
 use crate::{
     health::{Health, blocks_behind},
-    names::ANNOTATION_APPROVE,
+    names::{ANNOTATION_APPROVE, ANNOTATION_UPDATE_WITHOUT},
     power::Power,
     votes::{Vote, Votes},
 };
@@ -27,7 +27,8 @@ pub(super) struct MustWait {
 ///   that all of them vote. Writes then pause until the validator is back; otherwise it could never
 ///   be changed.
 /// * A validator that has lost its key is not waited for. If the others need its vote, a person has to
-///   approve the pause.
+///   approve the pause. A person can also approve it for validators elsewhere that stay away.
+/// * If validators run elsewhere too, it has to be this cluster's [turn](super::turns).
 pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWait> {
     let health = input.health(target);
     if !input.is_working(target) && health.certainly_does_not_vote() {
@@ -47,6 +48,20 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
         let message = format!("{target} waits for {other}: {why}");
         return Err(MustWait { reason: "NotCaughtUp", message });
     }
+    keeps_quorum(input, power, target)?;
+    match Turns::of(input.checked, input.observed) {
+        Some(Turns { is_open: false, round_seconds }) if power.held_by(target) > 0 => {
+            let message = format!(
+                "{target} waits for its turn among the members, which comes every {round_seconds} s"
+            );
+            Err(MustWait { reason: "AwaitingTurn", message })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether the others have a quorum without a validator, or a pause of writes is unavoidable or approved.
+fn keeps_quorum(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<(), MustWait> {
     let left = votes_without(input, power, target);
     if power.is_quorum(left) {
         return Ok(());
@@ -63,12 +78,51 @@ pub(super) fn may_stop(input: &PlanInput<'_>, target: &str) -> Result<(), MustWa
         );
         return Err(MustWait { reason: "AwaitingApproval", message });
     }
+    let away = away_elsewhere(input, power, target);
+    if !away.is_empty() && away.iter().all(|name| is_not_awaited(input, name)) {
+        return Ok(());
+    }
     let (total, needed) = (power.total, power.needed());
     let message = format!(
         "{target} waits: without it {left} of {total} voting power would vote, {needed} is needed"
     );
     let message = message + &by_hand(input, power, target).unwrap_or_default();
+    let message = message + &how_to_approve(input, &away).unwrap_or_default();
     Err(MustWait { reason: "QuorumAtRisk", message })
+}
+
+/// The validators elsewhere whose votes a validator here does not receive directly. None while another
+/// validator here is out of order: its own organisation repairs that first.
+fn away_elsewhere<'a>(input: &PlanInput<'_>, power: &'a Power, target: &str) -> Vec<&'a str> {
+    let names = || power.iter().map(|(name, _)| name);
+    let mut here = names().filter(|name| input.runs_here(name) && !input.is_fenced(name));
+    if power.held_by(target) == 0 || here.any(|name| name != target && !input.is_working(name)) {
+        return vec![];
+    }
+    let is_away = |name: &str| {
+        names().filter_map(|voter| input.health(voter).report()).any(|report| {
+            report.voting_validators.as_ref().is_some_and(|voting| !voting.contains(name))
+                || report.relayed_validators.contains(name)
+        })
+    };
+    names().filter(|name| !input.runs_here(name) && is_away(name)).collect()
+}
+
+/// Whether a person has approved an update without the vote of this validator.
+fn is_not_awaited(input: &PlanInput<'_>, validator: &str) -> bool {
+    input.checked.approved_without.iter().any(|name| name == validator)
+}
+
+/// The way out if members stay away. It is never taken unasked: they may have failed on the same update.
+fn how_to_approve(input: &PlanInput<'_>, away: &[&str]) -> Option<String> {
+    (!away.is_empty()).then(|| {
+        format!(
+            "; to go on without {} and pause writes, set the annotation {ANNOTATION_UPDATE_WITHOUT}=\"{}:{}\"",
+            away.join(" and "),
+            input.checked.generation,
+            away.join(",")
+        )
+    })
 }
 
 /// Whether there is no quorum although the other validators here are in order. Waiting for them cannot help.
@@ -103,8 +157,11 @@ fn by_hand(input: &PlanInput<'_>, power: &Power, target: &str) -> Option<String>
 
 /// Whether the others have no quorum while a validator restarts, even if all vote that can.
 pub(super) fn pauses_writes(input: &PlanInput<'_>, target: &str) -> bool {
-    let power = input.checked.power.as_ref();
-    power.is_some_and(|power| !power.is_quorum(most_without(input, power, target)))
+    let Some(power) = &input.checked.power else { return false };
+    let away = away_elsewhere(input, power, target);
+    let not_awaited = away.iter().filter(|name| is_not_awaited(input, name));
+    let missing: u64 = not_awaited.map(|name| power.held_by(name)).sum();
+    !power.is_quorum(most_without(input, power, target).saturating_sub(missing))
 }
 
 /// The voting power of all other validators that can vote.

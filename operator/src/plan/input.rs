@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::turns::Turns;
 use crate::{
     check::Checked,
     crd::{BlockchainCluster, OperationStatus, ValidatorSpec},
@@ -103,7 +104,7 @@ impl<'a> PlanInput<'a> {
 
 /// Whether this Kubernetes cluster runs a validator: it is in the spec, or was removed from it and
 /// still has its StatefulSet.
-fn runs_here(checked: &Checked, observed: &Observed, validator: &str) -> bool {
+pub(super) fn runs_here(checked: &Checked, observed: &Observed, validator: &str) -> bool {
     let stateful_set = (Kind::StatefulSet, checked.name.validator(validator));
     checked.spec.validators.iter().any(|spec| spec.name == validator)
         || observed.objects.contains_key(&stateful_set)
@@ -138,7 +139,11 @@ fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVotes {
             }
         }
     }
-    MissingVotes { followers, absent, margin: votes.margin() }
+    let schedule = Turns::of(checked, observed);
+    let turns = schedule.and_then(|it| it.of_evictions(checked, observed));
+    let awaits_turn = turns.is_some() && schedule.is_some_and(|it| !it.is_open);
+    let margin = if awaits_turn { Some(0) } else { votes.margin() };
+    MissingVotes { followers, absent, margin, turns }
 }
 
 /// Whether an object is being deleted. It is created again afterwards.

@@ -12,6 +12,7 @@ use super::{
     founding::restart,
     guard::{is_back, may_stop, pauses_writes, why_not_settled},
     input::PlanInput,
+    turns::Turns,
     writes::apply,
 };
 use crate::{
@@ -143,10 +144,16 @@ fn advance(
     changes: &[PendingChange],
 ) -> ChangePlan {
     let target = &operation.target;
-    let operation = Some(operation.clone());
+    let mut operation = operation.clone();
     if let Err(wait) = may_stop(input, target) {
         let progress = Progress::Waiting { reason: wait.reason, message: wait.message };
-        return (vec![], operation, progress);
+        return (vec![], Some(operation), progress);
+    }
+    // The wait for other members does not count towards the timeout.
+    if matches!(change.next, NextAction::Restart)
+        && Turns::of(input.checked, input.observed).is_some()
+    {
+        operation.started_at = Time(input.observed.now);
     }
     let steps = match &change.next {
         NextAction::Apply { config, stateful_set } => {
@@ -156,7 +163,7 @@ fn advance(
         NextAction::Await => vec![],
         NextAction::Restart => restart(input, target).into_iter().collect(),
     };
-    (steps, operation, updating(input, target, after(target, changes)))
+    (steps, Some(operation), updating(input, target, after(target, changes)))
 }
 
 /// The recorded validator has its new template and is not ready yet.

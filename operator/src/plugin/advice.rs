@@ -32,8 +32,9 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("AwaitingApproval",     "kubectl cairn approve LEDGER"),
     ("AwaitingDeletion",     "delete the pod that is named: kubectl delete pod"),
     // It waits for something else.
+    ("AwaitingTurn",         "nothing: the members restart their validators in turns"),
     ("NotCaughtUp",          "nothing: the next validator is changed when this one has all blocks"),
-    ("QuorumAtRisk",         "bring back the validators that do not vote; the change goes on by itself then"),
+    ("QuorumAtRisk",         "bring back the validators that do not vote; the change goes on by itself then. If another member stays away, the message says how to go on"),
     ("NotAsked",             "the operator cannot reach the validator: look at its pod, and at network policies between the namespaces"),
     ("NotChecked",           "correct the spec: SpecValid names the field"),
     ("NotPlanned",           "correct the spec: SpecValid names the field"),
@@ -82,6 +83,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("DiskFull",             "let the volumes grow: set spec.storage.data.size to more"),
     ("HistoryAtRisk",        "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
     ("UnprovenMarks",        "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
+    ("SeveralLogs",          "all members set spec.order.type to Raft, or all to Direct; each can keep its own TiKV as its store"),
     ("StoreCorrupt",         "a federation of one validator has no peer to fetch blocks from: restore a backup"),
     ("StorageFailed",        "the volume has errors: look at the node and its storage"),
     ("CertificateMissing",   "the message names the Secret that has to exist"),

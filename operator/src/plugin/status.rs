@@ -24,6 +24,7 @@ const NOTABLE: &[&str] = &[
     "ExpiresSoon",
     "AwaitingApproval",
     "AwaitingDeletion",
+    "AwaitingTurn",
     "NotCaughtUp",
     "SomeKeysOnVolumes",
 ];

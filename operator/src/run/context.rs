@@ -20,8 +20,8 @@ use crate::{
     apply::{self, Applied, ApplyError},
     crd::{BlockchainCluster, BlockchainClusterStatus},
     events::EventPublisher,
-    manifest::Mutations,
-    names::ClusterName,
+    manifest::{Kind, Mutations},
+    names::{ANNOTATION_TURNS, ClusterName},
     observe::{
         Observed, PodDefaults, cache::WrittenObject, observer::Observer, probe::Prober,
         watch::Watches,
@@ -155,6 +155,11 @@ impl Context {
         observed: &Observed,
         progress: &Progress,
     ) -> PassResult {
+        // Such a budget opens and closes with the time alone.
+        let budget = observed.objects.get(&(Kind::PodDisruptionBudget, name.name.clone()));
+        if budget.is_some_and(|it| it["metadata"]["annotations"][ANNOTATION_TURNS].is_string()) {
+            return PassResult::Settled(self.polling().busy);
+        }
         let conditions = cluster.status.iter().flat_map(|status| &status.conditions);
         let is_ready = conditions.into_iter().any(|it| it.type_ == "Ready" && it.status == "True");
         if *progress == Progress::Settled && is_ready {

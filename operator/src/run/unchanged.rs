@@ -27,7 +27,8 @@ pub(super) fn health_summary(
     let best = answered.map(|report| report.height.max(report.best_peer)).max().unwrap_or(0);
     let behind = |report: NodeReport| {
         let behind = best.saturating_sub(report.height);
-        NodeReport { height: if behind > max_lag { behind } else { 0 }, best_peer: 0, ..report }
+        let height = if behind > max_lag { behind } else { 0 };
+        NodeReport { height, best_peer: 0, clock_ahead_seconds: 0, ..report }
     };
     reports.into_iter().map(|(name, report)| (name, report.map(behind))).collect()
 }

@@ -16,7 +16,7 @@ use cairn_operator::{
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
     observe::{Observed, ObserverPods, PodDefaults, ProbeResult},
-    plan::{Plan, PlanStep, audit::audit, plan},
+    plan::{Plan, PlanStep, Progress, audit::audit, plan},
     report::{ConditionEvent, Outcome, condition_events, report},
 };
 use jiff::Timestamp;
@@ -72,6 +72,18 @@ pub(crate) struct Pass {
     pub(crate) events: Vec<ConditionEvent>,
     /// Whether the pass wrote anything.
     pub(crate) wrote: bool,
+}
+
+impl Pass {
+    /// Whether the operator has written something, or will in its turn.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.wrote || self.awaits_turn()
+    }
+
+    fn awaits_turn(&self) -> bool {
+        let progress = self.plan.as_ref().map(|plan| &plan.progress);
+        matches!(progress, Some(Progress::Waiting { reason: "AwaitingTurn", .. }))
+    }
 }
 
 impl Simulation {
@@ -289,6 +301,12 @@ impl Simulation {
         self.pods.entry(validator.to_owned()).or_insert(pod);
     }
 
+    /// Advances the time by these seconds, or to the start of the next turn if the operator waits for its own.
+    pub(crate) fn wait_after(&mut self, pass: &Pass, seconds: i64) {
+        let seconds = if pass.awaits_turn() { 30 - self.now.as_second() % 30 } else { seconds };
+        self.now += jiff::SignedDuration::from_secs(seconds);
+    }
+
     /// Runs passes and ticks until the operator has nothing to write. Returns the number of passes,
     /// or `None` if it does not end.
     pub(crate) fn settle(&mut self, mut each: impl FnMut(&Pass, &Simulation)) -> Option<usize> {
@@ -297,8 +315,8 @@ impl Simulation {
             each(&pass, self);
             let before = (self.objects.clone(), self.pods.clone());
             self.tick();
-            self.now += jiff::SignedDuration::from_secs(15);
-            if !pass.wrote && before == (self.objects.clone(), self.pods.clone()) {
+            self.wait_after(&pass, 15);
+            if !pass.is_busy() && before == (self.objects.clone(), self.pods.clone()) {
                 return Some(count);
             }
         }

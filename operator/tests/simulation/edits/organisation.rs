@@ -96,16 +96,17 @@ impl Organisation {
         self.lost_keys.extend(key.filter(|key| self.secrets.values().all(|it| it != key)));
     }
 
-    /// Runs one pass. Returns whether it wrote anything.
+    /// Runs one pass. Returns whether it wrote anything, or waits for its turn.
     pub(super) fn run_operator(&mut self) -> bool {
         let pass = self.simulation.pass(usize::MAX);
+        self.simulation.wait_after(&pass, 5);
+        let is_busy = pass.is_busy();
         for step in pass.plan.into_iter().flat_map(|plan| plan.steps) {
             if let PlanStep::RestartPod { validator, .. } = step {
                 self.restarted.push(validator);
             }
         }
-        self.simulation.now += jiff::SignedDuration::from_secs(5);
-        pass.wrote
+        is_busy
     }
 
     /// Ends the processes of deleted pods.
