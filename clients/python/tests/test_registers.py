@@ -119,7 +119,8 @@ def twice(url: str, monkeypatch: pytest.MonkeyPatch) -> Client:
 
 
 def test_the_page_runs() -> None:
-    exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{URLS[0]!r}, retries=100"), {})  # noqa: S102
+    """An earlier test kills the first validator."""
+    exec(PAGE.read_text().replace('"http://127.0.0.1:9984"', f"{URLS[1]!r}, retries=100"), {})  # noqa: S102
 
 
 @pytest.fixture(scope="module")
