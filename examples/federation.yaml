@@ -1,13 +1,10 @@
-# One organisation's part of a federation. Each organisation applies an object such as this one in its own
-# Kubernetes cluster, with its own validator in `validators` and the others in `federation.members`.
+# One organisation's part of a federation, for those who need more than the defaults of `kubectl cairn federation`.
+# Apply it, and take part in the founding:
 #
-# 1. Create the member key and its Secret, and apply this without the ConfigMap: the validator creates its consensus
-#    key, and status.members shows both public keys. Send them to the other organisations:
-#      cairn key new --out member.key
-#      kubectl create secret generic alice-member --from-file=member.key
-# 2. Agree on the genesis document. Replace the keys of the members below by those in it, apply this again, and create
-#    the ConfigMap `agreed-genesis` from the document in each cluster.
-# 3. The operator verifies the keys in it and starts the validators.
+#   kubectl cairn federation join consortium.federation --as alice
+#
+# That makes the member key and its Secret. With the complete file it adds `federation.members` and `chain.chainId`,
+# and creates the ConfigMap. docs/tutorials/organisations.md has all steps.
 apiVersion: cairndb.io/v1alpha1
 kind: BlockchainCluster
 metadata:
@@ -15,25 +12,13 @@ metadata:
 spec:
   validators:
     - name: alice
-      memberKeySecret: {name: alice-member, key: member.key} # not stored on the volume
-      meshService: {type: LoadBalancer} # for the others; status.members shows its address
+      memberKeySecret: {name: consortium-alice-member-key, key: member.key} # not stored on the volume
+      endpoint: validator.alice.example:9987 # a DNS name of the load balancer; without it, its address
+      meshService:
+        type: LoadBalancer
+        annotations:
+          service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing # on EKS, the default is internal
   federation:
     adminDomain: alice.example # for status.trust, which shows the voting power of each domain
-    members:
-      - name: bob
-        consensusKey: 4zvwRjXUKGfvwnParsHAS3HuSVzV5cA4McphgmoCtajS
-        memberKey: 6ASf5EcmmEHTgDJ4X4ZT5vT6iHVJBXPg5AN5YoTCpGWt
-        endpoint: validator.bob.example:9987
-        adminDomain: bob.example
-      - name: carol
-        consensusKey: 8pM1DN3RiT8vbom5u1sNryaNT1nyL8CTTW3b5PwWXRBH
-        memberKey: Gjbb1G1z5Wz9vGq5vEHZS5M8AzrR3A8UhXFQ2mVFzCcH
-        endpoint: validator.carol.example:9987
-        adminDomain: carol.example
-      - name: dave
-        consensusKey: EcmmEHTgDJ4X4ZT5vT6iHVJBXPg5AN5YoTCpGWt6ASf5
-        memberKey: DN3RiT8vbom5u1sNryaNT1nyL8CTTW3b5PwWXRBH8pM1
-        endpoint: "[2001:db8::d]:9987"
-        adminDomain: dave.example
   bootstrap:
-    genesisRef: {name: agreed-genesis, key: genesis.json}
+    genesisRef: {name: consortium-founding} # the validator waits for it

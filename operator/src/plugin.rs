@@ -4,9 +4,10 @@
 //! `kubectl` runs it, `status` lays out the state of a ledger, `advice` has the next step for each reason of
 //! a condition, `details` reads what the status of the object lacks, `report` collects what a bug report
 //! needs, `validators` changes them, `entry` describes them to others, and `forward` reaches their ports.
-//! `shards` shows and uses a ShardedLedger, and `reopen` links its shards again after a restore.
+//! `shards` shows and uses a ShardedLedger, and `reopen` links its shards again after a restore. `federation`
+//! founds and joins a federation, `newcomer` approves a member, and `writer` applies or prints their changes.
 
-use std::{ffi::OsString, process::Command as Process};
+use std::{ffi::OsString, path::PathBuf, process::Command as Process};
 
 use clap::{Args, Parser, Subcommand};
 use jiff::Timestamp;
@@ -23,8 +24,10 @@ pub mod advice;
 mod backup;
 pub mod details;
 mod entry;
+mod federation;
 mod forward;
 mod kubectl;
+mod newcomer;
 mod recover;
 mod reopen;
 mod report;
@@ -32,10 +35,12 @@ mod scratch;
 mod shards;
 pub mod status;
 mod validators;
+mod writer;
 
 use details::Details;
 use forward::{Forward, Remote};
 use kubectl::{Kubectl, Target};
+use writer::Writer;
 
 /// Show and change Cairn ledgers
 #[derive(Debug, Parser)]
@@ -68,7 +73,10 @@ enum Command {
     Unfence(Member),
     /// Restart a validator, unless the others are no quorum without it
     Restart(Stop),
-    /// Add or remove a validator by vote, or print the entries for other organisations
+    /// Found or join a federation with other organisations
+    #[command(subcommand)]
+    Federation(federation::Command),
+    /// Add, move or remove a validator, or print the entries for other organisations
     #[command(subcommand)]
     Members(Members),
     /// Make a backup now, and wait for it
@@ -132,18 +140,44 @@ struct Stop {
     yes: bool,
 }
 
+#[derive(Debug, Args)]
+struct Addition {
+    #[command(flatten)]
+    member: Member,
+    /// Its voting power [default: 1]
+    #[arg(long)]
+    power: Option<u32>,
+    /// The request of another organisation, which runs the validator
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// The fingerprint that this organisation has told you [default: show that of the file, and ask]
+    #[arg(long, value_name = "HEX", requires = "from")]
+    fingerprint: Option<String>,
+    #[command(flatten)]
+    writer: Writer,
+}
+
 #[derive(Debug, Subcommand)]
 enum Members {
-    /// Add a validator
-    Add {
+    /// Add a validator here, or approve that of another organisation
+    Add(Addition),
+    /// Give one of your validators another address
+    Move {
         #[command(flatten)]
         member: Member,
-        /// Its voting power
-        #[arg(long, default_value_t = 1)]
-        power: u32,
+        /// Where the other validators reach it
+        #[arg(value_name = "HOST[:PORT]", value_parser = cairn_founding::with_port)]
+        address: String,
+        #[command(flatten)]
+        writer: Writer,
     },
-    /// Remove a validator
-    Remove(Member),
+    /// Remove a validator, here or of another organisation
+    Remove {
+        #[command(flatten)]
+        member: Member,
+        #[command(flatten)]
+        writer: Writer,
+    },
     /// Print this organisation's validators as entries of the others' spec.federation.members
     Entry(entry::Arguments),
 }
@@ -171,11 +205,8 @@ impl Arguments {
             Command::Fence(stop) => validators::fence(&kubectl, &stop)?,
             Command::Unfence(member) => validators::unfence(&kubectl, &member)?,
             Command::Restart(stop) => validators::restart(&kubectl, &stop)?,
-            Command::Members(Members::Add { member, power }) => {
-                validators::add(&kubectl, &member, power)?
-            }
-            Command::Members(Members::Remove(member)) => validators::remove(&kubectl, &member)?,
-            Command::Members(Members::Entry(arguments)) => entry::print(&kubectl, &arguments)?,
+            Command::Federation(command) => return run_federation(kubectl, command),
+            Command::Members(command) => run_members(&kubectl, &command)?,
             Command::Logs { ledger, validator, observers, follow, tail } => {
                 let cluster = kubectl.ledger(&ledger)?;
                 let name = cluster_name(&cluster);
@@ -205,6 +236,33 @@ impl Arguments {
             Command::Recover(arguments) => return recover::run(&kubectl, &arguments),
         }
         Ok(0)
+    }
+}
+
+fn run_federation(kubectl: Kubectl, command: federation::Command) -> Result<u8, String> {
+    match command {
+        federation::Command::Init(arguments) => federation::init(&kubectl, &arguments)?,
+        federation::Command::Join(arguments) => federation::join(&kubectl, &arguments)?,
+        federation::Command::Export { ledger } => federation::file::export(&kubectl, &ledger)?,
+        federation::Command::Other(mut command) => {
+            command.insert(0, "federation".into());
+            return run_on_the_only_ledger(kubectl, command);
+        }
+    }
+    Ok(0)
+}
+
+fn run_members(kubectl: &Kubectl, command: &Members) -> Result<(), String> {
+    match command {
+        Members::Add(addition) => match &addition.from {
+            Some(path) => newcomer::approve(kubectl, addition, path),
+            None => validators::add(kubectl, addition),
+        },
+        Members::Move { member, address, writer } => {
+            validators::relocate(kubectl, member, address, *writer)
+        }
+        Members::Remove { member, writer } => validators::remove(kubectl, member, *writer),
+        Members::Entry(arguments) => entry::print(kubectl, arguments),
     }
 }
 

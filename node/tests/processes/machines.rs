@@ -34,6 +34,8 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
         ["federation", "join", "bikes.federation", "--as", "late", "--address", "late.example"];
     let late = shell.value(&[&late[..], &["--home", "late"]].concat());
     assert!(text(&late, "propose").contains("propose add late"), "{late}");
+    let request = fs::read_to_string(scratch.0.join(text(&late, "request"))).unwrap();
+    assert!(request.contains("late.example:9987") && text(&late, "fingerprint").len() == 64);
     assert!(
         scratch.0.join("late/cairn.toml").exists() && scratch.0.join("late/genesis.json").exists()
     );

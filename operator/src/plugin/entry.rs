@@ -25,10 +25,7 @@ pub(super) struct Arguments {
 /// Prints all entries or none: a validator that a list lacks would be voted out.
 pub(super) fn print(kubectl: &Kubectl, arguments: &Arguments) -> Result<(), String> {
     let cluster = kubectl.ledger(&arguments.ledger)?;
-    if cluster.status.as_ref().and_then(|it| it.observed_generation) != cluster.metadata.generation
-    {
-        return Err("the status does not describe the present spec yet: try again".into());
-    }
+    check_current(&cluster)?;
     // In another organisation's manifest, the default would name that organisation.
     let own = cluster.spec.federation.as_ref().map(|it| &it.admin_domain);
     let domain = arguments.admin_domain.as_ref().or(own.filter(|it| *it != "self")).ok_or(
@@ -44,8 +41,17 @@ pub(super) fn print(kubectl: &Kubectl, arguments: &Arguments) -> Result<(), Stri
     Ok(())
 }
 
+/// Fails until the operator has seen the present spec.
+pub(super) fn check_current(cluster: &BlockchainCluster) -> Result<(), String> {
+    if cluster.status.as_ref().and_then(|it| it.observed_generation) != cluster.metadata.generation
+    {
+        return Err("the status does not describe the present spec yet: try again".into());
+    }
+    Ok(())
+}
+
 /// It has the address that this organisation proposes, so that all vote in the same election.
-fn entry(
+pub(super) fn entry(
     cluster: &BlockchainCluster,
     validator: &ValidatorSpec,
     domain: &str,
@@ -57,7 +63,8 @@ fn entry(
     };
     let is_local = mesh_service.as_ref().is_none_or(|it| it.kind != ServiceKind::LoadBalancer);
     let local = cluster_name(cluster).mesh(name);
-    let endpoint = status.endpoint.or_else(|| is_local.then(|| local.clone()));
+    let endpoint = validator.endpoint.clone().or(status.endpoint);
+    let endpoint = endpoint.or_else(|| is_local.then(|| local.clone()));
     let endpoint =
         endpoint.ok_or_else(|| format!("the load balancer of {name} has no address yet"))?;
     if endpoint == local {

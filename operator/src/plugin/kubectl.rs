@@ -4,7 +4,7 @@
 use std::{
     ffi::OsString,
     io::Write,
-    process::{Command, Stdio},
+    process::{Command, Output, Stdio},
 };
 
 use clap::Args;
@@ -106,6 +106,14 @@ impl Kubectl {
 
     /// The standard output of a command that reads `input`.
     pub(super) fn filter(&self, line: &[&str], input: &[u8]) -> Result<Vec<u8>, KubectlError> {
+        let ended = self.capture(line, input)?;
+        // The warnings of the API server.
+        eprint!("{}", String::from_utf8_lossy(&ended.stderr));
+        Ok(ended.stdout)
+    }
+
+    /// Runs a command that reads `input`, and prints nothing.
+    pub(super) fn capture(&self, line: &[&str], input: &[u8]) -> Result<Output, KubectlError> {
         let mut command = self.command(line);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn()?;
@@ -116,9 +124,19 @@ impl Kubectl {
         if !ended.status.success() {
             return Err(KubectlError::Failed(said.trim().to_owned()));
         }
-        // The warnings of the API server.
-        eprint!("{said}");
-        Ok(ended.stdout)
+        Ok(ended)
+    }
+
+    /// An object of the namespace, if it exists.
+    pub(super) fn find<T: DeserializeOwned>(
+        &self,
+        plural: &str,
+        name: &str,
+    ) -> Result<Option<T>, KubectlError> {
+        // The name may come from another organisation's file, and must not become a flag.
+        let text =
+            self.output(&["get", plural, "--ignore-not-found", "--output=json", "--", name])?;
+        Ok((!text.is_empty()).then(|| serde_json::from_slice(&text)).transpose()?)
     }
 
     /// All objects of a kind in the namespace.
@@ -163,7 +181,11 @@ impl Kubectl {
                 json!({ "op": "test", "path": "/metadata/uid", "value": cluster.uid() }),
                 json!({ "op": "test", "path": "/metadata/generation", "value": generation }),
             ];
-            patch.extend(change(&cluster)?);
+            let changes = change(&cluster)?;
+            if changes.is_empty() {
+                return Ok(());
+            }
+            patch.extend(changes);
             let Err(why) = self.patch(&cluster, "json", &patch.into()) else { return Ok(()) };
             let is_edited = |now: &BlockchainCluster| {
                 now.uid() == cluster.uid() && now.metadata.generation != generation

@@ -1,12 +1,12 @@
-//! Stops, starts, adds and removes validators, and asks before that takes the quorum.
+//! Stops, starts, adds, moves and removes validators, and asks before that takes the quorum.
 //! Patches are built with `json!`, because they are not whole objects.
 
 use cairn_ledger::quorum::is_quorum;
 use serde_json::{Value, json};
 
-use super::{Member, Stop, is_confirmed, kubectl::Kubectl};
+use super::{Addition, Member, Stop, is_confirmed, kubectl::Kubectl, writer::Writer};
 use crate::{
-    crd::{BlockchainCluster, MemberRole, MemberStatus},
+    crd::{BlockchainCluster, MemberRole, MemberSpec, MemberStatus},
     observe::cache::cluster_name,
 };
 
@@ -30,26 +30,46 @@ pub(super) fn unfence(kubectl: &Kubectl, member: &Member) -> Result<(), String> 
     })
 }
 
-pub(super) fn add(kubectl: &Kubectl, member: &Member, power: u32) -> Result<(), String> {
-    kubectl.edit(&member.ledger, |cluster| {
+pub(super) fn add(kubectl: &Kubectl, addition: &Addition) -> Result<(), String> {
+    let Addition { member, power, writer, .. } = addition;
+    writer.edit(kubectl, &member.ledger, |cluster| {
         refuse_shard(cluster)?;
         if position(cluster, &member.validator).is_ok() {
             return Err(format!("{} is in the list already", member.validator));
         }
-        let entry = json!({ "name": member.validator, "power": power });
+        let entry = json!({ "name": member.validator, "power": power.unwrap_or(1) });
         Ok(vec![json!({ "op": "add", "path": "/spec/validators/-", "value": entry })])
     })?;
-    announce_vote(member);
+    announce_vote(member, *writer);
     Ok(())
 }
 
-pub(super) fn remove(kubectl: &Kubectl, member: &Member) -> Result<(), String> {
-    kubectl.edit(&member.ledger, |cluster| {
+pub(super) fn relocate(
+    kubectl: &Kubectl,
+    member: &Member,
+    address: &str,
+    writer: Writer,
+) -> Result<(), String> {
+    writer.edit(kubectl, &member.ledger, |cluster| {
         refuse_shard(cluster)?;
-        let path = format!("/spec/validators/{}", position(cluster, &member.validator)?);
+        Ok(vec![set_endpoint(position(cluster, &member.validator)?, address)])
+    })
+}
+
+pub(super) fn remove(kubectl: &Kubectl, member: &Member, writer: Writer) -> Result<(), String> {
+    let name = &member.validator;
+    writer.edit(kubectl, &member.ledger, |cluster| {
+        refuse_shard(cluster)?;
+        let others: Vec<_> = others(cluster).iter().map(|it| it.name.as_str()).collect();
+        let path = match (position(cluster, name), others.iter().position(|it| it == name)) {
+            (Ok(at), _) => format!("/spec/validators/{at}"),
+            (_, Some(at)) => format!("/spec/federation/members/{at}"),
+            (Err(why), None) if others.is_empty() => return Err(why),
+            (Err(why), None) => return Err(format!("{why}, and elsewhere {}", others.join(", "))),
+        };
         Ok(vec![json!({ "op": "remove", "path": path })])
     })?;
-    announce_vote(member);
+    announce_vote(member, writer);
     Ok(())
 }
 
@@ -76,15 +96,21 @@ fn says_that_it_votes(kubectl: &Kubectl, pod: &str) -> bool {
     kubectl.validator_status(pod).is_some_and(|status| status["voting"] == true)
 }
 
-fn refuse_shard(cluster: &BlockchainCluster) -> Result<(), String> {
+pub(super) fn refuse_shard(cluster: &BlockchainCluster) -> Result<(), String> {
     let Some(ledger) = super::shards::parent(cluster) else { return Ok(()) };
     Err(format!(
         "all shards have the same members: change template.validators with kubectl edit shardedledger {ledger}"
     ))
 }
 
-fn announce_vote(member: &Member) {
-    println!("the federation votes on it: kubectl cairn status {}", member.ledger);
+pub(super) fn announce_vote(member: &Member, writer: Writer) {
+    if !writer.print {
+        println!("the federation votes on it: kubectl cairn status {}", member.ledger);
+    }
+}
+
+pub(super) fn set_endpoint(at: usize, address: &str) -> Value {
+    json!({ "op": "add", "path": format!("/spec/validators/{at}/endpoint"), "value": address })
 }
 
 fn set_fenced(names: &[String]) -> Value {
@@ -101,6 +127,11 @@ pub(super) fn position(cluster: &BlockchainCluster, validator: &str) -> Result<u
     let names: Vec<_> = cluster.spec.validators.iter().map(|it| it.name.as_str()).collect();
     let found = names.iter().position(|name| *name == validator);
     found.ok_or_else(|| format!("there is no validator {validator}, only {}", names.join(", ")))
+}
+
+/// The validators of other organisations in the spec.
+pub(super) fn others(cluster: &BlockchainCluster) -> &[MemberSpec] {
+    cluster.spec.federation.as_ref().map_or(&[], |federation| &federation.members)
 }
 
 pub(super) fn reported(cluster: &BlockchainCluster) -> &[MemberStatus] {

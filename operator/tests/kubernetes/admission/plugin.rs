@@ -14,6 +14,7 @@ use super::{
     *,
 };
 
+mod federation;
 mod reopen;
 
 /// A ledger of a, b, c and d, and a directory at the front of the plugin's PATH.

@@ -23,7 +23,7 @@ use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::json;
 
-use super::{ChainFields, Signing, Validators, chain, machines, validators};
+use super::{ChainFields, Signing, Validators, chain, validators};
 use crate::{
     asset::{send, send_advising},
     console::{
@@ -48,7 +48,7 @@ pub(crate) struct Fields {
     #[arg(long, value_name = "KEY", value_parser = pasted_key)]
     member_key: Option<PublicKey>,
     /// Address at which the other validators reach it
-    #[arg(long, value_name = "HOST[:PORT]", value_parser = machines::with_port)]
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = cairn_founding::with_port)]
     address: Option<String>,
     /// Voting power [default: 1 for a new validator]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]

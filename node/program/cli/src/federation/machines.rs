@@ -2,43 +2,23 @@
 //! goes from member to member. It has public keys and addresses only.
 
 use std::{
-    collections::BTreeMap,
     fs,
-    io::Write,
     os::unix::fs::{MetadataExt, chown},
     path::{Path, PathBuf},
 };
 
-use cairn_base::{
-    clock,
-    exit::{ExitCode, Failure},
-    text,
-};
+use cairn_base::exit::{ExitCode, Failure};
+use cairn_founding::{Entry, FoundingFile, for_shell, replace, with_port};
 use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{
-    genesis::{Genesis, Validator},
-    ids::PublicKey,
-    limits::VALIDATORS_MAX,
-    protocol::Protocol,
-};
+use cairn_ledger::{genesis::Genesis, limits::VALIDATORS_MAX, protocol::Protocol};
 use clap::Args;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
     console::{number, print::Printed},
     dev::genesis,
 };
-
-/// Larger than the file of the largest federation.
-const FILE_BYTES_MAX: u64 = 1 << 20;
-
-/// The port of the mesh, if an address has none.
-const PORT_MESH: u16 = 9987;
-
-/// The protocol of a file that names none.
-const PROTOCOL_UNNAMED: Protocol = Protocol::V2;
 
 #[derive(Debug, Args)]
 pub(crate) struct Init {
@@ -82,29 +62,6 @@ struct Own {
     home: PathBuf,
 }
 
-/// The file that goes around.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct FederationFile {
-    federation: String,
-    /// Distinguishes federations of the same name.
-    salt: String,
-    /// Number of founding members, including you
-    founders: u64,
-    /// Absent for protocol 2, as in the files of programs that know no later one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    protocol: Option<u16>,
-    members: BTreeMap<String, MemberEntry>,
-}
-
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct MemberEntry {
-    address: String,
-    consensus_key: PublicKey,
-    member_key: PublicKey,
-}
-
 pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
     let Init { name, members, protocol, out, own } = arguments;
     let path = out.clone().unwrap_or_else(|| format!("{name}.federation").into());
@@ -114,70 +71,21 @@ pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
             "{path} exists: to take part, use cairn federation join {path}"
         )));
     }
-    let salt = hex::encode(clock::random::<16>());
-    let mut file = FederationFile {
-        federation: name.clone(),
-        salt,
-        founders: *members,
-        protocol: Some(*protocol).filter(|it| *it != PROTOCOL_UNNAMED.number()),
-        members: BTreeMap::new(),
-    };
-    take_part(&mut file, &path, own)
+    take_part(&mut FoundingFile::new(name, *members, *protocol), &path, own)
 }
 
 pub(super) fn join(arguments: &Join) -> Result<Printed, Failure> {
-    let mut files = arguments.files.iter().map(|path| read(path));
-    let mut file = files.next().expect("at least one is required")?;
-    for (other, path) in files.zip(&arguments.files[1..]) {
-        put_together(&mut file, other?).map_err(|why| named(path, &why))?;
-    }
-    take_part(&mut file, &arguments.files[0], &arguments.own)
+    let (path, copies) = arguments.files.split_first().expect("at least one is required");
+    let mut file = FoundingFile::read_merged(path, copies).map_err(Failure::general)?;
+    take_part(&mut file, path, &arguments.own)
 }
 
 fn named(path: &Path, why: &str) -> Failure {
-    Failure::general(format!("{}: {why}", path.display()))
-}
-
-fn read(path: &Path) -> Result<FederationFile, Failure> {
-    let fail = |why: String| named(path, &why);
-    let size = fs::metadata(path).map_err(|error| fail(format!("cannot be read: {error}")))?.len();
-    if size > FILE_BYTES_MAX {
-        return Err(fail(format!("{size} bytes are too many for the file of a federation")));
-    }
-    let text = text::read(path).map_err(|error| fail(format!("cannot be read: {error}")))?;
-    serde_json::from_str(&text)
-        .map_err(|error| fail(format!("is not the file of cairn federation init: {error}")))
-}
-
-fn put_together(file: &mut FederationFile, other: FederationFile) -> Result<(), String> {
-    if (&file.federation, &file.salt, file.protocol)
-        != (&other.federation, &other.salt, other.protocol)
-    {
-        return Err("it is of another federation".to_owned());
-    }
-    for (name, entry) in other.members {
-        let mut others = file.members.iter().filter(|(other, _)| **other != name);
-        if let Some((other, _)) = others.find(|(_, it)| it.address == entry.address) {
-            return Err(format!("{name} and {other} both have the address {}", entry.address));
-        }
-        let known = file.members.entry(name.clone()).or_insert_with(|| entry.clone());
-        if *known != entry {
-            return Err(format!("{name} has other keys or another address in it"));
-        }
-    }
-    let (founders, there) = (file.founders, file.members.len());
-    if there as u64 > founders {
-        let names: Vec<&str> = file.members.keys().map(String::as_str).collect();
-        return Err(format!(
-            "together the files have {there} members, and the federation has {founders}: {}. Agree on {founders}; the others can join by an election",
-            names.join(", ")
-        ));
-    }
-    Ok(())
+    Failure::general(cairn_founding::named(path, why))
 }
 
 /// Adds this machine's validator to the file, and configures it once the file is complete.
-fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printed, Failure> {
+fn take_part(file: &mut FoundingFile, path: &Path, own: &Own) -> Result<Printed, Failure> {
     let home = &own.home;
     let unmade = |error: std::io::Error| {
         Failure::general(format!("{} cannot be made: {error}", home.display()))
@@ -204,17 +112,16 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
                 )
             })?;
             let address = with_port(address).map_err(|why| Failure::new(ExitCode::Usage, why))?;
-            let entry = MemberEntry { address, consensus_key, member_key };
-            check_unused(file, name, &entry).map_err(|why| named(path, &why))?;
-            if file.members.len() as u64 >= file.founders {
-                return join_later(file, (name, &entry), home);
+            let entry = Entry { address, consensus_key, member_key, power: 1 };
+            if file.is_complete() {
+                let request = file.with_newcomer(name, entry).map_err(|why| named(path, &why))?;
+                return join_later(&request, name, home);
             }
-            add(file, name, entry).map_err(|why| named(path, &why))?;
+            file.enter(name, entry).map_err(|why| named(path, &why))?;
             name.clone()
         }
     };
-    let text = serde_json::to_string_pretty(file).map_err(Failure::general)? + "\n";
-    replace(path, &text)?;
+    file.write(path).map_err(Failure::general)?;
     hand_over(home).map_err(unmade)?;
     let (there, founders) = (file.members.len() as u64, file.founders);
     if there < founders {
@@ -231,7 +138,7 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
             json!({ "file": path, "members": there, "founders": founders, "complete": false });
         return Ok(Printed { table: said, json: Some(json.into()) });
     }
-    let genesis = founded(file).map_err(|why| named(path, &why))?;
+    let genesis = file.genesis().map_err(|why| named(path, &why))?;
     configure(file, &genesis, (&name, &file.members[&name]), home)?;
     hand_over(home).map_err(unmade)?;
     let config = home.join("cairn.toml").display().to_string();
@@ -245,17 +152,15 @@ fn take_part(file: &mut FederationFile, path: &Path, own: &Own) -> Result<Printe
     Ok(Printed { table: said, json: Some(json.into()) })
 }
 
-/// Configures a validator that is no founder. The file stays as it is.
-fn join_later(
-    file: &FederationFile,
-    (name, own): (&str, &MemberEntry),
-    home: &Path,
-) -> Result<Printed, Failure> {
-    let genesis = founded(file).map_err(Failure::general)?;
-    let MemberEntry { address, consensus_key, member_key } = own.clone();
-    let validator = Validator { name: name.to_owned(), consensus_key, member_key, power: 1 };
-    genesis.set().with(vec![validator]).map_err(Failure::general)?;
-    configure(file, &genesis, (name, own), home)?;
+/// Configures a validator that is no founder, and saves its request. The founding file stays as it is.
+fn join_later(request: &FoundingFile, name: &str, home: &Path) -> Result<Printed, Failure> {
+    let genesis = request.genesis().map_err(Failure::general)?;
+    let own = &request.validators()[name];
+    let Entry { address, consensus_key, member_key, .. } = own;
+    configure(request, &genesis, (name, own), home)?;
+    let path = home.join(format!("{name}.request"));
+    request.write(&path).map_err(Failure::general)?;
+    let fingerprint = request.fingerprint(name).map_err(Failure::general)?;
     hand_over(home).map_err(|error| named(home, &error.to_string()))?;
     let config = home.join("cairn.toml").display().to_string();
     let propose = format!(
@@ -263,15 +168,20 @@ fn join_later(
     );
     let said = format!(
         "The federation is founded already, so {name} joins by an election. Start your validator:\n\n  \
-         cairn node --config {config}\n\nThen a member proposes it:\n\n  {propose}\n"
+         cairn node --config {config}\n\nThen a member proposes it:\n\n  {propose}\n\n\
+         Members on Kubernetes need the file {}, and compare its fingerprint:\n\n  {fingerprint}\n",
+        path.display()
     );
-    let json = json!({ "complete": true, "chain_id": genesis.chain(), "config": config, "propose": propose });
+    let json = json!({
+        "complete": true, "chain_id": genesis.chain(), "config": config, "propose": propose,
+        "request": path, "fingerprint": fingerprint,
+    });
     Ok(Printed { table: said, json: Some(json.into()) })
 }
 
 /// Changes the name or the address of this machine's validator, while the file is incomplete. Returns the name.
 fn correct(
-    file: &mut FederationFile,
+    file: &mut FoundingFile,
     known: &str,
     wanted: Option<&str>,
     own: &Own,
@@ -284,55 +194,21 @@ fn correct(
     if name == known && entry == file.members[known] {
         return Ok(known.to_owned());
     }
-    if file.members.len() as u64 == file.founders {
+    if file.is_complete() {
         return Err(format!(
             "{known} is in it with address {}, and all members have the file: begin a new one, or change the address in [peers] of everybody's cairn.toml",
             file.members[known].address
         ));
     }
-    file.members.remove(known);
-    add(file, name, entry)?;
+    file.enter(name, entry)?;
     Ok(name.to_owned())
-}
-
-fn check_unused(file: &FederationFile, name: &str, entry: &MemberEntry) -> Result<(), String> {
-    if file.members.contains_key(name) {
-        return Err(format!("another member is named {name}: choose another name"));
-    }
-    if let Some((other, _)) = file.members.iter().find(|(_, it)| it.address == entry.address) {
-        return Err(format!("{other} has the address {} too", entry.address));
-    }
-    Ok(())
-}
-
-fn add(file: &mut FederationFile, name: &str, entry: MemberEntry) -> Result<(), String> {
-    check_unused(file, name, &entry)?;
-    file.members.insert(name.to_owned(), entry);
-    // Names and keys are checked now, when they can still be corrected.
-    founded(file).map(drop).inspect_err(|_| drop(file.members.remove(name)))
-}
-
-/// The genesis of the members in the file. Its validators can change later.
-fn founded(file: &FederationFile) -> Result<Genesis, String> {
-    let mut salt = [0; 16];
-    hex::decode_to_slice(&file.salt, &mut salt).map_err(|_| "the salt is damaged".to_owned())?;
-    let validator = |(name, entry): (&String, &MemberEntry)| Validator {
-        name: name.clone(),
-        consensus_key: entry.consensus_key,
-        member_key: entry.member_key,
-        power: 1,
-    };
-    let validators = file.members.iter().map(validator).collect();
-    let protocol = file.protocol.unwrap_or(PROTOCOL_UNNAMED.number());
-    Genesis::of_protocol(protocol, file.federation.clone(), salt, validators)
-        .map_err(|error| error.to_string())
 }
 
 /// Writes the genesis and the configuration. What is there already stays.
 fn configure(
-    file: &FederationFile,
+    file: &FoundingFile,
     genesis: &Genesis,
-    (name, own): (&str, &MemberEntry),
+    (name, own): (&str, &Entry),
     home: &Path,
 ) -> Result<(), Failure> {
     let path = home.join("genesis.json");
@@ -349,7 +225,7 @@ fn configure(
         return Ok(());
     }
     let port = |address: &str| address.rsplit_once(':').map_or("9987", |(_, port)| port).to_owned();
-    let peers: String = (file.members.iter())
+    let peers: String = (file.validators().iter())
         .filter(|(other, _)| *other != name)
         .map(|(other, entry)| format!("{other} = {:?}\n", entry.address))
         .collect();
@@ -370,7 +246,7 @@ fn configure(
          [peers]\n{peers}",
         port(&own.address)
     );
-    replace(&path, &text)
+    replace(&path, &text).map_err(Failure::general)
 }
 
 /// Gives the files to the owner of the directory, who runs the validator: root may have made them.
@@ -383,87 +259,4 @@ fn hand_over(home: &Path) -> std::io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Writes a file whole or not at all.
-fn replace(path: &Path, text: &str) -> Result<(), Failure> {
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(".draft");
-    let draft = PathBuf::from(draft);
-    let write = || {
-        let mut file = fs::File::create(&draft)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, path)
-    };
-    write().map_err(|error| named(path, &format!("cannot be written: {error}")))
-}
-
-/// A file name as a part of a command.
-fn for_shell(name: &str) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "-._/".contains(c);
-    if name.chars().all(is_plain) {
-        return name.to_owned();
-    }
-    format!("'{}'", name.replace('\'', r"'\''"))
-}
-
-pub(super) fn with_port(address: &str) -> Result<String, String> {
-    let address = text::bare(address);
-    let (host, port) = match address.rsplit_once(':') {
-        Some((host, port))
-            if !host.ends_with(':') && (!host.contains(':') || host.starts_with('[')) =>
-        {
-            (host, port.parse().ok().filter(|port| *port > 0))
-        }
-        _ => (address, Some(PORT_MESH)),
-    };
-    let host = if host.contains(':') && !host.starts_with('[') {
-        format!("[{host}]")
-    } else {
-        host.to_owned()
-    };
-    let is_host = !host.is_empty()
-        && !["0.0.0.0", "[::]"].contains(&host.as_str())
-        && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._:[]".contains(c));
-    match port.filter(|_| is_host) {
-        Some(port) => Ok(format!("{host}:{port}")),
-        None => Err(format!(
-            "{address:?} is no address: use a name such as alice.example, or alice.example:{PORT_MESH}"
-        )),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_suggested_command_can_be_pasted() {
-        for (name, expected) in [
-            ("bikes.federation", "bikes.federation"),
-            ("My Bikes.federation", "'My Bikes.federation'"),
-            ("Bob's", r"'Bob'\''s'"),
-        ] {
-            assert_eq!(for_shell(name), expected);
-        }
-    }
-
-    #[test]
-    fn an_address_has_a_port() {
-        #[rustfmt::skip]
-        let table = [
-            ("alice.example",      Some("alice.example:9987"), "a name"),
-            ("alice.example:7000", Some("alice.example:7000"), "and a port"),
-            (" 10.0.0.1 ",         Some("10.0.0.1:9987"),      "pasted"),
-            ("2001:db8::1",        Some("[2001:db8::1]:9987"), "IPv6"),
-            ("[2001:db8::1]:7000", Some("[2001:db8::1]:7000"), "IPv6 and a port"),
-            ("alice.example:0",    None,                       "no port"),
-            ("http://alice",       None,                       "a URL"),
-            ("",                   None,                       "nothing"),
-        ];
-        for (address, expected, why) in table {
-            assert_eq!(with_port(address).ok().as_deref(), expected, "{why}");
-        }
-    }
 }

@@ -1,0 +1,79 @@
+//! Writes objects to the cluster, or prints them for GitOps.
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::kubectl::Kubectl;
+use crate::{crd::BlockchainCluster, names::ANNOTATION_APPROVE};
+
+/// Annotations that describe the live object, and do not belong into Git.
+const LIVE_ANNOTATIONS: [&str; 2] =
+    ["kubectl.kubernetes.io/last-applied-configuration", ANNOTATION_APPROVE];
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(super) struct Writer {
+    /// Change nothing in the cluster, and print the manifests instead. They never include a Secret
+    #[arg(long)]
+    pub(super) print: bool,
+}
+
+impl Writer {
+    /// Fails if the object exists.
+    pub(super) fn create(self, kubectl: &Kubectl, manifest: &Value) -> Result<(), String> {
+        if self.print {
+            return print_manifest(manifest);
+        }
+        let said = kubectl.filter(&["create", "--filename=-"], manifest.to_string().as_bytes())?;
+        print!("{}", String::from_utf8_lossy(&said));
+        Ok(())
+    }
+
+    /// As [`Kubectl::edit`]. Printing needs only the right to read, and keeps fields that this version lacks.
+    pub(super) fn edit(
+        self,
+        kubectl: &Kubectl,
+        ledger: &str,
+        change: impl Fn(&BlockchainCluster) -> Result<Vec<Value>, String>,
+    ) -> Result<(), String> {
+        if !self.print {
+            return kubectl.edit(ledger, change);
+        }
+        let ledger = ledger.trim_start_matches("bcc/");
+        let live = kubectl.output(&["get", "blockchainclusters", ledger, "--output=json"])?;
+        let cluster: BlockchainCluster =
+            serde_json::from_slice(&live).map_err(|error| error.to_string())?;
+        let patch = format!("--patch={}", Value::from(change(&cluster)?));
+        let line = ["patch", "--local", "--filename=-", "--type=json", &patch, "--output=json"];
+        let edited = kubectl.filter(&line, &live)?;
+        let edited: Value = serde_json::from_slice(&edited).map_err(|error| error.to_string())?;
+        print_manifest(&declared(&edited))
+    }
+
+    /// Prints a message, apart from any manifests.
+    pub(super) fn say(self, message: &str) {
+        match self.print {
+            true => eprintln!("{message}"),
+            false => println!("{message}"),
+        }
+    }
+}
+
+fn print_manifest(manifest: &Value) -> Result<(), String> {
+    print!("---\n{}", serde_saphyr::to_string(manifest).map_err(|error| error.to_string())?);
+    Ok(())
+}
+
+/// A live object without its status, and without the metadata that the API server adds.
+fn declared(live: &Value) -> Value {
+    let mut metadata = json!({ "name": live["metadata"]["name"] });
+    for field in ["labels", "annotations"] {
+        let mut entries = live["metadata"][field].as_object().cloned().unwrap_or_default();
+        entries.retain(|key, _| !LIVE_ANNOTATIONS.contains(&key.as_str()));
+        if !entries.is_empty() {
+            metadata[field] = entries.into();
+        }
+    }
+    json!({
+        "apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "spec": live["spec"],
+    })
+}
