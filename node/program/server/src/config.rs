@@ -246,7 +246,8 @@ struct ConfigFile {
     api: cairn_api::config::ApiSection,
     /// The mesh address of each other validator, as `NAME = "host:port"`. The host is resolved at each attempt
     /// to connect, so a validator can move. If an election has given it another address, both are tried in
-    /// turn, the elected address first.
+    /// turn, the elected address first. `addresses.toml`, beside `federation.members` or else beside this file,
+    /// adds addresses in the same form without a restart. A validator announces its own line there to its peers.
     #[serde(default)]
     peers: BTreeMap<String, toml::Value>,
     #[serde(default)]
@@ -303,8 +304,7 @@ struct ConfigFile {
 #[derive(Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FederationSection {
-    /// File with the validators that this organisation wants. Without it, the member votes by command. A file
-    /// `addresses.toml` beside it may have further addresses of validators.
+    /// File with the validators that this organisation wants. Without it, the member votes by command.
     members: Option<PathBuf>,
     /// File with a table `[observers]` of `NAME = "PUBLICKEY"`, read every second. The validator admits these
     /// observers, and revokes a key whose entry is removed. [default: `observers.toml` beside
@@ -407,6 +407,12 @@ struct WrittenJoin {
 const STREAMS_MAX: usize = 100_000;
 
 impl Config {
+    /// The file with further addresses of validators, which may change while the node runs.
+    pub(crate) fn addresses_file(&self) -> PathBuf {
+        let beside = self.desired_members.as_deref().and_then(Path::parent);
+        beside.unwrap_or(&self.home).join("addresses.toml")
+    }
+
     /// The backup from which the node reads the blocks that it has dropped.
     pub(crate) fn history_backup(&self) -> Option<&Path> {
         self.retention.as_ref()?.history_backup.as_deref()
@@ -691,7 +697,7 @@ fn checked_peers(
     Ok(peers)
 }
 
-fn check_host_port(field: &str, address: &str) -> Result<(), String> {
+pub(crate) fn check_host_port(field: &str, address: &str) -> Result<(), String> {
     let sound = address.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0)
     });

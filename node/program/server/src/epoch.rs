@@ -58,6 +58,7 @@ pub(crate) use self::{
 };
 use crate::{
     LOG_TARGET,
+    addresses::AddressUpdater,
     catching_up::CatchingUp,
     certified::Certifier,
     config::Config,
@@ -228,11 +229,15 @@ impl EpochOpener {
         node.certifier.begin(config, &epoch, &shell)?;
         self.observers.attach(shell.status(), node.certifier.service());
         epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
+        let addresses = block_in_place(|| {
+            AddressUpdater::open(config, Arc::clone(&epoch.mesh), Arc::clone(&self.observers))
+        });
         self.mesh.start(&epoch.mesh)?;
         let unknown_peers = UnknownPeers::new(&node.config, &epoch.history);
         self.attach(&epoch, &shell, signs_from, Arc::clone(&unknown_peers));
 
         let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
+        tasks.push(tokio::spawn(addresses.run()).abort_handle());
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
         let (mesh, wanted) = (Arc::clone(&epoch.mesh), Arc::clone(&wants_snapshot));

@@ -12,6 +12,7 @@
 //! | `certified` | collects and gives the signatures of certified reads |
 //! | `erasure` | connects the eraser with the rest of the node |
 //! | `purge` | removes the copies of erased transactions outside the store |
+//! | `addresses` | follows the file of addresses, and remembers those that peers announce |
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `tiered` | lets the API and the services read dropped blocks from the backup |
 //! | `refill` | replaces damaged blocks from the backup |
@@ -58,6 +59,7 @@
 //! chain, the log, the mesh, the indexes and the store. A failed write or sync, or a broken invariant,
 //! ends the process with an exit code (`docs/reference/errors.md`) of its own.
 
+mod addresses;
 mod block_tree;
 mod catching_up;
 mod certified;

@@ -3,7 +3,7 @@
 mod setup;
 mod status;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api::{NodeStatus, QuorumHeight};
@@ -23,12 +23,12 @@ use tokio::{
 pub use self::setup::{ObserverSetup, ObserverSetupReport};
 pub(crate) use self::status::{NO_VOTE, mark_metrics};
 use crate::{
-    LOG_TARGET, block_tree,
+    addresses::AddressFile,
+    block_tree,
     certified::ValidatorConnections,
     config::{Config, ObserverConfig},
     epoch::{Node, join::SnapshotFetch, require_protocol},
     failures::fatal_failure,
-    governance::listed_addresses,
     past::Past,
     recovery::{
         first_difference,
@@ -189,15 +189,10 @@ impl ValidatorConnections for Upstream {
 
 /// `[peers]`, and the file of addresses beside the configuration, which may change.
 fn address_book(config: &Config) -> AddressBook {
-    let (peers, beside) = (config.peers.clone(), config.home.join("cairn.toml"));
-    let (mut listed, mut logged) = (BTreeMap::new(), None);
+    let peers = config.peers.clone();
+    let mut file = AddressFile::of(config);
     AddressBook::open(&config.data, move || {
-        let problem = listed_addresses(&beside).map(|read| listed = read).err();
-        if let Some(why) = problem.as_ref().filter(|_| problem != logged) {
-            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
-        }
-        logged = problem;
-        peers.clone().into_iter().chain(listed.clone()).collect()
+        peers.clone().into_iter().chain(file.read().clone()).collect()
     })
 }
 

@@ -24,6 +24,7 @@ use tokio::{
 
 use super::{
     AskError, Channel, Hello, Peer, Services,
+    addresses::AddressBook,
     counters::{PeerBytes, PeerTraffic, Tally, count},
     duplicate::{self, Notice},
     frame::{self, Frame, FrameError, Kind, PAYLOAD_BYTES_MAX},
@@ -324,6 +325,9 @@ impl Connection {
     fn receive(self: &Arc<Self>, frame: Frame) -> Result<(), FrameError> {
         match frame.kind {
             Kind::Ping => self.reads_packed.store(frame.id & READS_PACKED != 0, Relaxed),
+            Kind::OneWay if AddressBook::is_announcement(&frame) => {
+                self.services.addresses.receive(self.peer, &frame.payload);
+            }
             Kind::OneWay => match (Notice::read(&frame), self.services.of(frame.channel)) {
                 (Some(notice), _) => self.services.notices.add(self.peer, notice),
                 (None, Some(service)) => service.notify(self.peer, frame.payload),

@@ -1,5 +1,9 @@
-//! Connections to all peers: accepts some, dials the others, and dials again when a connection ends. A validator that is not dialled asks for it with a short connection of its own: the
-//! peer may be waiting for its next attempt, or trying an earlier address.
+//! Connections to all peers: dials each, accepts each, and dials again when a connection ends.
+//!
+//! Of two validators, the one whose name comes first decides which connection they use. It *dials*, and its connection
+//! serves at once. The other one *offers* a connection, and uses it only when bytes arrive on it. An offer makes the
+//! first one dial at once, and is accepted if that gives no connection. So both sides end with the same connection,
+//! and one of them needs the other's address. Released programs accept no offer, but use one that is accepted.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -28,6 +32,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream, server};
 use super::{
     Channel, ConsensusKeys, Contact, EVENTS, FORMER_MEMBER, Hello, Identity, Members, Peer,
     PeerEvent, Services, SharedCredential,
+    addresses::{AddressBook, Rotation},
     connection::{Connection, Remote},
     count,
     counters::Tally,
@@ -53,8 +58,11 @@ const DIAL_BACKOFF: Backoff = Backoff::from_millis(50, 2000);
 /// A connection that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
 
-/// The pauses between requests to be dialled.
-const ASK_BACKOFF: Backoff = Backoff::from_millis(1000, 16_000);
+/// The pauses between offers of a connection.
+const OFFER_BACKOFF: Backoff = Backoff::from_millis(250, 2000);
+
+/// How long an offer waits for this side's own connection. One that comes later replaces it.
+const OFFER_WAIT: Duration = Duration::from_secs(1);
 
 /// Before the next attempt to accept after the listener failed, for example without file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -67,7 +75,6 @@ pub(super) struct Connections {
     pub(super) events: broadcast::Sender<PeerEvent>,
     pub(super) identity: Identity,
     pub(super) hello: Hello,
-    pub(super) addresses: BTreeMap<Peer, Vec<String>>,
     pub(super) consensus_keys: OnceLock<ConsensusKeys>,
     /// Keys that may send inquiries, and nothing else.
     pub(super) former_members: Mutex<Vec<PublicKey>>,
@@ -106,16 +113,16 @@ impl Connections {
             true => hello::VERSION_WITHOUT_RELEASED,
             false => hello::VERSION,
         };
+        let addresses = AddressBook::new(members.names.clone(), me, addresses);
         Arc::new(Self {
             me,
-            services: Arc::default(),
+            services: Arc::new(Services { addresses, ..Services::default() }),
             identity: Identity::new(credential, members.chain, Arc::clone(&tally)),
             hello: Hello { version, chain: members.chain, index, incarnation },
             tally,
             events: broadcast::Sender::new(EVENTS),
             dial_now: members.keys.iter().map(|_| Notify::new()).collect(),
             members,
-            addresses,
             consensus_keys: OnceLock::new(),
             former_members: Mutex::default(),
             guests: Mutex::default(),
@@ -168,7 +175,7 @@ impl Connections {
         known.or_else(|| self.guests.lock().name(peer)).unwrap_or_else(|| "?".to_owned())
     }
 
-    /// Whether this side dials that peer, and the peer accepts.
+    /// Whether this side dials that peer, and the peer offers.
     fn dials(&self, peer: Peer) -> bool {
         let Members { names, is_guest, .. } = &self.members;
         let name = names.get(usize::from(peer));
@@ -206,6 +213,9 @@ impl Connections {
         // Also when this task is aborted.
         let _remove = RemoveOnDrop { connections: self, connection: &connection };
         self.connected(&connection);
+        if let Some(announcement) = self.services.addresses.announcement() {
+            connection.send(Channel::Blocks, announcement);
+        }
         let name = self.name(connection.peer);
         // A peer that has refused this process once will do so at each attempt.
         if self.is_reported_by(connection.peer) {
@@ -224,8 +234,8 @@ impl Connections {
         self.services.notices.has_one_of(peer)
     }
 
-    /// A peer's process has connected to this side: takes the connection if this side is the one to be
-    /// dialled, unless another process of that peer keeps it.
+    /// A peer's process has connected to this side: takes the connection, unless another process of that peer
+    /// keeps it, or this side's own connection serves.
     pub(super) async fn accepted(
         self: &Arc<Self>,
         remote: Remote,
@@ -236,6 +246,10 @@ impl Connections {
             Contest::Lost(None) => {}
             Contest::Free if self.dials(remote.hello.index) && !self.members.is_guest => {
                 self.redial(remote.hello);
+                sleep(OFFER_WAIT).await;
+                if self.to(remote.hello.index).is_none() {
+                    self.serve(remote, stream).await;
+                }
             }
             // The loser may be the process at the validator's address, so the winner is not dialled.
             Contest::Free | Contest::Won => self.serve(remote, stream).await,
@@ -324,7 +338,7 @@ impl Connections {
         }
     }
 
-    /// A peer without a connection asks to be dialled. A connection to an earlier process of it is broken.
+    /// Dials a peer that has offered a connection. A connection to an earlier process of it is broken.
     pub(super) fn redial(&self, theirs: Hello) {
         if let Some(old) = self.to(theirs.index).filter(|it| it.incarnation != theirs.incarnation) {
             old.close();
@@ -377,7 +391,7 @@ impl HandshakeError {
     }
 }
 
-/// Starts the tasks that accept connections, dial, and ask to be dialled.
+/// Starts the tasks that accept, dial and offer connections.
 pub(super) fn start(connections: &Arc<Connections>, tasks: &Tasks, listener: TcpListener) {
     tasks.spawn(accept(Arc::clone(connections), tasks.clone(), listener));
     let services = Arc::clone(&connections.services);
@@ -386,22 +400,12 @@ pub(super) fn start(connections: &Arc<Connections>, tasks: &Tasks, listener: Tcp
         if peer == connections.me {
             continue;
         }
-        let Some(addresses) = connections.addresses.get(&peer).filter(|it| !it.is_empty()).cloned()
-        else {
-            if connections.dials(peer) {
-                tracing::warn!(
-                    target: "cairn_node::mesh::links", peer = connections.name(peer),
-                    "no address is known: it cannot be dialled"
-                );
-            }
-            continue;
-        };
         let connector =
             TlsConnector::from(connections.identity.client(Some(*key), Some(tls::KEY_PROOF)));
         if connections.dials(peer) {
-            tasks.spawn(dial(Arc::clone(connections), peer, addresses, connector));
+            tasks.spawn(dial(Arc::clone(connections), peer, connector));
         } else {
-            tasks.spawn(ask_to_be_dialled(Arc::clone(connections), peer, addresses, connector));
+            tasks.spawn(offer(Arc::clone(connections), peer, connector));
         }
     }
 }
@@ -484,12 +488,8 @@ async fn finish_handshake(
 
 /// Tries the addresses in turn; the member key proves who answers. It stays at one that gave a stable connection, and
 /// at one that refuses this process, because that notice must be renewed before it expires.
-async fn dial(
-    connections: Arc<Connections>,
-    peer: Peer,
-    mut addresses: Vec<String>,
-    connector: TlsConnector,
-) {
+async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector) {
+    let mut addresses = Rotation::default();
     let dial_now = &connections.dial_now[usize::from(peer)];
     let (mut backoff, mut has_dialled) = (DIAL_BACKOFF, false);
     loop {
@@ -501,7 +501,11 @@ async fn dial(
         if let Some(connection) = connections.to(peer) {
             connection.closed().await;
         }
-        let shaken = match look_up(&addresses[0]).await {
+        let found = match addresses.current(&connections.services.addresses.all(peer)) {
+            Some(address) => look_up(&address).await,
+            None => Err(io::Error::other("no address is known: add it to addresses.toml")),
+        };
+        let shaken = match found {
             Ok(found) => {
                 let shake = async {
                     let stream = tokio::select! {
@@ -528,17 +532,17 @@ async fn dial(
                 } else {
                     is_refused = connections.is_reported_by(peer);
                     if !is_refused {
-                        addresses.rotate_left(1);
+                        addresses.advance();
                     }
                 }
             }
             Ok(None) => {
-                addresses.rotate_left(1);
+                addresses.advance();
                 continue;
             }
             Err(error) => {
                 connections.failed(&connections.name(peer), &error);
-                addresses.rotate_left(1);
+                addresses.advance();
             }
         }
         tokio::select! {
@@ -548,21 +552,15 @@ async fn dial(
     }
 }
 
-/// Asks a peer to dial, for as long as there is no connection. A peer for which this member is a guest never
-/// dials it, and uses the connection of the request. That happens to a member that lacks the blocks in which it
-/// left and was proposed again.
-async fn ask_to_be_dialled(
-    connections: Arc<Connections>,
-    peer: Peer,
-    mut addresses: Vec<String>,
-    connector: TlsConnector,
-) {
-    let mut backoff = ASK_BACKOFF;
-    loop {
-        if connections.to(peer).is_some() {
+/// Offers a connection to a peer, for as long as there is none.
+async fn offer(connections: Arc<Connections>, peer: Peer, connector: TlsConnector) {
+    let mut addresses = Rotation::default();
+    let mut backoff = OFFER_BACKOFF;
+    while !is_planted("mesh-dials-once") {
+        if let Some(connection) = connections.to(peer) {
+            connection.closed().await;
             backoff.reset();
-        } else {
-            let address = addresses[0].clone();
+        } else if let Some(address) = addresses.current(&connections.services.addresses.all(peer)) {
             let ask = async {
                 let found = look_up(&address).await?;
                 let stream = TcpStream::connect(&found[..]).await?;
@@ -582,10 +580,11 @@ async fn ask_to_be_dialled(
                 && connections.to(peer).is_none()
             {
                 connections.serve(remote, stream).await;
+                backoff.reset();
             }
             // A notice must be renewed before it expires.
             if !connections.is_reported_by(peer) {
-                addresses.rotate_left(1);
+                addresses.advance();
             }
         }
         sleep(pause(&mut backoff, connections.is_reported_by(peer))).await;

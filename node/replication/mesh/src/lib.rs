@@ -1,14 +1,14 @@
 //! Connections between validators: TCP with mutual TLS, where the chain names each side's key.
 //! Services registered for a channel interpret the bytes.
 //!
-//! Each pair of validators shares one connection: the one whose name comes first dials, the other one
-//! accepts. A guest, which follows the chain without being a validator, dials all.
+//! Each pair of validators shares one connection, which either of them may open. A guest, which follows the chain
+//! without being a validator, dials all.
 //! Delivery is not guaranteed: a message is queued or dropped, a request is answered or not, and a caller
 //! that needs an answer retries.
 //!
 //! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
 //! `frame` (wire format), `packing` (packed transactions), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
-//! as one validator), `guests`, `connections` (dialling and accepting all peers), `inquiry` (a request without a
+//! as one validator), `guests`, `addresses`, `connections` (dialling and accepting all peers), `inquiry` (a request without a
 //! connection), `observers` (connections that only ask).
 //!
 //! # Connections
@@ -49,9 +49,11 @@
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
 //! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
+//! | announcement of addresses | For each peer without a connection, one more address is dialled in turn, where only that peer's key gets past the TLS handshake. Guests have none. |
 //! | inquiry | The answers of [`Channel::Blocks`], one at a time. |
 //! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
 
+mod addresses;
 mod connection;
 mod connections;
 mod counters;
@@ -88,6 +90,7 @@ use tokio::sync::{broadcast, watch};
 #[doc(hidden)]
 pub use self::frame::{Frame, FrameError, take as take_frame};
 use self::{
+    addresses::AddressBook,
     connections::{Connections, Tasks},
     counters::count,
     duplicate::{Notices, Other},
@@ -96,6 +99,7 @@ use self::{
     tls::Identity,
 };
 pub use self::{
+    addresses::{Addresses, is_address},
     counters::{Counters, PeerTraffic},
     credentials::SharedCredential,
     duplicate::DuplicateReports,
@@ -224,10 +228,11 @@ pub enum PeerEvent {
 /// Events kept for a slow receiver. One that lags further gets an error, and reads [`Mesh::connected`].
 const EVENTS: usize = 1024;
 
-/// The receivers of each channel's frames, and of reports that another process runs as this validator.
+/// The receivers of each channel's frames, of announced addresses, and of reports that another process runs as this validator.
 #[derive(Default)]
 struct Services {
     channels: [OnceLock<Arc<dyn Service>>; 6],
+    addresses: AddressBook,
     notices: Notices,
     observers: OnceLock<Arc<dyn ObserverService>>,
 }
@@ -416,9 +421,23 @@ impl Mesh {
         tokio::time::timeout(within, answer).await.ok()?.ok()
     }
 
-    /// All addresses at which a peer is tried.
-    pub fn addresses(&self, peer: Peer) -> &[String] {
-        self.connections.addresses.get(&peer).map(Vec::as_slice).unwrap_or_default()
+    /// The addresses of a peer from the chain and from this member. Those that peers have announced are dialled too.
+    pub fn addresses(&self, peer: Peer) -> Vec<String> {
+        self.connections.services.addresses.known(peer)
+    }
+
+    /// Dials the `listed` addresses too, and announces the one with this validator's name. `remembered` are
+    /// earlier results of [`Mesh::announced_addresses`]. What the peers have announced is passed on only by this
+    /// call, so its caller sets the rate.
+    pub fn update_addresses(&self, listed: &Addresses, remembered: &Addresses) {
+        if let Some(announcement) = self.connections.services.addresses.update(listed, remembered) {
+            self.broadcast(Channel::Blocks, announcement);
+        }
+    }
+
+    /// The last address that each validator has announced for itself.
+    pub fn announced_addresses(&self) -> Addresses {
+        self.connections.services.addresses.announced()
     }
 
     /// Whether there is a connection to that peer.

@@ -403,6 +403,72 @@ async fn a_validator_that_is_not_dialled_asks_for_it() {
     assert!(waiting.mesh.connected().is_empty(), "the request is no connection");
 }
 
+/// An address that a validator has left. It stays bound, so that no other test gets its port.
+async fn left_address() -> String {
+    let (mut listeners, mut at) = listeners(1).await;
+    let listener = listeners.remove(0);
+    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+    at.remove(0)
+}
+
+fn listed(peer: Peer, address: &str) -> Addresses {
+    Addresses::from([(format!("validator-{peer}"), address.to_owned())])
+}
+
+#[tokio::test]
+async fn a_validator_at_a_new_address_is_connected_whatever_its_name() {
+    for moved in 0..3 {
+        let (listeners, mut at) = listeners(3).await;
+        at[moved] = left_address().await;
+        let node = |(n, listener): (u8, _)| node(members(3, 1), n.into(), &key(n), listener, &at);
+        let nodes: Vec<Node> = (0..).zip(listeners).map(node).collect();
+        eventually("connected", || nodes.iter().all(|it| it.mesh.connected().len() == 2)).await;
+        let mesh = &nodes[moved].mesh;
+        for peer in mesh.connected() {
+            let answer = mesh.ask(peer, Channel::Blocks, Bytes::from_static(b"ab"), DEADLINE).await;
+            assert_eq!(answer.unwrap(), "ba");
+        }
+        assert_eq!((mesh.counters().connects, mesh.counters().disconnects), (2, 0));
+    }
+}
+
+#[tokio::test]
+async fn an_offer_does_not_replace_the_connection_that_serves() {
+    let (nodes, _) = connected(2).await;
+    let hello = nodes[1].mesh.connections.hello;
+    let address = "127.0.0.1".parse().unwrap();
+    let remote = connection::Remote { hello, key: None, address, began: Stopwatch::start() };
+    let (here, mut there) = tokio::io::duplex(1024);
+    nodes[0].mesh.connections.accepted(remote, here).await;
+    assert_eq!(there.read_to_end(&mut Vec::new()).await.unwrap(), 0, "it is closed unused");
+    assert_eq!(nodes[0].mesh.counters().connects, 1);
+}
+
+#[tokio::test]
+async fn two_validators_that_have_moved_find_each_other_beside_a_liar() {
+    let (listeners, real) = listeners(4).await;
+    let mut at = real.clone();
+    at[2] = left_address().await;
+    at[3] = left_address().await;
+    let node = |(n, listener): (u8, _)| node(members(4, 1), n.into(), &key(n), listener, &at);
+    let nodes: Vec<Node> = (0..).zip(listeners).map(node).collect();
+    // The liar says that both are at its own address.
+    let lies = [2, 3].into_iter().flat_map(|peer| listed(peer, &real[0])).collect();
+    let none = Addresses::new();
+    nodes[0].mesh.update_addresses(&none, &lies);
+    let book = &nodes[2].mesh.connections.services.addresses;
+    eventually("the lie is dialled", || nodes[2].mesh.counters().unauthenticated > 0).await;
+    assert_eq!(book.all(3), [at[3].clone(), real[0].clone()]);
+
+    nodes[3].mesh.update_addresses(&listed(3, &real[3]), &none);
+    eventually("they are connected", || {
+        nodes[1].mesh.update_addresses(&none, &none);
+        nodes[2].mesh.is_connected(3)
+    })
+    .await;
+    assert_eq!(nodes[1].mesh.announced_addresses(), listed(3, &real[3]));
+}
+
 #[tokio::test]
 async fn a_new_process_that_asks_to_be_dialled_ends_the_connection_to_the_old_one() {
     let (nodes, _) = connected(2).await;
@@ -446,9 +512,9 @@ async fn of_two_processes_of_a_validator_the_earlier_stays_connected_and_both_ar
         assert!(reporters(&nodes[peer]).is_empty(), "the report is about validator 1");
     }
     assert_eq!(copy.echo.asked.load(Relaxed), 0, "the copy is asked nothing");
-    // When the earlier process is gone, the other one takes its place where it dials itself.
+    // When the earlier process is gone, the other one takes its place.
     nodes[1].mesh.stop().await;
-    eventually("the copy is connected", || copy.mesh.connected() == [2]).await;
+    eventually("the copy is connected", || copy.mesh.connected() == [0, 2]).await;
 }
 
 /// A member's connection without answers, like that of a paused process.

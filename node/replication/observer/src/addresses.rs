@@ -8,12 +8,10 @@ use std::{
 };
 
 use cairn_ledger::federation::Federation;
+use cairn_mesh::is_address;
 
 /// The file in the data directory with the last address at which each validator answered.
 const FILE: &str = "sources.json";
-
-/// The length of the longest host name with a port.
-const ADDRESS_BYTES_MAX: usize = 259;
 
 /// Addresses by the names of validators.
 pub(crate) type Addresses = BTreeMap<String, String>;
@@ -65,9 +63,4 @@ impl AddressBook {
         wanted.extend(configured.into_iter().map(|(name, address)| (address, name)));
         wanted
     }
-}
-
-fn is_address(text: &str) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
-    text.contains(':') && text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(is_allowed)
 }

@@ -71,7 +71,7 @@ pub struct ObserverPort {
     ledger: LocalLedger,
     member_key: PublicKey,
     writers: Vec<Writer>,
-    addresses: Bytes,
+    addresses: Mutex<Bytes>,
     budget: Arc<Budget>,
     epoch: Mutex<Option<ServedEpoch>>,
 }
@@ -90,9 +90,16 @@ impl ObserverPort {
         PortSettings { writers, mib_per_second }: PortSettings,
         peers: &BTreeMap<String, String>,
     ) -> Arc<Self> {
-        let addresses = serde_json::to_vec(peers).expect("texts are JSON").into();
+        let addresses = Mutex::default();
         let (budget, epoch) = (Budget::new(mib_per_second), Mutex::default());
-        Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch })
+        let port = Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch });
+        port.set_addresses(peers);
+        port
+    }
+
+    /// Replaces the addresses of validators that observers are told.
+    pub fn set_addresses(&self, peers: &BTreeMap<String, String>) {
+        *self.addresses.lock() = serde_json::to_vec(peers).expect("texts are JSON").into();
     }
 
     /// Points the port at a new epoch. `read_signer` signs certified reads.
@@ -166,7 +173,7 @@ impl ObserverPort {
                 from.send(bytes.len()).await;
                 Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
             }
-            Request::Addresses => Ok(self.addresses.clone()),
+            Request::Addresses => Ok(self.addresses.lock().clone()),
             Request::Forward(body) if self.takes_writes(&key) => {
                 from.work(move || self.submit(&key, &body)).await.map(|()| Bytes::new())
             }

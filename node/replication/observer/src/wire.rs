@@ -35,7 +35,7 @@ pub enum Request {
     },
     /// The header at a height with its certificate, or the last one if that is lower.
     CertifiedHeader(Height),
-    /// The configured addresses of the other validators, as a JSON object by name.
+    /// The addresses of the validators, as a JSON object by name.
     Addresses,
     /// A part of a snapshot, or the range of stored blocks.
     Snapshot(SnapshotRequest),

@@ -77,7 +77,7 @@ impl World {
         }
         self.north.nodes[at].mesh_port += 1;
         self.north.write_addresses();
-        // Of two validators, the one whose name comes first dials. It reads the new address at its start.
+        // Those that would dial the old machine read the new address at their start.
         let name = self.north.nodes[at].name.clone();
         let dialling = self.north.nodes.iter_mut().filter(|it| it.is_observer || it.name < name);
         dialling.for_each(Node::kill);

@@ -70,7 +70,8 @@ impl Duties<'_> {
             chain: self.shell.block_inbox(),
             status: self.status.subscribe(),
             configured: self.node.config.peers.values().cloned().collect(),
-            desired_members: self.node.config.desired_members.clone(),
+            name: self.node.config.name.clone(),
+            addresses_file: self.node.config.addresses_file(),
             unknown_peers: Arc::clone(&self.unknown_peers),
             has_registered_key: match self.epoch.role {
                 Role::Voter(..) | Role::WithoutJournal(_) => true,

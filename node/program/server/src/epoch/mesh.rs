@@ -14,7 +14,6 @@ use tokio::{net::TcpListener, task::block_in_place};
 
 use super::Node;
 use crate::{
-    LOG_TARGET,
     config::Config,
     start::{
         founding::may_have_changed,
@@ -45,9 +44,12 @@ impl Peers {
     ) -> Result<Self, Failure> {
         let tip = history.tip();
         let record = tip.record();
+        let is_elected = |it: Member| it.validator.name == config.name && !it.address.is_empty();
         let contact = |Member { validator, address }| {
             let configured = config.peers.get(&validator.name).cloned().unwrap_or_default();
-            if is_planted("elected-address-only") && !address.is_empty() {
+            if is_planted("elected-address-only")
+                && (!address.is_empty() || record.members().any(is_elected))
+            {
                 return Contact::new(validator, address);
             }
             Contact::new(validator, address).or_at(configured)
@@ -90,13 +92,6 @@ impl MeshOpener {
             }
             Role::Guest => true,
         };
-        let others = (0..).zip(&peers.contacts).filter(|(index, _)| *index != peers.me);
-        for (_, Contact { name, .. }) in others.filter(|(_, it)| it.addresses.is_empty()) {
-            // The validator whose name is smaller connects to the other one.
-            if is_guest || node.config.name < *name {
-                tracing::error!(target: LOG_TARGET, validator = %name, "there is no connection to this validator, because its address is not known: add it to [peers] and restart");
-            }
-        }
         let mesh = Mesh::new(MeshConfig {
             chain: node.genesis.chain(),
             peers: peers.contacts,

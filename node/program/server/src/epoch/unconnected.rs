@@ -23,7 +23,7 @@ use cairn_query::Query;
 use futures_util::future::join_all;
 use tokio::{sync::watch, time::sleep};
 
-use crate::{LOG_TARGET, governance::listed_addresses, recovery::UnknownPeers};
+use crate::{addresses::listed_addresses, recovery::UnknownPeers};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
@@ -45,8 +45,10 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) status: watch::Receiver<NodeStatus>,
     /// The addresses in the configuration. They may be those of validators that are not known yet.
     pub(super) configured: Vec<String>,
-    /// The file of desired members. The addresses beside it may change while the process runs.
-    pub(super) desired_members: Option<PathBuf>,
+    /// The name of this validator.
+    pub(super) name: String,
+    /// It may change while the process runs.
+    pub(super) addresses_file: PathBuf,
     /// A recovery needs their heights.
     pub(super) unknown_peers: Arc<UnknownPeers>,
     /// Whether this process has the consensus key that its blocks name.
@@ -86,19 +88,21 @@ impl UnconnectedCatchUp {
     /// The addresses that have proved to have the next block, unless connections can provide it.
     async fn sources(&self) -> Vec<String> {
         let refusing = self.mesh.refusals().into_keys().filter(|_| self.has_registered_key);
-        let refusing: Vec<_> = refusing.flat_map(|peer| self.addresses(peer)).collect();
+        let refusing: Vec<_> = refusing.flat_map(|peer| self.mesh.addresses(peer)).collect();
         let mut sources: Vec<_> = self.ahead(refusing).await.into_iter().map(|it| it.0).collect();
         if self.status.borrow().quorum {
             return sources;
         }
         let listed = self.listed();
         let (connected, mut addresses) = (self.mesh.connected(), BTreeSet::new());
-        addresses.extend(self.configured.iter().chain(&listed).map(String::as_str));
-        for address in connected.iter().flat_map(|peer| self.addresses(*peer)) {
-            addresses.remove(address);
+        addresses.extend(self.configured.iter().cloned().chain(listed));
+        for address in connected.iter().flat_map(|peer| self.mesh.addresses(*peer)) {
+            addresses.remove(&address);
         }
         for (peer, _) in self.validators().filter(|(peer, _)| !connected.contains(peer)) {
-            addresses.extend(self.addresses(peer));
+            if self.mesh.name(peer) != self.name {
+                addresses.extend(self.mesh.addresses(peer));
+            }
         }
         let (ahead, tip) = (self.ahead(addresses).await, self.query.height());
         let will_serve = self.validators().filter(|(peer, key)| {
@@ -113,23 +117,18 @@ impl UnconnectedCatchUp {
         sources
     }
 
-    fn addresses(&self, peer: Peer) -> impl Iterator<Item = &str> {
-        self.mesh.addresses(peer).iter().map(String::as_str)
-    }
-
+    /// The addresses of the others in the member's file.
     fn listed(&self) -> Vec<String> {
-        let Some(members) = &self.desired_members else { return Vec::new() };
-        listed_addresses(members).map(|it| it.into_values().collect()).unwrap_or_else(|why| {
-            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
-            Vec::new()
-        })
+        let mut listed = listed_addresses(&self.addresses_file).unwrap_or_default();
+        listed.remove(&self.name);
+        listed.into_values().collect()
     }
 
     /// The addresses that answer with a certificate for the next block, and their member keys.
-    async fn ahead(&self, addresses: impl IntoIterator<Item = &str>) -> Vec<(String, PublicKey)> {
+    async fn ahead(&self, addresses: impl IntoIterator<Item = String>) -> Vec<(String, PublicKey)> {
         let (next, mut asked) = (self.query.height().next(), Vec::new());
         for address in addresses {
-            asked.push(self.has_block(address.to_owned(), next));
+            asked.push(self.has_block(address, next));
         }
         join_all(asked).await.into_iter().flatten().collect()
     }

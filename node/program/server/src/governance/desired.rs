@@ -17,24 +17,6 @@ use serde::{
 
 use cairn_base::toml_text::parse_toml;
 
-/// The name of a file beside that of the members. It has the format of `[peers]`.
-const ADDRESSES_FILE: &str = "addresses.toml";
-
-/// The addresses beside the file of members. A validator asks there for blocks when it knows none of today's
-/// validators. They cause no election.
-///
-/// # Errors
-/// A sentence that names the file and what is wrong. A missing file has no addresses.
-pub(crate) fn listed_addresses(members: &Path) -> Result<BTreeMap<String, String>, String> {
-    let path = members.with_file_name(ADDRESSES_FILE);
-    if !path.exists() {
-        return Ok(BTreeMap::new());
-    }
-    let text = text::read(&path).map_err(|error| error.to_string());
-    let table = text.and_then(|text| parse_toml::<BTreeMap<String, String>>(&text));
-    table.map_err(|why| format!("{}: {why}", path.display()))
-}
-
 /// Whether the file of members lists validators, and not this one.
 pub(crate) fn is_left_out(members: &Path, name: &str) -> bool {
     DesiredMembers::read(members)

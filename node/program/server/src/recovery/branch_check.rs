@@ -116,8 +116,9 @@ impl BranchCheck {
     /// a former address. On another branch the peer may have another key.
     async fn inquire(&self, peer: Peer, at_most: Height) -> Option<CertifiedHeader> {
         let key = self.history.epoch().set.validators().get(usize::from(peer))?.member_key;
+        let addresses = self.mesh.addresses(peer);
         let (mut asked, mut other) = (FuturesUnordered::new(), None);
-        for address in self.mesh.addresses(peer) {
+        for address in &addresses {
             let request = Request::CertifiedHeader(at_most).encode();
             asked.push(self.mesh.inquire(address, request, ANSWER_WITHIN));
         }

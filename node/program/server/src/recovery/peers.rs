@@ -89,7 +89,7 @@ impl ChainRecovery {
                 AskError::Declined { reason, .. } => {
                     reason.chars().filter(|it| !it.is_control()).take(REASON_CHARS_MAX).collect()
                 }
-                AskError::Disconnected(_) => match epoch.mesh.addresses(peer) {
+                AskError::Disconnected(_) => match epoch.mesh.addresses(peer).as_slice() {
                     [] => "it is not connected".to_owned(),
                     tried => format!("it is not connected (tried at {})", tried.join(" and ")),
                 },

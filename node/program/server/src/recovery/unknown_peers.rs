@@ -16,7 +16,7 @@ use cairn_mesh::Mesh;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use crate::{config::Config, governance::listed_addresses};
+use crate::{addresses::listed_addresses, config::Config};
 
 const REPORT_WITHIN: Duration = Duration::from_secs(2);
 
@@ -27,8 +27,8 @@ pub(crate) struct UnknownPeers {
     /// The names of this process, and of all present and former validators.
     known: Vec<String>,
     configured: BTreeMap<String, String>,
-    /// The file of desired members. The addresses beside it may change while the process runs.
-    desired_members: Option<PathBuf>,
+    /// It may change while the process runs.
+    addresses_file: PathBuf,
     /// The height that each address has reported, if it has answered the last inquiry.
     heights: Mutex<BTreeMap<String, Height>>,
 }
@@ -40,7 +40,7 @@ impl UnknownPeers {
         Arc::new(Self {
             known: validators.map(|it| it.name.clone()).chain([config.name.clone()]).collect(),
             configured: config.peers.clone(),
-            desired_members: config.desired_members.clone(),
+            addresses_file: config.addresses_file(),
             heights: Mutex::default(),
         })
     }
@@ -93,7 +93,7 @@ impl UnknownPeers {
 
     /// Their addresses by name.
     fn addresses(&self) -> BTreeMap<String, String> {
-        let listed = self.desired_members.as_deref().and_then(|it| listed_addresses(it).ok());
+        let listed = listed_addresses(&self.addresses_file);
         let mut all = self.configured.clone();
         all.extend(listed.unwrap_or_default());
         all.retain(|name, _| !self.known.contains(name));
@@ -110,7 +110,7 @@ mod tests {
         let peers = UnknownPeers {
             known: Vec::new(),
             configured: BTreeMap::from([("erin".to_owned(), "erin:9987".to_owned())]),
-            desired_members: None,
+            addresses_file: PathBuf::new(),
             heights: Mutex::default(),
         };
         let after = |height: Option<u64>| {

@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     CannotStart, LOG_TARGET, Problem,
+    addresses::listed_addresses,
     catching_up::{CatchingUp, lost_blocks_because},
     config::{Config, OrderKind},
     epoch::{
@@ -27,7 +28,6 @@ use crate::{
         signing::{Signing, check_not_misplaced, open_signing, set_aside_replaced_key},
     },
     failures::{create_dir_failure, store_failure},
-    governance::listed_addresses,
     recovery::{adopt_spare_key, fork},
 };
 
@@ -157,8 +157,8 @@ fn has_peers(config: &Config, genesis: &Genesis, member_key: &MemberKey) -> bool
         Some(_) if !CatchingUp::is_recorded(&config.data) => false,
         // It may lack the blocks in which the others were elected.
         Some(_) | None => {
-            let listed = config.desired_members.as_deref().and_then(|it| listed_addresses(it).ok());
-            let mut names = config.peers.keys().chain(listed.iter().flat_map(|it| it.keys()));
+            let listed = listed_addresses(&config.addresses_file()).unwrap_or_default();
+            let mut names = config.peers.keys().chain(listed.keys());
             has_other(genesis.set()) || names.any(|name| *name != config.name)
         }
     }

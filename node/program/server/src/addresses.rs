@@ -1,0 +1,115 @@
+//! The addresses of validators that change while the process runs: those in the member's file, and those that the
+//! peers announce.
+
+use std::{
+    fs,
+    io::Write,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use cairn_base::{text, toml_text::parse_toml};
+use cairn_mesh::{Addresses, Mesh};
+use cairn_observer::ObserverPort;
+use tokio::{task::block_in_place, time::sleep};
+
+use crate::{
+    LOG_TARGET,
+    config::{Config, check_host_port},
+};
+
+/// The file in the data directory with the last address that each peer has announced.
+const REMEMBERED_FILE: &str = "peers.json";
+
+const READ_EVERY: Duration = Duration::from_secs(1);
+
+/// Reads [`Config::addresses_file`], which has the format of `[peers]`. Its addresses cause no election.
+///
+/// # Errors
+/// A sentence that names the file and what is wrong. A missing file has no addresses.
+pub(crate) fn listed_addresses(path: &Path) -> Result<Addresses, String> {
+    let read = || -> Result<Addresses, String> {
+        let text = text::read(path).map_err(|error| error.to_string())?;
+        let listed: Addresses = parse_toml(&text)?;
+        listed.iter().try_for_each(|(name, address)| check_host_port(name, address))?;
+        Ok(listed)
+    };
+    if !path.exists() {
+        return Ok(Addresses::new());
+    }
+    read().map_err(|why| format!("{}: {why}", path.display()))
+}
+
+/// The member's file of addresses. While it is invalid, its last valid content holds.
+pub(crate) struct AddressFile {
+    path: PathBuf,
+    listed: Addresses,
+    logged: Option<String>,
+}
+
+impl AddressFile {
+    pub(crate) fn of(config: &Config) -> Self {
+        Self { path: config.addresses_file(), listed: Addresses::new(), logged: None }
+    }
+
+    pub(crate) fn read(&mut self) -> &Addresses {
+        let problem = listed_addresses(&self.path).map(|read| self.listed = read).err();
+        if let Some(why) = problem.as_ref().filter(|_| problem != self.logged) {
+            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
+        }
+        self.logged = problem;
+        &self.listed
+    }
+}
+
+/// Keeps the addresses of one epoch's mesh current, and those that the observers are told.
+pub(crate) struct AddressUpdater {
+    file: AddressFile,
+    configured: Addresses,
+    remembered: Addresses,
+    remembered_file: PathBuf,
+    mesh: Arc<Mesh>,
+    observers: Arc<ObserverPort>,
+}
+
+impl AddressUpdater {
+    /// Gives the mesh its first addresses.
+    pub(crate) fn open(config: &Config, mesh: Arc<Mesh>, observers: Arc<ObserverPort>) -> Self {
+        let remembered_file = config.data.join(REMEMBERED_FILE);
+        let remembered = serde_json::from_slice(&fs::read(&remembered_file).unwrap_or_default());
+        let mut updater = Self {
+            file: AddressFile::of(config),
+            configured: config.peers.clone(),
+            remembered: remembered.unwrap_or_default(),
+            remembered_file,
+            mesh,
+            observers,
+        };
+        updater.update();
+        updater
+    }
+
+    pub(crate) async fn run(mut self) {
+        loop {
+            sleep(READ_EVERY).await;
+            block_in_place(|| self.update());
+        }
+    }
+
+    fn update(&mut self) {
+        let listed = self.file.read();
+        self.mesh.update_addresses(listed, &self.remembered);
+        let announced = self.mesh.announced_addresses();
+        let mut newest = self.configured.clone();
+        newest.extend(listed.clone());
+        newest.extend(announced.clone());
+        self.observers.set_addresses(&newest);
+        if announced != self.remembered {
+            let text = serde_json::to_vec(&announced).expect("texts are JSON");
+            // Ignore errors: the peers announce their addresses again with each connection.
+            let _ = cairn_store::replace(&self.remembered_file, |file| file.write_all(&text));
+            self.remembered = announced;
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Where the peers may listen. An address proves nothing: all are tried in turn, and the member key that answers
+//! decides.
+//!
+//! A validator that moves reaches the others by itself, but two that have moved know only each other's old address.
+//! So each validator sends an *announcement* to its peers: its own address, and those that other validators have
+//! given for themselves. An announced address is tried besides the known ones, and never replaces one.
+//!
+//! An announcement is a one-way message on the channel for blocks, where programs that do not know it ignore it:
+//! a tag, then a line `NAME HOST:PORT` for each validator.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::{
+    Channel, Peer,
+    frame::{Frame, Kind},
+};
+
+const TAG: &str = "cairn/addresses\0";
+
+/// The length of the longest host name with a port.
+const ADDRESS_BYTES_MAX: usize = 261;
+
+/// An announcement with the longest names and addresses of the most validators is shorter.
+const ANNOUNCEMENT_BYTES_MAX: usize = 64 * 1024;
+
+/// Addresses as host:port, by the names of validators.
+pub type Addresses = BTreeMap<String, String>;
+
+/// The addresses of the peers of one mesh.
+#[derive(Default)]
+pub(super) struct AddressBook {
+    /// The names of the peers by index. Guests have none, so their announcements are ignored.
+    names: Vec<String>,
+    me: Peer,
+    /// From the chain and the configuration.
+    fixed: BTreeMap<Peer, Vec<String>>,
+    changing: Mutex<Changing>,
+}
+
+#[derive(Default)]
+struct Changing {
+    /// From this member's file.
+    listed: Addresses,
+    /// What each validator has said of itself, in this epoch or earlier.
+    announced: Addresses,
+    /// The last announcement of each peer.
+    reported: BTreeMap<Peer, Addresses>,
+    /// The announcement of this validator. Empty while it has nothing to announce.
+    announcement: Bytes,
+}
+
+impl AddressBook {
+    pub(super) fn new(names: Vec<String>, me: Peer, fixed: BTreeMap<Peer, Vec<String>>) -> Self {
+        Self { names, me, fixed, changing: Mutex::default() }
+    }
+
+    /// The addresses of a peer that depend on no peer's word.
+    pub(super) fn known(&self, peer: Peer) -> Vec<String> {
+        let mut known = self.fixed.get(&peer).cloned().unwrap_or_default();
+        let changing = self.changing.lock();
+        add_new(&mut known, self.name(peer).and_then(|name| changing.listed.get(name)));
+        known
+    }
+
+    /// The addresses at which a peer is dialled, the most trusted first.
+    pub(super) fn all(&self, peer: Peer) -> Vec<String> {
+        let mut all = self.known(peer);
+        let Some(name) = self.name(peer) else { return all };
+        let changing = self.changing.lock();
+        let tables = std::iter::once(&changing.announced).chain(changing.reported.values());
+        add_new(&mut all, tables.filter_map(|table| table.get(name)));
+        all
+    }
+
+    pub(super) fn announced(&self) -> Addresses {
+        self.changing.lock().announced.clone()
+    }
+
+    pub(super) fn announcement(&self) -> Option<Bytes> {
+        Some(self.changing.lock().announcement.clone()).filter(|it| !it.is_empty())
+    }
+
+    /// Returns the announcement if it has changed. `remembered` counts for peers that have announced nothing yet.
+    pub(super) fn update(&self, listed: &Addresses, remembered: &Addresses) -> Option<Bytes> {
+        let mut changing = self.changing.lock();
+        changing.listed.clone_from(listed);
+        for (name, address) in remembered {
+            changing.announced.entry(name.clone()).or_insert_with(|| address.clone());
+        }
+        let line = |(peer, name): (Peer, &String)| {
+            let source = if peer == self.me { listed } else { &changing.announced };
+            Some(format!("{name} {}\n", source.get(name)?))
+        };
+        let lines: String = (0..).zip(&self.names).filter_map(line).collect();
+        let announcement = Bytes::from(format!("{TAG}{lines}"));
+        if lines.is_empty() || announcement == changing.announcement {
+            return None;
+        }
+        changing.announcement = announcement.clone();
+        Some(announcement)
+    }
+
+    pub(super) fn is_announcement(frame: &Frame) -> bool {
+        (frame.channel, frame.kind) == (Channel::Blocks, Kind::OneWay)
+            && frame.payload.starts_with(TAG.as_bytes())
+    }
+
+    /// Replaces a peer's last announcement. Lines that name no validator or no address are ignored.
+    pub(super) fn receive(&self, from: Peer, announcement: &[u8]) {
+        let Some(sender) = self.name(from) else { return };
+        if announcement.len() > ANNOUNCEMENT_BYTES_MAX {
+            return;
+        }
+        let text = String::from_utf8_lossy(announcement);
+        let lines = text.trim_start_matches(TAG).lines().filter_map(|line| line.split_once(' '));
+        let reported: Addresses = lines
+            .filter(|(name, address)| self.names.iter().any(|it| it == name) && is_address(address))
+            .map(|(name, address)| (name.to_owned(), address.to_owned()))
+            .collect();
+        let mut changing = self.changing.lock();
+        if let Some(own) = reported.get(sender) {
+            changing.announced.insert(sender.clone(), own.clone());
+        }
+        changing.reported.insert(from, reported);
+    }
+
+    fn name(&self, peer: Peer) -> Option<&String> {
+        self.names.get(usize::from(peer))
+    }
+}
+
+/// The order in which one task tries the addresses of a peer.
+#[derive(Default)]
+pub(super) struct Rotation(Vec<String>);
+
+impl Rotation {
+    /// The address to try, among those of now. A new one comes last, so that a peer that keeps announcing
+    /// others cannot take the turn of the right one.
+    pub(super) fn current(&mut self, addresses: &[String]) -> Option<String> {
+        self.0.retain(|it| addresses.contains(it));
+        add_new(&mut self.0, addresses);
+        self.0.first().cloned()
+    }
+
+    pub(super) fn advance(&mut self) {
+        if !self.0.is_empty() {
+            self.0.rotate_left(1);
+        }
+    }
+}
+
+/// Whether a text has the form and the length of host:port.
+pub fn is_address(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
+    text.contains(':') && text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(is_allowed)
+}
+
+fn add_new<'a>(list: &mut Vec<String>, addresses: impl IntoIterator<Item = &'a String>) {
+    for address in addresses {
+        if !list.contains(address) {
+            list.push(address.clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The book of alice, who has one address of carol.
+    fn book() -> AddressBook {
+        let names = ["alice", "bob", "carol"].map(String::from).to_vec();
+        AddressBook::new(names, 0, BTreeMap::from([(2, vec!["carol:1".to_owned()])]))
+    }
+
+    #[test]
+    fn a_liar_adds_one_address_for_each_peer_and_none_is_passed_on() {
+        let (long, many) = (format!("carol {}:1", "x".repeat(260)), "carol a:1\n".repeat(7000));
+        #[rustfmt::skip]
+        let table = [
+            (1, "carol a:1\ncarol b:1\nmallory c:1", "carol:1 b:1", "two addresses, and a stranger"),
+            (1, "carol http://a:1/b",                "carol:1",     "no address"),
+            (1, long.as_str(),                       "carol:1",     "a long address"),
+            (1, many.as_str(),                       "carol:1",     "a long message"),
+            (3, "carol a:1",                         "carol:1",     "a guest"),
+        ];
+        for (from, lines, expected, why) in table {
+            let book = book();
+            book.receive(from, format!("{TAG}carol earlier:1").as_bytes());
+            book.receive(from, TAG.as_bytes());
+            book.receive(from, format!("{TAG}{lines}").as_bytes());
+            assert_eq!(book.all(2).join(" "), expected, "{why}");
+            assert_eq!(book.known(2), ["carol:1"], "{why}");
+            assert_eq!(book.update(&Addresses::new(), &Addresses::new()), None, "{why}");
+        }
+    }
+
+    #[test]
+    fn a_liar_that_keeps_announcing_addresses_takes_every_second_turn_at_most() {
+        let (book, mut rotation, mut right) = (book(), Rotation::default(), 0);
+        for port in 1..=100 {
+            book.receive(1, format!("{TAG}carol wrong:{port}").as_bytes());
+            right += u32::from(rotation.current(&book.all(2)).unwrap() == "carol:1");
+            rotation.advance();
+        }
+        assert!(right >= 50, "{right}");
+    }
+}
