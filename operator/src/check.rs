@@ -20,6 +20,7 @@ use crate::{
     power::Power,
 };
 
+mod addresses;
 mod genesis;
 pub mod image;
 mod kinds;
@@ -35,6 +36,7 @@ mod volumes;
 mod written;
 
 pub use crate::observe::PodDefaults;
+pub use addresses::Addresses;
 pub use membership::{Joining, Membership, NewKeys};
 pub(crate) use membership::{
     can_change, elected_address, newest_report, protocol, public_endpoint, voting_power,
@@ -120,6 +122,12 @@ impl Checked {
     pub fn members_can_change(&self) -> bool {
         let rules = self.rules().unwrap_or_else(|| Protocol::of(self.spec.protocol().into()));
         rules.changes_validators() || self.awaits_upgrade()
+    }
+
+    /// Whether validators of other organisations may take part.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.spec.federation.is_some() || self.spec.bootstrap.genesis_ref.is_some()
     }
 
     /// Whether the chain's protocol has observers. Before there is a genesis, as the spec says.
@@ -237,6 +245,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     }
     observers::skip_inadmissible(&mut checked);
     checked.membership.unlisted_endpoints = unlisted::endpoints(&checked, cluster, observed);
+    checked.membership.addresses = addresses::find(&checked, observed);
     member_keys::hold_changes(&mut checked, observed);
     let barred = volumes::barred(&checked, observed);
     checked.barred.extend(barred);

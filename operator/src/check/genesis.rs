@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Refusal, can_change, volumes};
 use crate::{
-    crd::BlockchainCluster,
+    crd::{BlockchainCluster, ValidatorSpec},
     manifest::Kind,
     names::{ClusterName, GENESIS_KEY},
     observe::{NodeReport, Observed},
@@ -41,7 +41,7 @@ pub(super) fn resolve(
     let expected = known.as_ref().or(cluster.spec.chain.chain_id.as_ref()).map(String::as_str);
     let (genesis, waiting_for) = match published {
         Some(live) => (Some(read_published(name, live)?), String::new()),
-        None => match create(cluster, observed, expected)? {
+        None => match create(cluster, name, observed, expected)? {
             Ok(genesis) => (Some(genesis), String::new()),
             Err(waiting_for) => (None, waiting_for),
         },
@@ -114,6 +114,7 @@ fn known_to_volumes(
 /// exists already.
 fn create(
     cluster: &BlockchainCluster,
+    name: &ClusterName,
     observed: &Observed,
     expected: Option<&str>,
 ) -> Result<Result<Genesis, String>, Vec<Refusal>> {
@@ -133,7 +134,7 @@ fn create(
             let message = format!("ConfigMap {}, {}: {error}", reference.name, reference.key);
             vec![mismatch("spec.bootstrap.genesisRef", message)]
         })?;
-        let waiting_for = agree(cluster, observed, &genesis)?;
+        let waiting_for = agree(cluster, name, observed, &genesis)?;
         return Ok(waiting_for.map_or_else(|| supported(cluster, observed, genesis), Err));
     }
     let collected = collect(cluster, observed, expected)?;
@@ -229,9 +230,73 @@ fn collect(
     Ok(Ok(genesis))
 }
 
-/// Compares the federation's document with the validators. `Some`: whose keys are not known yet. One
-/// that has none of them is of a chain that they want to join: its validators may have changed since.
+/// Compares the federation's document with the validators. `Some`: whose keys are not known yet. Only a founding
+/// needs the validators of the genesis: those of a running chain may have changed since.
 fn agree(
+    cluster: &BlockchainCluster,
+    name: &ClusterName,
+    observed: &Observed,
+    genesis: &Genesis,
+) -> Result<Option<String>, Vec<Refusal>> {
+    if cluster.spec.has_only_observers() {
+        return Ok(None);
+    }
+    if !can_change(genesis, cluster, observed) {
+        return compare(cluster, observed, genesis);
+    }
+    let founder = |name: &str| genesis.validators().iter().find(|it| it.name == name);
+    let here = || cluster.spec.validators.iter().filter_map(|it| Some((it, founder(&it.name)?)));
+    // The genesis has the keys of earlier volumes, so it was made before this object. Without founders, it joins.
+    let is_new = |it: &ValidatorSpec| {
+        it.member_key_secret.is_some() && volumes::claim(name, &it.name, observed).is_none()
+    };
+    if here().all(|(it, _)| is_new(it)) {
+        return Ok(None);
+    }
+    let silent = here().map(|(it, _)| it.name.as_str());
+    let silent: Vec<_> = silent.filter(|it| with_keys(observed, it).is_none()).collect();
+    if !silent.is_empty() {
+        return Ok(Some(format!("the public keys of {}", silent.join(", "))));
+    }
+    let all = |holds: &dyn Fn(&NodeReport, &Validator) -> bool| {
+        here()
+            .all(|(it, founder)| with_keys(observed, &it.name).is_some_and(|it| holds(it, founder)))
+    };
+    let chain = genesis.chain().to_string();
+    if all(&|report, _| report.chain_id == chain) {
+        return Ok(None);
+    }
+    if !all(&|report, founder| report.consensus_key != founder.consensus_key.to_string()) {
+        return compare(cluster, observed, genesis);
+    }
+    let has_member_keys =
+        all(&|report, founder| report.member_key == founder.member_key.to_string());
+    if cluster.spec.chain.chain_id.is_some()
+        || has_member_keys && !has_swapped_key(cluster, genesis)
+    {
+        return Ok(None);
+    }
+    compare(cluster, observed, genesis).map_err(|mut refusals| {
+        let message = "set it to the chain's id if this member returns to a running chain";
+        refusals.push(mismatch("spec.chain.chainId", message.into()));
+        refusals
+    })
+}
+
+/// Whether the genesis gives a member elsewhere another consensus key than the spec. A document whose author has
+/// replaced the consensus keys of all founders must not pass as a return with each of them.
+fn has_swapped_key(cluster: &BlockchainCluster, genesis: &Genesis) -> bool {
+    let mut members = cluster.spec.federation.iter().flat_map(|federation| &federation.members);
+    members.any(|member| {
+        genesis.validators().iter().any(|founder| {
+            founder.member_key.to_string() == member.member_key
+                && founder.consensus_key.to_string() != member.consensus_key
+        })
+    })
+}
+
+/// Checks that the genesis has exactly the validators of the spec. `Some`: whose keys are not known yet.
+fn compare(
     cluster: &BlockchainCluster,
     observed: &Observed,
     genesis: &Genesis,
@@ -241,10 +306,6 @@ fn agree(
     let mut named = Vec::new();
     let founder = |name: &str| genesis.validators().iter().find(|v| v.name == name);
     let spec = &cluster.spec;
-    let joins = spec.validators.iter().all(|it| founder(&it.name).is_none());
-    if spec.has_only_observers() || joins && can_change(genesis, cluster, observed) {
-        return Ok(None);
-    }
     for validator in &spec.validators {
         let (name, field) = (&validator.name, format!("spec.validators[{}]", validator.name));
         named.push(name);

@@ -36,6 +36,8 @@ pub struct Membership {
     pub awaited: Vec<String>,
     /// The addresses of validators elsewhere that are not in the spec, and are founders or still needed.
     pub unlisted_endpoints: BTreeMap<String, String>,
+    /// The addresses that the files of the validators here have, or must keep.
+    pub addresses: super::Addresses,
     /// Validators whose volumes have a member key from before they got a Secret.
     pub keys_on_volumes: BTreeSet<String>,
 }

@@ -290,8 +290,8 @@ pub struct ValidatorSpec {
     /// with the public key and the socket, see docs/guides/signers.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_signer: Option<SignerSpec>,
-    /// Address of its mesh port for the validators of other organisations, as host:port. They learn it from the
-    /// election that adds this validator. By default the load balancer of meshService, or else its Service
+    /// Address of its mesh port for the validators of other organisations, as host:port. The validator announces it
+    /// to them, also after a change. By default the load balancer of meshService, or else its Service
     /// inside the Kubernetes cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 261))]
@@ -385,7 +385,7 @@ pub struct MemberSpec {
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = u32::MAX))]
     pub power: u32,
-    /// Address of its mesh port as host:port, such as bob.example:9987.
+    /// Address of its mesh port as host:port, such as bob.example:9987. A change needs no election.
     #[schemars(length(max = 261))]
     #[x_kube(validation = rules::host_port())]
     pub endpoint: String,

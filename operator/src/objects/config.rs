@@ -109,17 +109,22 @@ fn any_address(port: u16) -> String {
 }
 
 /// The validators of the genesis. Their list never changes, so that an election restarts no pod: the
-/// chain tells the validators the addresses of the others.
+/// chain tells the validators the addresses of the others. A validator that reads `addresses.toml` keeps the
+/// entries that it has, and gets no further ones.
 fn peers(checked: &Checked, validator: &ValidatorSpec) -> Value {
     let founders = checked.genesis.as_ref().map(Power::of);
     let founders = federation_members(checked, founders.as_ref());
     let others = founders.into_iter().filter(|member| member.name != validator.name);
+    let written = checked.membership.addresses.written_peers.get(&validator.name);
     others
-        .map(|member| {
-            let address = member
-                .endpoint
-                .map_or_else(|| checked.name.mesh(member.name), std::borrow::ToOwned::to_owned);
-            (member.name.to_owned(), address.into())
+        .filter_map(|member| {
+            let address = match written {
+                Some(written) => written.get(member.name)?.clone(),
+                None => {
+                    member.endpoint.map_or_else(|| checked.name.mesh(member.name), String::from)
+                }
+            };
+            Some((member.name.to_owned(), Value::from(address)))
         })
         .collect::<serde_json::Map<_, _>>()
         .into()

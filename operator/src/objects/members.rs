@@ -72,11 +72,15 @@ fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<tom
     Some(fields.map(|(field, value)| (field.to_owned(), value)).collect())
 }
 
-/// The addresses that `[peers]` lacks. An empty volume gets its first blocks there when the founders have left.
+/// The addresses that `[peers]` may lack. An empty volume gets its first blocks there when the founders have left.
+/// A validator announces its own entry to the others.
 fn addresses(checked: &Checked) -> Option<String> {
-    let (founders, all) = (checked.genesis.as_ref()?.validators(), mesh_addresses(checked));
-    let later = all.filter(|(name, _)| founders.iter().all(|founder| founder.name != **name));
-    let table: toml::Table = later.map(|(name, address)| (name.clone(), address.into())).collect();
+    let founders = checked.genesis.as_ref()?.validators();
+    let is_needed =
+        |name: &String| checked.is_shared() || founders.iter().all(|it| it.name != *name);
+    let public = checked.membership.addresses.public.iter().map(|(name, it)| (name, it.clone()));
+    let all = mesh_addresses(checked).chain(public).filter(|(name, _)| is_needed(name));
+    let table: toml::Table = all.map(|(name, address)| (name.clone(), address.into())).collect();
     (!table.is_empty()).then(|| table.to_string())
 }
 

@@ -68,6 +68,7 @@ fn a_founder_of_another_organisation_leaves_without_a_restart() {
 #[test]
 fn a_wrong_address_does_not_block_its_repair() {
     let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    world.chain.is_released = true;
     world.after(&[("b2", MistypeAddress)]).agree();
     world.is_ready_after_restarts(&["a1", "a1"]);
 }
@@ -231,6 +232,7 @@ fn an_update_does_not_count_on_relayed_votes() {
 #[test]
 fn addresses_that_took_the_quorum_can_be_corrected() {
     let mut world = found("a1 a2 b1 b2", OnVolume);
+    world.chain.is_released = true;
     let before = world.specs();
     world.owner("a").edit().update.strategy = UpdateStrategy::OnDelete;
     world.after(&[("b1", MistypeAddress), ("b2", MistypeAddress)]);

@@ -8,6 +8,7 @@ use cairn_ledger::{
     genesis::{Genesis, Validator},
     ids::{Height, PublicKey, TransactionId},
     json::Strictness,
+    protocol::Protocol,
     refusal::Refusal,
     signature::SigningKey,
     transaction::{self, Parsed, build},
@@ -52,6 +53,8 @@ pub(super) struct Chain {
     pub(super) processes: BTreeMap<String, Process>,
     /// The votes for removals in the last block: the namespace of the voter, and the validator.
     pub(super) removal_votes: Vec<(String, String)>,
+    /// Whether the validators run a released program, which dials from one side, and not by `addresses.toml`.
+    pub(super) is_released: bool,
     private_keys: BTreeMap<PublicKey, SigningKey>,
     proposals: BTreeMap<TransactionId, Parsed>,
     votes: BTreeSet<(TransactionId, PublicKey)>,
@@ -144,6 +147,7 @@ impl Chain {
             members: MemberEntry::all(view),
             consensus_key_retired: view.is_retired(&process.consensus_key),
             protocol: view.protocol(),
+            newest_protocol: (!self.is_released).then_some(Protocol::NEWEST.number()),
             elections: view.elections().iter().map(OpenElection::of).collect(),
             no_election_because: self.obstacles.get(&process.name).cloned(),
             quorum,
@@ -181,10 +185,13 @@ impl Chain {
         let contact = contacts.find(|it| it.validator.member_key == to.member_key)?;
         let configured = from.peers.get(&to.name).and_then(toml::Value::as_str);
         let known = Some(contact.address.as_str()).filter(|it| !it.is_empty()).or(configured);
-        Some(known == Some(&address(&to.environment.namespace, &to.name)))
+        let listed = from.environment.addresses.get(&to.name).and_then(toml::Value::as_str);
+        let right = address(&to.environment.namespace, &to.name);
+        let right = Some(right.as_str());
+        Some(known == right || !self.is_released && listed == right)
     }
 
-    /// Of two validators, the one with the smaller name dials. A guest dials all.
+    /// Either validator dials; of two released ones, that with the smaller name. A guest dials all.
     fn connected<'a>(&'a self, process: &'a Process) -> impl Iterator<Item = &'a Process> {
         self.processes.values().filter(move |other| {
             let (a, b) =
@@ -192,7 +199,8 @@ impl Chain {
             a.name != b.name
                 && self.accepts(a, b)
                 && self.accepts(b, a)
-                && self.can_dial(a, b).or_else(|| self.can_dial(b, a)) == Some(true)
+                && (self.can_dial(a, b).or_else(|| self.can_dial(b, a)) == Some(true)
+                    || !self.is_released && self.can_dial(b, a) == Some(true))
         })
     }
 

@@ -5,6 +5,7 @@
 
 mod cases;
 mod chain;
+mod moves;
 mod organisation;
 mod remedies;
 mod world;
