@@ -67,6 +67,46 @@ fn a_member_key_is_elected_once_its_validator_runs_with_it() {
 }
 
 #[test]
+fn the_slowest_member_keeps_the_newcomer_until_it_deletes_the_entry() {
+    run_in_simulator!();
+    let mut federation = running("slowest", 5, 4);
+    let four = format!("{THREE}[validator-3]\n");
+    let five = format!("{four}{}", entry(&federation.nodes[4]));
+    want(&federation.nodes[..3], &five);
+    all_vote(&federation.nodes);
+    says(&federation.nodes[3], "no_election_because", "add `[validator-4]`");
+    federation.nodes[3].kill();
+    federation.nodes[3].start_and_serve();
+    says(&federation.nodes[3], "no_election_because", "add `[validator-4]`");
+    assert!(!federation.nodes[3].logged().contains("proposes a change of the validators"));
+
+    want(&federation.nodes[3..4], &five);
+    until("its file is up to date", || {
+        federation.nodes[3].status()?["no_election_because"].is_null().then_some(())
+    });
+    // The removal needs the vote of the member that deletes the entry while its validator is stopped.
+    federation.nodes[3].kill();
+    want(&federation.nodes[..4], &four);
+    federation.nodes[3].start_and_serve();
+    until("it has left", || (validators(&federation.nodes[0]).len() == 4).then_some(()));
+}
+
+#[test]
+fn a_file_of_removals_needs_no_earlier_entry() {
+    run_in_simulator!();
+    let mut federation = running("removals", 4, 4);
+    for node in &mut federation.nodes {
+        node.kill();
+        fs::remove_file(node.data().join("listed-members.json")).unwrap();
+        fs::write(node.directory.join("removals.toml"), "validators = ['validator-3']").unwrap();
+    }
+    want(&federation.nodes, "[validator-0]\n[validator-1]\n");
+    federation.start_all();
+    until("it has left", || (validators(&federation.nodes[0]).len() == 3).then_some(()));
+    assert_eq!(validators(&federation.nodes[0])[2].name, "validator-2");
+}
+
+#[test]
 fn a_founder_that_has_left_returns_with_new_keys() {
     run_in_simulator!();
     let mut federation = running("founder-returns", 4, 4);

@@ -16,7 +16,7 @@ use tokio::{task::block_in_place, time::sleep};
 use self::elections::Progress;
 pub use self::elections::{RunningMembers, power_advice};
 pub(crate) use self::{
-    desired::is_left_out,
+    desired::{is_left_out, note_members},
     elections::Elections,
     observers::ObserverEnrolments,
     registration::Registration,

@@ -118,6 +118,7 @@ impl Duties<'_> {
         let desired = config.desired_members.clone().filter(|_| protocol.changes_validators());
         let elections = desired.map(|desired| Elections {
             desired,
+            data: config.data.clone(),
             approves: config.approves,
             me,
             member: node.member_key.clone(),

@@ -1,6 +1,8 @@
 //! The file in which an organisation lists the validators that it wants, and the changes that lead
 //! there.
 
+mod edits;
+
 use std::{collections::BTreeMap, path::Path};
 
 use cairn_base::text;
@@ -17,6 +19,9 @@ use serde::{
 
 use cairn_base::toml_text::parse_toml;
 
+pub(super) use self::edits::Timeline;
+pub(crate) use self::edits::note_members;
+
 /// Whether the file of members lists validators, and not this one.
 pub(crate) fn is_left_out(members: &Path, name: &str) -> bool {
     DesiredMembers::read(members)
@@ -28,7 +33,7 @@ pub(crate) fn is_left_out(members: &Path, name: &str) -> bool {
 pub(super) struct DesiredMembers {
     /// The protocol to which the chain should be upgraded.
     protocol: Option<Protocol>,
-    /// The validators by name. Whoever is not in it has to leave, unless it is empty.
+    /// The validators by name. Whoever is not in it after [`Self::keep_edits`] has to leave, unless it is empty.
     members: BTreeMap<String, DesiredMember>,
 }
 
@@ -70,7 +75,7 @@ impl<'de> Visitor<'de> for DesiredMembers {
 }
 
 /// What is left out stays as it is.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct DesiredMember {
     consensus_key: Option<PublicKey>,

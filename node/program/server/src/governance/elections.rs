@@ -30,7 +30,10 @@ use cairn_mesh::{Mesh, Peer};
 use cairn_query::Query;
 use tokio::sync::watch;
 
-use super::{desired::DesiredMembers, submit};
+use super::{
+    desired::{DesiredMembers, Timeline},
+    submit,
+};
 
 /// A new validator that is fewer blocks behind has them within a second.
 const CAUGHT_UP_WITHIN_BLOCKS: u64 = 100;
@@ -41,6 +44,7 @@ const DECIDED_WITHIN: i32 = 20;
 /// Votes and proposes for one member, as long as an epoch lasts.
 pub(crate) struct Elections {
     pub(crate) desired: PathBuf,
+    pub(crate) data: PathBuf,
     /// Whether it votes; otherwise it only proposes.
     pub(crate) approves: bool,
     pub(crate) me: ValidatorIndex,
@@ -161,15 +165,27 @@ impl Elections {
     /// Compares file and federation, votes and proposes.
     ///
     /// # Errors
-    /// Why the desired members cannot be reached now.
+    /// Why the desired members cannot be reached now, or else how the file is outdated.
     pub(super) fn compare(&self, progress: &mut Progress) -> Result<(), String> {
-        let record = Arc::clone(self.query.history().tip().record());
-        let changes = DesiredMembers::read(&self.desired)?.changes(&record)?;
+        let mut desired = DesiredMembers::read(&self.desired)?;
+        let (height, history) = (self.query.height(), self.query.history());
+        let record = Arc::clone(history.tip().record());
+        let timeline = Timeline::of(&history);
+        let outdated = desired.keep_edits(&self.desired, &self.data, height, &record, &timeline)?;
+        self.pursue(desired.changes(&record)?, &record, progress)?;
+        outdated.map_or(Ok(()), Err)
+    }
+
+    fn pursue(
+        &self,
+        changes: Vec<Member>,
+        record: &Federation,
+        progress: &mut Progress,
+    ) -> Result<(), String> {
         let open = record.elections().iter().filter(|it| changes.contains(&it.change));
         let (open, mut withheld): (Vec<_>, _) = (open.cloned().collect(), Ok(()));
-        for election in open.iter().filter(|it| self.approves && self.is_here(&it.change, &record))
-        {
-            let voted = self.check_quorum(&election.change, &record);
+        for election in open.iter().filter(|it| self.approves && self.is_here(&it.change, record)) {
+            let voted = self.check_quorum(&election.change, record);
             withheld = withheld.and(voted.and_then(|()| self.vote(election.id)));
         }
         // A proposal ends an earlier one of the same member.
@@ -188,7 +204,7 @@ impl Elections {
             return withheld;
         }
         // A refusal is found again by the next comparison, so it stays in the status.
-        self.propose(&changes, &record)?;
+        self.propose(&changes, record)?;
         progress.waited = -DECIDED_WITHIN;
         Ok(())
     }

@@ -30,6 +30,7 @@ use crate::{
     epoch::{Node, signing::Signing},
     erasure::ErasingNode,
     failures::store_failure,
+    governance::note_members,
     purge::Purger,
     refill::keep_refilling,
     status::volume,
@@ -101,6 +102,10 @@ impl Running {
             status: status_sender.clone(),
             data: config.data.clone(),
         });
+        if let Some(members) = &config.desired_members {
+            // Each comparison with the chain reports the same errors.
+            let _ = note_members(members, &config.data, query.height());
+        }
         let node = Node {
             linker,
             pruner,
