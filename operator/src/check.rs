@@ -21,6 +21,7 @@ use crate::{
 };
 
 mod addresses;
+mod edits;
 mod genesis;
 pub mod image;
 mod kinds;
@@ -37,6 +38,7 @@ mod written;
 
 pub use crate::observe::PodDefaults;
 pub use addresses::Addresses;
+pub use edits::{Listed, Outdated};
 pub use membership::{Joining, Membership, NewKeys};
 pub(crate) use membership::{
     can_change, elected_address, newest_report, protocol, public_endpoint, voting_power,
@@ -201,7 +203,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let power = governed.map(|genesis| voting_power(genesis, cluster, observed));
     let (mut spec, membership) = match found.genesis.as_ref().zip(power.as_ref()) {
         Some(ledger) => membership::reconcile(cluster, &name, ledger, observed),
-        None => (cluster.spec.clone(), Membership::default()),
+        None => (cluster.spec.clone(), Membership::before_genesis(&cluster.spec)),
     };
     let needed = power.as_ref().map(|it| membership::still_needed(it, cluster, observed));
     let status = cluster.status.as_ref();

@@ -46,6 +46,8 @@ pub const ANNOTATION_GENESIS: &str = "cairndb.io/genesis";
 pub const ANNOTATION_MEMBERS: &str = "cairndb.io/members";
 /// Annotation of the desired validators: the new ones that have to vote before another one is removed.
 pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
+/// Annotation of the desired validators: the entries of the spec with which the chain has agreed.
+pub const ANNOTATION_LISTED: &str = "cairndb.io/listed-members";
 /// Annotation of a claim whose volume has a member key from before its validator got a Secret.
 pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";
 /// Annotation of the cluster: the generation whose update a person has approved.
@@ -77,6 +79,8 @@ pub const MEMBERS_KEY: &str = "members.toml";
 pub const BACKUP_RESULT_KEY: &str = "result.json";
 /// Key of the addresses of later validators, in the same ConfigMap.
 pub const ADDRESSES_KEY: &str = "addresses.toml";
+/// Key of the validators that are to be voted out, in the same ConfigMap.
+pub const REMOVALS_KEY: &str = "removals.toml";
 /// Key of the admitted observers, in the same ConfigMap.
 pub const OBSERVERS_KEY: &str = "observers.toml";
 /// Key of the links to other ledgers, in the same ConfigMap.

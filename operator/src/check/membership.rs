@@ -6,7 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_ledger::{genesis::Genesis, protocol::Protocol};
 
-use super::{genesis::with_keys, volumes::claim};
+use super::{
+    edits::{self, Listed, Outdated},
+    genesis::with_keys,
+    volumes::claim,
+};
 use crate::{
     crd::{BlockchainCluster, BlockchainClusterSpec, MemberRole, ServiceKind, ValidatorSpec},
     manifest::Kind,
@@ -15,7 +19,8 @@ use crate::{
     power::Power,
 };
 
-/// The differences between the spec's validators and those that vote.
+/// The differences between the spec's validators and those that vote. Only `outdated` has those that no edit has
+/// asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
     /// In the spec, without a vote.
@@ -40,6 +45,10 @@ pub struct Membership {
     pub addresses: super::Addresses,
     /// Validators whose volumes have a member key from before they got a Secret.
     pub keys_on_volumes: BTreeSet<String>,
+    /// The validators that other organisations have changed, and for which the spec has not followed.
+    pub outdated: BTreeMap<String, BTreeSet<Outdated>>,
+    /// What the next pass needs to tell that. `None` without other organisations.
+    pub listed: Option<Listed>,
 }
 
 /// The keys that an election has to give to a validator, in base58.
@@ -65,7 +74,17 @@ pub struct Joining {
 }
 
 impl Membership {
-    /// Whether there is no difference.
+    pub(super) fn before_genesis(spec: &BlockchainClusterSpec) -> Self {
+        Self { listed: spec.federation.as_ref().map(|_| Listed::of_new(spec)), ..Self::default() }
+    }
+
+    /// Whether the spec is behind the chain in this way for a validator.
+    #[must_use]
+    pub fn is_outdated(&self, name: &str, part: Outdated) -> bool {
+        self.outdated.get(name).is_some_and(|parts| parts.contains(&part))
+    }
+
+    /// Whether no change is pending.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         self.pending.is_empty()
@@ -231,9 +250,12 @@ pub(super) fn reconcile(
         let joining = here.chain(elsewhere).filter(|(name, _)| power.held_by(name) == 0);
         membership.joining = joining.map(|(name, joining)| (name.clone(), joining)).collect();
         membership.new_keys = new_keys(&run, power, observed);
+        edits::sift(&mut membership, cluster, name, observed);
         if !membership.removing.is_empty() {
-            let is_awaited =
-                |it: &&str| power.held_by(it) == 0 || is_still_awaited(name, it, observed);
+            let is_awaited = |it: &&str| {
+                !membership.is_outdated(it, Outdated::Removed)
+                    && (power.held_by(it) == 0 || is_still_awaited(name, it, observed))
+            };
             membership.awaited = named.into_iter().filter(is_awaited).map(str::to_owned).collect();
         }
     }

@@ -9,10 +9,11 @@ use super::{
     parts::{config_map, string_map},
 };
 use crate::{
-    check::{Checked, Joining, NewKeys},
+    check::{Checked, Joining, NewKeys, Outdated},
     manifest::{Kind, Manifest},
     names::{
-        ADDRESSES_KEY, ANNOTATION_AWAITED, LINKS_CA_KEY, LINKS_KEY, MEMBERS_KEY, OBSERVERS_KEY,
+        ADDRESSES_KEY, ANNOTATION_AWAITED, ANNOTATION_LISTED, LINKS_CA_KEY, LINKS_KEY, MEMBERS_KEY,
+        OBSERVERS_KEY, REMOVALS_KEY,
     },
 };
 
@@ -21,6 +22,7 @@ pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
     let (name, awaited) = (checked.name.desired_members(), &checked.membership.awaited);
     let mut rest = config_map([
         (MEMBERS_KEY, Some(text(checked))),
+        (REMOVALS_KEY, Some(removals(checked))),
         (ADDRESSES_KEY, addresses(checked)),
         (OBSERVERS_KEY, admissions::list(checked)),
         (LINKS_KEY, links::list(checked)),
@@ -29,16 +31,31 @@ pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
     if !awaited.is_empty() {
         rest.metadata.annotations = Some(string_map([(ANNOTATION_AWAITED, &awaited.join(","))]));
     }
+    if let Some(listed) = &checked.membership.listed {
+        let text = serde_json::to_string(listed).expect("names, keys and numbers are JSON");
+        rest.metadata.annotations.get_or_insert_default().insert(ANNOTATION_LISTED.into(), text);
+    }
     checked.members_can_change().then(|| owned(checked, Kind::ConfigMap, name, None, rest))
 }
 
-/// The validators of the spec, and removed validators that stay until their replacements vote.
+/// The validators to vote out. With this file, a validator votes out no others, so it keeps a newcomer also before
+/// the operator has seen the election.
+fn removals(checked: &Checked) -> String {
+    let due = checked.membership.removing.iter().filter(|_| checked.membership.awaited.is_empty());
+    format!("validators = {}\n", toml::Value::from(due.cloned().collect::<Vec<_>>()))
+}
+
+/// The validators of the spec, and removed validators that stay until their replacements vote. It also has those
+/// that the spec never had, which validators of earlier versions would vote out.
 fn text(checked: &Checked) -> String {
     let members = checked.spec.federation.iter().flat_map(|federation| &federation.members);
     let members = members.map(|member| (&member.name, Some(member.power)));
     let validators = checked.spec.validators.iter().map(|it| (&it.name, Some(it.power)));
     let staying =
         checked.membership.removing.iter().filter(|_| !checked.membership.awaited.is_empty());
+    let outdated = checked.membership.outdated.keys();
+    let unlisted = outdated.filter(|it| checked.membership.is_outdated(it, Outdated::Unlisted));
+    let staying = staying.chain(unlisted);
     let mut table = toml::Table::new();
     if let Some(protocol) = upgrade(checked) {
         table.insert("protocol".to_owned(), i64::from(protocol.number()).into());
@@ -50,9 +67,12 @@ fn text(checked: &Checked) -> String {
 }
 
 /// Keys and address are only there if they are new: the ledger has the others. `None` for a new validator whose
-/// keys are not known yet.
+/// keys are not known yet, and for one that the others have removed.
 fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<toml::Table> {
     let membership = &checked.membership;
+    if membership.is_outdated(name, Outdated::Removed) {
+        return None;
+    }
     let mut texts = Vec::new();
     if membership.pending.contains(name) {
         let Joining { consensus_key, member_key, address } = membership.joining.get(name)?;
@@ -64,6 +84,9 @@ fn entry(checked: &Checked, name: &String, mut power: Option<u32>) -> Option<tom
     } else if let Some(NewKeys { consensus_key, member_key, .. }) = membership.new_keys.get(name) {
         texts = vec![("consensus_key", consensus_key), ("member_key", member_key)];
         // The power changes after the keys: one election for both could move too much voting power.
+        power = None;
+    } else if membership.listed.is_some() && membership.reweighted.iter().all(|it| it.0 != *name) {
+        // Other organisations may elect another power at any time.
         power = None;
     }
     let power = power.map(|power| ("power", toml::Value::from(power)));

@@ -24,6 +24,7 @@ const NEXT_STEPS: &[(&str, &str)] = &[
     ("UpgradePending",       "every validator has to run this version, and other organisations have to set the same chain.protocol"),
     ("ElectionAwaited",      "nothing: the validators propose the election"),
     ("ElectionOpen",         "other organisations have to make the same change in their objects, or to vote with cairn federation approve"),
+    ("SpecOutdated",         "edit this object as the message says; until then it votes for none of these differences"),
     ("ElectionProposed",     "to agree, make the same change in this object; otherwise nothing"),
     ("KeyNotElected",        "nothing, unless it stays: other organisations have to list the new keys, and the others need a quorum"),
     // A person decided it.

@@ -20,6 +20,7 @@ const FINE_IF_FALSE: &[&str] = &[
 /// Reasons that are worth a line although their condition is fine.
 const NOTABLE: &[&str] = &[
     "ElectionProposed",
+    "SpecOutdated",
     "SharedNode",
     "ExpiresSoon",
     "AwaitingApproval",

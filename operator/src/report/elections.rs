@@ -1,7 +1,7 @@
 //! Compares the open elections with the spec.
 
 use crate::{
-    check::{Checked, newest_report},
+    check::{Checked, Outdated, newest_report},
     observe::{MemberEntry, NodeReport, Observed, OpenElection},
 };
 
@@ -60,6 +60,9 @@ fn proposer_elsewhere<'a>(
 fn disagreement(checked: &Checked, report: &NodeReport, election: &OpenElection) -> Option<String> {
     let OpenElection { validator: name, power, entry, .. } = election;
     let wanted = wanted_power(checked, name);
+    if *power == 0 && checked.membership.is_outdated(name, Outdated::Unlisted) {
+        return Some(format!("remove {name}, which no edit of this spec has deleted"));
+    }
     if *power == 0 {
         return wanted.map(|_| format!("remove {name}, which this spec lists"));
     }

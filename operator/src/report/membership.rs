@@ -7,13 +7,16 @@ use super::{
     elections,
 };
 use crate::{
-    check::{Checked, Membership, NewKeys, newest_report},
+    check::{Checked, Membership, NewKeys, Outdated, newest_report},
     health::{Health, one_line},
     manifest::Kind,
     observe::OpenElection,
     power::Power,
     votes::Votes,
 };
+
+/// How many outdated parts of the spec a message describes.
+const OUTDATED_MAX: usize = 5;
 
 /// `status.membership`: `4`, `4→5`, or `4→5, vote 2 of 3`.
 pub(super) fn summary(input: &ReportInput<'_>) -> Option<String> {
@@ -58,7 +61,12 @@ pub(super) fn condition(input: &ReportInput<'_>) -> Finding {
         return pending("UpgradePending", awaited_upgrade(input, checked));
     }
     let opposed = elections::opposed(checked, input.observed);
+    let outdated = outdated(checked, input);
     if checked.membership.is_settled() {
+        if let Some(outdated) = outdated {
+            let parts: Vec<_> = [outdated].into_iter().chain(opposed).collect();
+            return Finding::new(name, ConditionStatus::False, "SpecOutdated", parts.join("; "));
+        }
         // The wish of another organisation does not make this one unready.
         let (reason, message) = match (&opposed, checked.members_can_change()) {
             (Some(elections), _) => ("ElectionProposed", elections.as_str()),
@@ -68,9 +76,43 @@ pub(super) fn condition(input: &ReportInput<'_>) -> Finding {
         return Finding::new(name, ConditionStatus::False, reason, message);
     }
     let (reason, next) = next_step(input, checked);
-    let parts =
-        [Some(next), held_removals(&checked.membership), needed_leavers(input, checked), opposed];
+    let parts = [
+        Some(next),
+        held_removals(&checked.membership),
+        needed_leavers(input, checked),
+        outdated,
+        opposed,
+    ];
     pending(reason, parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
+}
+
+/// Describes the elections that the spec has not followed.
+fn outdated(checked: &Checked, input: &ReportInput<'_>) -> Option<String> {
+    let describe = |name: &String, part: &Outdated| match part {
+        Outdated::Unlisted => {
+            format!(
+                "the spec lacks the validator {name}: add its entry; only deleting an entry is a vote to remove"
+            )
+        }
+        Outdated::Removed => {
+            format!(
+                "an election has removed {name}: delete its entry, or write the new consensusKey with which it returns"
+            )
+        }
+        Outdated::MemberKey => {
+            let elected = newest_report(input.observed).and_then(|it| it.members.get(name));
+            let key = elected.map(|it| it.member_key.to_string()).unwrap_or_default();
+            format!("an election has given {name} the memberKey {key}: write it into the entry")
+        }
+        Outdated::Power => {
+            let power = input.power.map_or(0, |it| it.held_by(name));
+            format!("an election has given {name} the power {power}: write it into the entry")
+        }
+    };
+    let outdated = checked.membership.outdated.iter();
+    let parts = outdated.flat_map(|(name, parts)| parts.iter().map(move |part| (name, part)));
+    let sentences = parts.take(OUTDATED_MAX).map(|(name, part)| describe(name, part));
+    Some(sentences.collect::<Vec<_>>().join("; ")).filter(|it| !it.is_empty())
 }
 
 /// Describes the validators here that run with a member key that the chain does not know.

@@ -1,6 +1,6 @@
 //! Common edits, and what an administrator sees of each.
 
-use cairn_operator::crd::UpdateStrategy;
+use cairn_operator::{crd::UpdateStrategy, manifest::Kind};
 
 use super::{
     remedies::lead_to_ready,
@@ -57,6 +57,47 @@ fn a_refused_removal_cuts_no_link_and_the_other_organisation_sees_it() {
         world.is_ready_after_restarts(&[]);
         world.says("a", MEMBERSHIP, "False AsElected");
     }
+}
+
+#[test]
+fn an_outdated_spec_proposes_nothing_and_stays_ready() {
+    for (name, edit, words) in [
+        ("a7", Add(OnVolume), "the spec lacks the validator a7"),
+        ("a6", Remove, "an election has removed a6"),
+        ("a6", Key(NewSecret), "an election has given a6 the memberKey"),
+        ("a6", Power(2), "an election has given a6 the power 2"),
+    ] {
+        let mut world = found("a1 a2 a3 a4 a5 a6 b1", OnVolume);
+        world.after(&[(name, edit)]);
+        world.says("b", MEMBERSHIP, &format!("False SpecOutdated: {words}"));
+        world.says("b", "Ready", "True");
+        let slowest = world.elected_key("b1");
+        let mut elections = world.chain.records.iter().flat_map(|it| it.elections());
+        assert!(elections.all(|it| Some(it.proposer) != slowest), "{edit:?}");
+        // Validators of earlier versions vote out whoever is not in the file.
+        let file = &world.chain.processes["b1"].environment.members;
+        let elected = world.chain.tip().members().map(|it| it.validator.name);
+        assert_eq!(Vec::from_iter(file.keys().cloned()), Vec::from_iter(elected));
+        world.agree();
+        world.after(&[]).says("b", MEMBERSHIP, "False AsElected");
+    }
+}
+
+#[test]
+fn an_outdated_entry_holds_up_no_removal() {
+    let mut world = found("a1 a2 a3 a4 a5 b1", OnVolume);
+    world.after(&[("a5", Remove)]).after(&[("a4", Expel)]);
+    world.says("b", MEMBERSHIP, "True ElectionOpen: an election is open to remove a4");
+}
+
+#[test]
+fn a_deletion_counts_also_as_the_first_edit_after_an_upgrade_of_the_operator() {
+    let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    let members = (Kind::ConfigMap, "demo-desired-federation-members".to_owned());
+    let written = world.owner("a").simulation.objects.get_mut(&members).unwrap();
+    let annotations = written["metadata"]["annotations"].as_object_mut().unwrap();
+    annotations.remove("cairndb.io/listed-members").unwrap();
+    world.after(&[("b2", Expel), ("b2", Remove)]).is_ready_after_restarts(&[]);
 }
 
 #[test]

@@ -37,6 +37,7 @@ pub(super) struct Process {
 pub(super) struct Environment {
     pub(super) namespace: String,
     pub(super) members: toml::Table,
+    pub(super) removals: toml::Table,
     pub(super) addresses: toml::Table,
     /// Whether the NetworkPolicy allows connections with other namespaces.
     pub(super) is_open: bool,
@@ -263,7 +264,7 @@ impl Chain {
     /// Votes for the elections that agree with the file of members, and proposes a missing one.
     fn govern(&mut self, process: &Process, block: &mut Vec<Parsed>) -> Result<(), String> {
         let record = self.tip().clone();
-        let mut changes = changes(&process.environment.members, &record)?;
+        let mut changes = changes(&process.environment, &record)?;
         let open: Vec<_> =
             record.elections().iter().filter(|it| changes.contains(&it.change)).collect();
         for election in &open {
@@ -342,15 +343,20 @@ fn parsed(bytes: Vec<u8>) -> Parsed {
     transaction::parse(bytes.into(), Strictness::Strict).unwrap()
 }
 
-/// The changes that a file of members asks for, removals last.
-fn changes(file: &toml::Table, record: &Federation) -> Result<Vec<Member>, String> {
+/// The changes that the files ask for, removals last.
+fn changes(environment: &Environment, record: &Federation) -> Result<Vec<Member>, String> {
+    let file = &environment.members;
+    let removals = environment.removals["validators"].as_array().unwrap();
+    let leaves = |name: &str| {
+        !file.contains_key(name) && removals.iter().any(|it| it.as_str() == Some(name))
+    };
     let mut changes = Vec::new();
     for (name, entry) in file {
         let before = record.members().find(|it| it.validator.name == *name);
         let after = wanted(name, entry, before.as_ref()).ok_or(format!("{name} lacks a field"))?;
         changes.extend(Some(after).filter(|after| before.as_ref() != Some(after)));
     }
-    for mut member in record.members().filter(|it| !file.contains_key(&it.validator.name)) {
+    for mut member in record.members().filter(|it| leaves(&it.validator.name)) {
         member.validator.power = 0;
         changes.push(member);
     }

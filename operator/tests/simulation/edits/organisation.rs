@@ -200,6 +200,7 @@ impl Organisation {
         Environment {
             namespace: self.namespace.clone(),
             members: file("members.toml"),
+            removals: file("removals.toml"),
             addresses: file("addresses.toml"),
             is_open: policy["ingress"][0]["from"].is_null() && policy["egress"][1].is_object(),
         }

@@ -22,6 +22,9 @@ const REMEDIES: &[(&str, Remedy)] = &[
     ("kubectl cairn recover", |world, _| world.chain.recover()),
     ("the keys of NAME is missing", replace_lost),
     ("NAME: KeyMismatch: the key file is missing", replace_lost),
+    ("the spec lacks the validator NAME", follow_election),
+    ("an election has removed NAME", follow_election),
+    ("an election has given NAME", follow_election),
 ];
 
 /// Lifts fences, lets the organisations agree, and takes named steps until all objects are Ready. Returns the
@@ -58,6 +61,11 @@ fn take_step(world: &mut World) -> Option<&'static str> {
         }
     }
     None
+}
+
+fn follow_election(world: &mut World, name: &str) -> bool {
+    world.follow_election(name);
+    true
 }
 
 fn create_secret(world: &mut World, name: &str) -> bool {

@@ -172,6 +172,30 @@ impl World {
         has_changed
     }
 
+    /// Writes a validator into all specs as it is elected, and lets the operators see that. Its own organisation
+    /// gets its power back afterwards, which is then an edit.
+    pub(super) fn follow_election(&mut self, name: &str) {
+        let elected = self.chain.validator(name).cloned();
+        let power = elected.as_ref().map(|it| u32::try_from(it.power).unwrap());
+        for organisation in &mut self.organisations {
+            if name.starts_with(&organisation.namespace) {
+                continue;
+            }
+            let members = &mut organisation.edit().federation.as_mut().unwrap().members;
+            members.retain(|it| it.name != name);
+            if let Some((it, power)) = elected.as_ref().zip(power) {
+                let keys = [it.consensus_key, it.member_key].map(|key| key.to_string());
+                members.push(from_value(member(name, power, &keys)).unwrap());
+            }
+        }
+        let own = self.entry(name).zip(power);
+        let wanted = own.map(|(entry, power)| std::mem::replace(&mut entry.power, power));
+        self.settle();
+        if let Some(wanted) = wanted {
+            self.entry(name).unwrap().power = wanted;
+        }
+    }
+
     /// Runs operators, kubelets and validators once. Returns whether anything has changed.
     pub(super) fn round(&mut self) -> bool {
         let seen = |world: &Self| -> Vec<_> {
@@ -188,8 +212,15 @@ impl World {
         self.chain.run();
         self.publish();
         for (namespace, leaving) in self.chain.removal_votes.clone() {
+            // An entry of another organisation's validator that has left replaces nobody.
+            let has_left = |name: &String| {
+                let mut records = self.chain.records.iter();
+                !name.starts_with(&namespace)
+                    && records.any(|it| it.members().any(|it| it.validator.name == *name))
+            };
+            let voter = self.organisations.iter().find(|it| it.namespace == namespace).unwrap();
             let waiting =
-                self.owner(&namespace).wanted().into_keys().find(|it| !validators.contains(it));
+                voter.wanted().into_keys().find(|it| !validators.contains(it) && !has_left(it));
             assert_eq!(
                 waiting,
                 None,
