@@ -22,13 +22,16 @@
 {{- if .Capabilities.APIVersions.Has (print "cairndb.io/v1alpha1/" $kind) }}
 {{- $ledgers = lookup "cairndb.io/v1alpha1" $kind .Release.Namespace "" }}
 {{- end }}
+{{- $ledger := dict }}
 {{- $present := dict }}
 {{- range $ledgers.items }}
 {{- if eq .metadata.name $name }}
+{{- $ledger = . }}
 {{- $present = .spec.template | default .spec }}
 {{- include "cairn-cluster.keepTikv" (dict "ledger" . "spec" $present "root" $) }}
 {{- end }}
 {{- end }}
+{{- $members := include "cairn-cluster.members" (dict "spec" $spec "ledger" $ledger) }}
 {{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- with .Values.sharding }}
 {{- $spec = set (deepCopy .) "template" $spec }}
@@ -44,7 +47,5 @@ metadata:
     cairndb.io/tikv-release: {{ .Release.Name | quote }}
     {{- end }}
     {{- with .Values.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-  {{- with .Values.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  annotations: {{- toYaml (merge (dict "cairndb.io/chart-members" $members) (.Values.annotations | default dict)) | nindent 4 }}
 spec: {{- toYaml $spec | nindent 2 }}

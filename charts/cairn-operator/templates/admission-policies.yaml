@@ -1,6 +1,6 @@
 {{- /* Checks that the CRD's validation rules cannot express: those can reject but not warn, they cannot read
-       annotations, and sums of values that are numbers or strings exceed their cost limit. Safety does not depend
-       on these policies: the operator checks the same and reports it in conditions. */}}
+       annotations, and sums of values that are numbers or strings exceed their cost limit. The operator checks the
+       same and reports it in conditions, except for the policy "members": it cannot see who makes an edit. */}}
 {{- if .Values.admissionPolicies.enabled }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -122,5 +122,65 @@ metadata:
   labels: {{- include "cairn-operator.labels" . | nindent 4 }}
 spec:
   policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
+  # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
+  failurePolicy: Fail
+  matchConstraints:
+    {{- with .Values.watchNamespaces }}
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}]
+    {{- end }}
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [blockchainclusters, shardedledgers]
+  matchConditions:
+    - name: made-by-the-chart
+      expression: "[object, oldObject].all(o, has(o.metadata.annotations) && 'cairndb.io/chart-members' in o.metadata.annotations)"
+    - name: a-whole-manifest-is-applied
+      expression: >-
+        dyn(request).?options.?fieldManager.orValue('').matches('^(helm.*|kubectl|kubectl-client-side-apply|argocd-controller|kustomize-controller)$')
+  variables:
+    # Each of these two has the new state, and then the old one.
+    - name: lists
+      expression: >-
+        [object, oldObject].map(o, dyn(o.spec).?template.orValue(o.spec)).map(s, s.?validators.orValue([]) + s.?federation.?members.orValue([]))
+    - name: lines
+      expression: "[object, oldObject].map(o, string(o.metadata.annotations['cairndb.io/chart-members']).split('\\n'))"
+    - name: changed
+      expression: >-
+        (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
+    - name: edited
+      expression: >-
+        (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
+        .map(l, l.find('[\\[][^=]*'))
+    - name: unedited
+      expression: >-
+        variables.changed.filter(n, !['name', 'consensusKey'].exists(f, '[' + n + '].' + f in variables.edited) &&
+        ['name', 'power', 'memberKey', 'memberKeySecret', 'endpoint'].exists(f, !('[' + n + '].' + f in variables.edited) &&
+        variables.lists[0].filter(v, v.name == n && f in v).map(v, v[f]) != variables.lists[1].filter(v, v.name == n && f in v).map(v, v[f])))
+  validations:
+    - expression: variables.unedited.size() == 0
+      messageExpression: >-
+        'this manifest would add, remove or change the validator ' + variables.unedited[0] + ', although the values of the chart have no such edit: make spec.validators and spec.federation.members in the values agree with the live object, or change it with kubectl edit'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
   validationActions: [Deny]
 {{- end }}
