@@ -76,57 +76,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
-  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
-  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    {{- with .Values.watchNamespaces }}
-    namespaceSelector:
-      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}]
-    {{- end }}
-    resourceRules:
-      - apiGroups: [cairndb.io]
-        apiVersions: ["*"]
-        operations: [CREATE, UPDATE]
-        resources: [blockchainclusters]
-  variables:
-    - name: approval
-      expression: "has(object.metadata.annotations) && 'cairndb.io/approve-update' in object.metadata.annotations ? object.metadata.annotations['cairndb.io/approve-update'] : ''"
-    - name: approvedBefore
-      expression: "oldObject != null && has(oldObject.metadata.annotations) && 'cairndb.io/approve-update' in oldObject.metadata.annotations ? oldObject.metadata.annotations['cairndb.io/approve-update'] : ''"
-    - name: resources
-      expression: >-
-        (has(object.spec.resources) ? [object.spec.resources] : []) + object.spec.validators.filter(v, has(v.resources)).map(v, v.resources) +
-        (object.spec.?observers.?resources.hasValue() ? [object.spec.observers.resources] : [])
-  validations:
-    # An object restored from a backup has its old approval, while its generation begins at 1.
-    - expression: >-
-        variables.approval == '' || variables.approval == variables.approvedBefore ||
-        (variables.approval.matches('^[1-9][0-9]{0,17}$') && (oldObject == null || int(variables.approval) <= object.metadata.generation))
-      messageExpression: >-
-        'metadata.annotations[cairndb.io/approve-update]: ' + variables.approval + ' must be the generation that you reviewed, at most ' + string(object.metadata.generation)
-    # The API server would reject such pods in the middle of an update.
-    - expression: >-
-        (oldObject != null && oldObject.spec == object.spec) ||
-        variables.resources.all(r, !has(r.requests) || !has(r.limits) || r.requests.all(k, !(k in r.limits) ||
-        quantity(string(r.requests[k])).compareTo(quantity(string(r.limits[k]))) <= 0))
-      message: "resources: a request is at most its limit"
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
-  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
-  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
-spec:
-  policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
-  validationActions: [Deny]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
   {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
   labels: {{- include "cairn-operator.labels" . | nindent 4 }}
@@ -182,5 +131,56 @@ metadata:
   labels: {{- include "cairn-operator.labels" . | nindent 4 }}
 spec:
   policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    {{- with .Values.watchNamespaces }}
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}]
+    {{- end }}
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [blockchainclusters]
+  variables:
+    - name: approval
+      expression: "has(object.metadata.annotations) && 'cairndb.io/approve-update' in object.metadata.annotations ? object.metadata.annotations['cairndb.io/approve-update'] : ''"
+    - name: approvedBefore
+      expression: "oldObject != null && has(oldObject.metadata.annotations) && 'cairndb.io/approve-update' in oldObject.metadata.annotations ? oldObject.metadata.annotations['cairndb.io/approve-update'] : ''"
+    - name: resources
+      expression: >-
+        (has(object.spec.resources) ? [object.spec.resources] : []) + object.spec.validators.filter(v, has(v.resources)).map(v, v.resources) +
+        (object.spec.?observers.?resources.hasValue() ? [object.spec.observers.resources] : [])
+  validations:
+    # An object restored from a backup has its old approval, while its generation begins at 1.
+    - expression: >-
+        variables.approval == '' || variables.approval == variables.approvedBefore ||
+        (variables.approval.matches('^[1-9][0-9]{0,17}$') && (oldObject == null || int(variables.approval) <= object.metadata.generation))
+      messageExpression: >-
+        'metadata.annotations[cairndb.io/approve-update]: ' + variables.approval + ' must be the generation that you reviewed, at most ' + string(object.metadata.generation)
+    # The API server would reject such pods in the middle of an update.
+    - expression: >-
+        (oldObject != null && oldObject.spec == object.spec) ||
+        variables.resources.all(r, !has(r.requests) || !has(r.limits) || r.requests.all(k, !(k in r.limits) ||
+        quantity(string(r.requests[k])).compareTo(quantity(string(r.limits[k]))) <= 0))
+      message: "resources: a request is at most its limit"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-rules
   validationActions: [Deny]
 {{- end }}

@@ -2,6 +2,7 @@
 //! API server.
 
 mod gateway;
+mod members;
 mod releases;
 mod tikv;
 
@@ -124,35 +125,39 @@ fn dashboards_are_complete_and_found_by_grafana() {
 
 #[test]
 fn invalid_values_are_rejected_with_a_valid_example() {
+    // Where Helm 3 and Helm 4 have different words, " | " separates them.
     #[rustfmt::skip]
     let table: &[(&str, &[&str], &str)] = &[
         ("cairn-operator", &["--set", "replica=3"], "replica"),
-        ("cairn-operator", &["--set", "replicas=0"], "greater than or equal to 1"),
+        ("cairn-operator", &["--set", "replicas=0"], "greater than or equal to 1 | want 1"),
         ("cairn-operator", &["--set", "image.digest=sha256:12"], "sha256:[0-9a-f]{64}"),
         ("cairn-operator", &["--set", "watchNamespaces={Team}"], "watchNamespaces"),
-        ("cairn-operator", &["--set", "logFormat=xml"], "\"json\", \"text\""),
+        ("cairn-operator", &["--set", "logFormat=xml"], "\"json\", \"text\" | 'json', 'text'"),
         ("cairn-operator", &["--set", "serviceMonitor.enabled=true"], "install the Prometheus operator first"),
         ("cairn-operator", &["--set", "dashboards.enable=true"], "enable"),
-        ("cairn-operator", &["--set", "dashboards.labels.grafana_dashboard=1"], "Expected: string"),
-        ("cairn-operator", &["--set", "dashboards.namespace=Grafana"], "dashboards.namespace"),
+        ("cairn-operator", &["--set", "dashboards.labels.grafana_dashboard=1"], "Expected: string | want string"),
+        ("cairn-operator", &["--set", "dashboards.namespace=Grafana"], "dashboards.namespace | /dashboards/namespace"),
         ("cairn-operator", &["--set", "prometheusRule.enabled=true"], "the CRD PrometheusRule"),
         ("cairn-operator", &["--set", "prometheusRule.label=x"], "label"),
-        ("cairn-cluster",  &["--set", "preset=large"], "\"dev\", \"production\", \"tikv\", \"tikv-small\", \"none\""),
+        ("cairn-cluster",  &["--set", "preset=large"], "\"dev\", \"production\", \"tikv\", \"tikv-small\", \"none\" | 'dev', 'production', 'tikv', 'tikv-small', 'none'"),
         ("cairn-cluster",  &["--set", "preset=none"], "name at least one"),
         ("cairn-cluster",  &["--set", "preset=tikv"], "set spec.tikv.pdEndpoints"),
         ("cairn-cluster",  &["--set", "name=Demo"], "name"),
-        ("cairn-cluster",  &["--set", "spec.storage.data.sise=1Gi"], "sise is not allowed"),
-        ("cairn-cluster",  &["--set", "spec.validators[0].name=a,spec.validators[0].weight=2"], "weight is not allowed"),
-        ("cairn-tikv",     &["--set", "tikv.replicas=1"], "greater than or equal to 3"),
+        ("cairn-cluster",  &["--set", "spec.storage.data.sise=1Gi"], "sise is not allowed | 'sise' not allowed"),
+        ("cairn-cluster",  &["--set", "spec.validators[0].name=a,spec.validators[0].weight=2"], "weight is not allowed | 'weight' not allowed"),
+        ("cairn-tikv",     &["--set", "tikv.replicas=1"], "greater than or equal to 3 | want 3"),
         ("cairn-cluster",  &["--set", "tikv.enabled=true,spec.tikv.pdEndpoints={pd:2379}"], "describes another one"),
         ("cairn-cluster",  &["--set", "tikv.enabled=true,spec.tikv.keyspace=a"], "has no keyspaces"),
         ("cairn-cluster",  &["--set", "tikv.enabled=true,tikv.pd.replicas=2"], "1, 3"),
-        ("cairn-tikv",     &["--set", "pd.storage=1GB"], "pd.storage"),
+        ("cairn-tikv",     &["--set", "pd.storage=1GB"], "pd.storage | /pd/storage"),
     ];
     for (chart, values, expected) in table {
         let refused =
             render(shared(), chart, values).expect_err(&format!("{chart} {values:?} is taken"));
-        assert!(refused.contains(expected), "{chart} {values:?}: {refused}");
+        assert!(
+            expected.split(" | ").any(|it| refused.contains(it)),
+            "{chart} {values:?}: {refused}"
+        );
     }
 }
 
@@ -215,7 +220,10 @@ fn render(servers: &Servers, chart: &str, values: &[&str]) -> Result<String, Str
     let mut arguments =
         vec!["template", "demo", &folder, "--namespace", "charts", "--kube-version", "1.35.0"];
     arguments.extend(values);
-    servers.helm(&arguments)
+    // Only Helm 4 keeps empty lines at the end of a manifest.
+    let rendered = servers.helm(&arguments)?;
+    let manifests: Vec<_> = rendered.split("\n---\n").map(str::trim_end).collect();
+    Ok(manifests.join("\n---\n") + "\n")
 }
 
 pub(crate) fn folder(chart: &str) -> String {

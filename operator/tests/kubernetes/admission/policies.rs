@@ -20,7 +20,7 @@ pub(super) fn policies() -> &'static Servers {
             "  matchResources: {{namespaceSelector: {{matchLabels: {{kubernetes.io/metadata.name: {NAMESPACE}}}}}}}\n  validationActions:"
         );
         let scoped = rendered.replace("  validationActions:", &here);
-        assert_eq!(scoped.matches("matchResources").count(), 2, "{rendered}");
+        assert_eq!(scoped.matches("matchResources").count(), 3, "{rendered}");
         servers.kubectl_with(&["apply", "--server-side", "-f", "-"], &scoped).unwrap();
         eventually(servers, "{}", "NoByzantineTolerance");
         let unequal = "resources: {requests: {cpu: 2}, limits: {cpu: 1}}";
@@ -173,4 +173,41 @@ fn an_approval_must_name_an_existing_generation() {
     let mut restored = cluster("restored", FOUR);
     restored["metadata"]["annotations"] = json!({ "cairndb.io/approve-update": "7" });
     servers.kubectl_with(&["-n", NAMESPACE, "create", "-f", "-"], &restored.to_string()).unwrap();
+}
+
+#[test]
+fn a_rendered_manifest_changes_only_the_validators_whose_values_have_changed() {
+    let servers = policies();
+    let chart = format!("{}/../charts/cairn-cluster", env!("CARGO_MANIFEST_DIR"));
+    let apply = |values: &str, flag: &str| {
+        let render = ["template", "rendered", &chart, "-n", NAMESPACE, "--kube-version=1.35.0"];
+        let rendered = servers.helm(&[&render[..], &[values]].concat()).unwrap();
+        servers.kubectl_with(&["apply", flag, "-f", "-"], &rendered)
+    };
+    let patch = |patch: &Value| {
+        let command = ["-n", NAMESPACE, "patch", "bcc/rendered", "--type=json", "-p"];
+        servers.kubectl(&[&command[..], &[&patch.to_string()]].concat()).unwrap();
+    };
+    let (unrelated, client_side) = ("--set=spec.retention.age=2m", "--server-side=false");
+    let secret = json!({ "name": "dave-2", "key": "member.key" });
+    let erin = json!({ "name": "erin" });
+    apply("--set=preset=dev", client_side).unwrap();
+    for (path, value, name) in [
+        ("/spec/validators/4", &erin, "erin"),
+        ("/spec/validators/3/memberKeySecret", &secret, "dave"),
+    ] {
+        patch(&json!([{ "op": "add", "path": path, "value": value }]));
+        let refusal = apply(unrelated, client_side).unwrap_err();
+        assert!(refusal.contains(&format!("change the validator {name},")), "{refusal}");
+        patch(&json!([{ "op": "remove", "path": path }]));
+    }
+    apply(unrelated, client_side).unwrap();
+
+    patch(&json!([{ "op": "remove", "path": "/spec/validators/3" }]));
+    for flag in [client_side, "--server-side"] {
+        let refusal = apply(unrelated, flag).unwrap_err();
+        assert!(refusal.contains("change the validator dave,"), "{refusal}");
+    }
+    let edited = json!([{ "name": "alice", "power": 2 }, { "name": "carol" }, erin]);
+    apply(&format!("--set-json=spec.validators={edited}"), client_side).unwrap();
 }
