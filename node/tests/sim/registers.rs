@@ -1,6 +1,6 @@
 //! The seeds with registers on two shards: authority, records, expiry, conserved fields, custody and unique values,
 //! together with swaps, escrow, moves, erasure and restarts. The ledgers are those of `moves`. Protocol 5 adds
-//! editors, acceptances, later seals and the consent of the authority.
+//! editors, acceptances, later seals, reversals and the consent of the authority.
 //!
 //! `clients` choose each `deed` from a stale state, and some of them lie. `model` is a second implementation of the
 //! rules of the `classes`, which judges every outcome. `world` decides the blocks, and has the invariants.
@@ -21,7 +21,10 @@ pub(crate) const REGISTERS: u64 = 5_000_000;
 /// The first seed with protocol 5. Those before it have protocol 4.
 const OF_PROTOCOL_5: u64 = REGISTERS + 12;
 
-const SEEDS: u64 = 18;
+/// The first seed whose clients reverse payments.
+const WITH_REVERSALS: u64 = REGISTERS + 18;
+
+const SEEDS: u64 = 19;
 
 /// What the runs must contain, apart from refusals.
 const EVENTS: &str = "version asset record part issue transfer retirement escrow escrow-claimed
@@ -34,13 +37,14 @@ const EVENTS: &str = "version asset record part issue transfer retirement escrow
 const REFUSALS: &str = "FROZEN ASSET_EXPIRED AUTHORITY_SIGNER AUTHORITY_POWER REVISION_CONFLICT
     CLASS_SHARES CLASS_CONSERVED CUSTODY_SIGNER NUMBER_TAKEN CLASS_UNIQUE CLASS_MISMATCH CLASS_VERSION
     DOUBLE_SPEND ESCROW_EXPIRED ESCROW_LOCKED GROUP_CONFLICT GROUP_REFUSED MOVE_ASSET SIG_INVALID
-    RECORD_EDITOR CLASS_SEALED OUTPUT_RETIRED";
+    RECORD_EDITOR CLASS_SEALED OUTPUT_RETIRED REVERSAL_DONE";
 
 /// Each of these must once be the only objection to a request. So a ledger that lacks its rule fails a run.
 const OBJECTIONS: &str =
     "Frozen FrozenReceiver Expired ExpiredIssue NotAuthority NoPower OldAsset RestTaken
     StaleRevision ChangedRead Unrevised Number Shares Gain VoucherSplit NotCustodian StaysHome
-    ValueHeld ClaimNumber NoConsent FrozenIssuer NoEditors NotEditor Dismissed Escrowed Published Retired";
+    ValueHeld ClaimNumber NoConsent FrozenIssuer NoEditors NotEditor Dismissed Escrowed Published Retired
+    Reversed";
 
 #[test]
 fn registers_hold_under_stale_clients_liars_moves_and_erasure() {
@@ -78,7 +82,9 @@ fn each_planted_bug_of_registers_is_found() {
         (Plant::FrozenIssues, &["FrozenIssuer"]),
     ];
     let earlier = bugs.into_iter().map(|it| (REGISTERS, it));
-    for (first, (bug, signs)) in earlier.chain(later_bugs.map(|it| (OF_PROTOCOL_5, it))) {
+    let later = later_bugs.map(|it| (OF_PROTOCOL_5, it));
+    let twice: (Plant, &[&str]) = (Plant::ReversedTwice, &["Reversed", "written once"]);
+    for (first, (bug, signs)) in earlier.chain(later).chain([(WITH_REVERSALS, twice)]) {
         let found = crate::first_failure(2, first..REGISTERS + SEEDS, &|seed| {
             plant(Some(bug));
             run(seed);

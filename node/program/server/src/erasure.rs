@@ -9,6 +9,7 @@ use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
     ids::{Height, TransactionId},
+    signature::SigningKey,
 };
 use tokio::sync::watch;
 
@@ -52,6 +53,11 @@ impl ErasureHost for ErasingNode {
         let mut validators = (0..).zip(history.epoch().set.validators());
         let me = validators.find(|(_, it)| it.member_key == self.node.member_key.public());
         me.filter(|_| can_write).map(|(index, _)| index)
+    }
+
+    fn validator_key(&self) -> Option<SigningKey> {
+        let key = cairn_keys::read(&self.node.config.data.join("consensus.key")).ok()?;
+        self.node.query.history().epoch().set.index_of(&key.public()).map(|_| key)
     }
 
     fn submit(&self, transaction: Vec<u8>) {

@@ -374,6 +374,7 @@ const CODES: &[(u16, &str)] = &[
     (111, "CUSTODY_SIGNER"),
     (112, "NUMBER_TAKEN"),
     (113, "RECORD_EDITOR"),
+    (114, "REVERSAL_DONE"),
 ];
 
 fn code_of(number: u16) -> &'static str {

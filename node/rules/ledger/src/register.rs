@@ -1,5 +1,5 @@
 //! The terms of registers, from protocol 4 on: revisions of records, acts of an authority, and handovers. Protocol 5
-//! adds edits and acceptances.
+//! adds edits, acceptances and reversals.
 //! [`crate::class::RegisterRules`] says which of them a class allows.
 //!
 //! An entry of the registry is written once. So what changes is a [`Series`] of numbered entries, of which the last one
@@ -35,7 +35,7 @@ pub(crate) const TERMS_OF_TRANSFER: [&str; 5] =
 
 /// The terms that protocol 5 adds.
 pub(crate) const LATER_TERMS_OF_CREATE: [&str; 1] = ["custody_class"];
-pub(crate) const LATER_TERMS_OF_TRANSFER: [&str; 2] = ["edit", "accept"];
+pub(crate) const LATER_TERMS_OF_TRANSFER: [&str; 3] = ["edit", "accept", "reverses"];
 
 /// The members of `metadata.$cairn` for registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +74,10 @@ pub struct RegisterTerms {
     /// Puts a record under the powers of the current version of its class.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<Acceptance>,
+    /// Says that the first output of a TRANSFER pays this payment back. The ledger commits that once, whether the owner
+    /// or the authority signs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reverses: Option<TransactionId>,
 }
 
 /// The term `edit`.
@@ -265,6 +269,7 @@ impl RegisterTerms {
             || self.custody_class.is_some()
             || self.edit.is_some()
             || self.accept.is_some()
+            || self.reverses.is_some()
     }
 
     /// Reads each member of `metadata.$cairn`, without regard to the others. `None` if it has none of them.
@@ -296,6 +301,7 @@ impl RegisterTerms {
             custody_class: reserved.optional("custody_class", ClassReference::read_version)?,
             edit: reserved.optional("edit", edit)?,
             accept: reserved.optional("accept", acceptance)?,
+            reverses: reserved.optional("reverses", |it| it.hash())?,
         })))
     }
 }
@@ -370,6 +376,19 @@ impl Registry<'_> {
         let last = self.length(view, Series::Revisions(record));
         self.get(view, Series::Revisions(record).key(last)) == Some(transaction)
             && self.get(view, deletion_key(record)).is_none()
+    }
+
+    /// Whether a transaction is a revision of a record, and a later one follows it.
+    pub fn is_replaced_revision(
+        &mut self,
+        view: &View,
+        record: TransactionId,
+        transaction: TransactionId,
+    ) -> bool {
+        let last = self.length(view, Series::Revisions(record));
+        last > 1
+            && self.record_of(view, transaction) == record
+            && self.get(view, Series::Revisions(record).key(last)) != Some(transaction)
     }
 
     /// The version of a class that an acceptance or a handover names.

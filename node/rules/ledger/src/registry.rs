@@ -13,7 +13,7 @@
 //! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
-//! | a revision, a claim, a freeze, a handover, an acceptance | see [`crate::register`] |
+//! | a revision, a claim, a freeze, a handover, an acceptance, a reversal | see [`crate::register`] |
 
 mod classes;
 
@@ -220,6 +220,11 @@ impl Registry<'_> {
         if !keys.is_empty() {
             self.load(keys);
         }
+    }
+
+    /// Reads together which classes these assets have.
+    pub fn prefetch_kinds(&mut self, view: &View, assets: impl IntoIterator<Item = TransactionId>) {
+        self.prefetch(view, assets.into_iter().map(kind_key));
     }
 
     fn load(&mut self, outputs: Vec<OutputReference>) {

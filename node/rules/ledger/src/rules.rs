@@ -23,7 +23,7 @@ use crate::{
     election::{self, Electorate},
     ids::{OutputReference, PublicKey, TransactionId},
     protocol::Protocol,
-    refusal::{Refusal, Rule},
+    refusal::{Refusal, RegisterRule, Rule},
     registry::{self, Registry},
     terms::Subject,
     transaction::{
@@ -247,7 +247,17 @@ impl Checker<'_, '_> {
         // Before the inputs: a retry learns that the payment is made, not that it has to choose again.
         let key = transaction.idempotency_key().filter(|_| !planted!(KeyUsedTwice));
         let user = key.and_then(|key| self.registry.get(view, key.row()));
-        user.map_or(Ok(()), |by| Err(Refusal::IdempotencyKeyUsed(by)))
+        user.map_or(Ok(()), |by| Err(Refusal::IdempotencyKeyUsed(by)))?;
+        self.check_not_reversed(view, transaction)
+    }
+
+    fn check_not_reversed(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        let key = transaction.reserved().and_then(|it| it.reversal_key);
+        let key = key.filter(|_| !planted!(ReversedTwice));
+        key.and_then(|key| self.registry.get(view, key)).map_or(Ok(()), |by| {
+            let why = format_args!("names a payment that transaction {by} has paid back");
+            Err(RegisterRule::ReversalDone.at("metadata.$cairn.reverses", why))
+        })
     }
 
     fn check_deadline(&self, transaction: &Parsed) -> Result<(), Refusal> {

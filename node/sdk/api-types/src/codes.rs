@@ -479,6 +479,9 @@ codes! {
         RecordEditor = "RECORD_EDITOR", 400,
             "A record has editors and none of them has signed, or an editor does more than revise a record that has editors",
             "Sign with the key of a current editor, after the owner has accepted a version of the class with editors";
+        ReversalDone = "REVERSAL_DONE", 409,
+            "The receiver or the authority has already paid this payment back",
+            "Send no further one: `detail` names the reversal";
         RevisionConflict = "REVISION_CONFLICT", 409,
             "A record has changed since it was read",
             "Read it again, and make the change to its present revision";

@@ -41,6 +41,7 @@ use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
     ids::{Height, TransactionId},
+    signature::SigningKey,
 };
 use cairn_query::Query;
 use cairn_store::{Store, StoreError};
@@ -83,6 +84,11 @@ pub trait ErasureHost: Send + Sync {
 
     /// Its index among the validators, while it can get transactions decided.
     fn rank(&self) -> Option<u16>;
+
+    /// Its consensus key, if that is the key of a current validator.
+    fn validator_key(&self) -> Option<SigningKey> {
+        None
+    }
 
     /// Submits a transaction. It may get lost.
     fn submit(&self, transaction: Vec<u8>);

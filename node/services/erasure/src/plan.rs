@@ -16,7 +16,7 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     register::Series,
-    registry::Registry,
+    registry::{Kind, Registry},
     rules::{OutputState, Reads, View},
     terms::Subject,
     transaction::parse_stored,
@@ -261,6 +261,10 @@ impl Planner<'_> {
                     .push("the authority of its class has frozen the asset or a signer".to_owned());
                 continue;
             }
+            if ground == Ground::Retention && self.lacks_validator(&target, registry) {
+                reasons.push("it is a replaced revision whose period of retention has ended, so the validators erase it by themselves".to_owned());
+                continue;
+            }
             self.add(ground, target, period.zip(before_ms));
             return Ok(Ok(ground));
         }
@@ -293,6 +297,15 @@ impl Planner<'_> {
         next.flatten().map_or(Ok(block_ms), |it| query.time_of(it.place.height)).map(Some)
     }
 
+    /// Whether only a validator may declare that the period of a target has ended, and none signs.
+    fn lacks_validator(&self, target: &Target, registry: &mut Registry<'_>) -> bool {
+        let history = self.eraser.query.history();
+        let validators = history.epoch().set.validators();
+        history.rules().has_living_registers()
+            && registry.is_replaced_revision(&View::default(), target.asset, target.transaction)
+            && !validators.iter().any(|it| self.signers.contains(&it.member_key))
+    }
+
     /// Whether a freeze stops the signers from erasing an asset's data on a ground.
     fn is_frozen(
         &self,
@@ -302,11 +315,14 @@ impl Planner<'_> {
         registry: &mut Registry<'_>,
     ) -> Result<bool, StoreError> {
         let query = &self.eraser.query;
+        let view = View::default();
+        let owns_shares =
+            ground == Ground::Owner && matches!(registry.kind(&view, asset), Kind::OfClass(_));
         let can_stop = match ground {
-            Ground::Owner => registry
-                .accepted_rules(&View::default(), asset)
-                .is_some_and(|it| it.grants(Power::Freeze)),
-            Ground::Issuer | Ground::Administrator => {
+            _ if owns_shares => {
+                registry.accepted_rules(&view, asset).is_some_and(|it| it.grants(Power::Freeze))
+            }
+            Ground::Owner | Ground::Issuer | Ground::Administrator => {
                 query.history().rules().has_living_registers()
             }
             Ground::Retention | Ground::Election => false,
@@ -314,7 +330,7 @@ impl Planner<'_> {
         if !can_stop {
             return Ok(false);
         }
-        let owned = (ground == Ground::Owner).then_some(Subject::Asset(asset));
+        let owned = owns_shares.then_some(Subject::Asset(asset));
         for subject in self.signers.iter().copied().map(Subject::Key).chain(owned) {
             if query.freezes(class, subject, self.as_of)?.frozen {
                 return Ok(true);

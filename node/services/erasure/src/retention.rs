@@ -1,7 +1,8 @@
 //! Declares the erasure of data that is past the period of retention of its class.
 //!
 //! Anybody may sign such an erasure. Validators use the key whose seed is the chain's id, and cut time into
-//! the same steps, so two that act at once send the same transaction.
+//! the same steps, so two that act at once send the same transaction. From protocol 5 on, a replaced revision needs
+//! the key of a validator, because the rules do not know when it was replaced.
 //!
 //! The period of a record's revision begins when the next one replaces it. So the notes have each transaction under its
 //! own block, and a noted revision stands for the one before it.
@@ -191,8 +192,8 @@ impl Eraser {
 
     /// Submits the erasures that are due. Returns the time of the next call.
     pub(crate) fn expire(&self, host: &dyn ErasureHost, now_ms: u64) -> u64 {
-        let (rank, chain) = (host.rank(), self.query.genesis().chain());
-        let (key, mut next_ms) = (SigningKey::from_seed(chain.0), now_ms + STEP_MS_MIN);
+        let rank = host.rank();
+        let mut next_ms = now_ms + STEP_MS_MIN;
         for period in self.periods() {
             let period_ms = period.saturating_mul(1000);
             let step_ms = (period_ms / 10).clamp(STEP_MS_MIN, STEP_MS_MAX);
@@ -205,13 +206,34 @@ impl Eraser {
             next_ms = now_ms + DECIDED_WITHIN_MS;
             if rank.is_some() {
                 tracing::info!(target: LOG_TARGET, transactions = targets.len(), "declares the erasure of data that is past its period");
-                for declaration in self.declarations(targets, before_ms, &key) {
-                    host.submit(declaration);
-                }
+                self.declare(host, targets, before_ms);
             }
         }
         self.notice_damage();
         next_ms
+    }
+
+    /// Submits the erasures of these targets. The next round finds those that it leaves out.
+    fn declare(&self, host: &dyn ErasureHost, targets: Vec<Target>, before_ms: u64) {
+        let needs_validator = self.query.history().rules().has_living_registers();
+        let sorted = self.query.in_registry(|registry, view| {
+            targets.into_iter().partition(|it: &Target| {
+                needs_validator
+                    && registry.rules_of(view, it.asset).is_some_and(|rules| rules.records)
+                    && registry.is_replaced_revision(view, it.asset, it.transaction)
+            })
+        });
+        let Ok((revisions, others)): Result<(Vec<_>, Vec<_>), _> = sorted else { return };
+        let common_key = SigningKey::from_seed(self.query.genesis().chain().0);
+        let mut declarations = self.declarations(others, before_ms, &common_key);
+        if !revisions.is_empty()
+            && let Some(own_key) = host.validator_key()
+        {
+            declarations.extend(self.declarations(revisions, before_ms, &own_key));
+        }
+        for declaration in declarations {
+            host.submit(declaration);
+        }
     }
 
     /// The erasures of these targets. One that reads too many large classes for a batch is halved.

@@ -72,6 +72,10 @@ impl ErasureHost for Host {
         Some(0)
     }
 
+    fn validator_key(&self) -> Option<SigningKey> {
+        Some(Federation::newest(1).member(0))
+    }
+
     fn submit(&self, transaction: Vec<u8>) {
         self.submitted.lock().push(transaction.into());
     }
@@ -477,6 +481,11 @@ fn the_period_of_a_revision_begins_when_it_is_replaced() {
         PlanRequest { transactions: vec![claimed_id(&second).unwrap()], ..PlanRequest::default() };
     let plan = world.eraser.plan(&request, world.eraser.query.height()).unwrap();
     assert!(plan.items[0].reason.as_ref().unwrap().contains("present revision"));
+    // Nobody but a validator erases the first revision, although it was written long ago.
+    let early =
+        Erasure::split(Ground::Retention, vec![Target::new(record, record)], Some(created_ms + 1));
+    let refused = world.commit(&early[0].declaration(chain, &[&issuer]).unwrap());
+    assert!(refused.erasures().is_empty());
     assert_eq!(expire(replaced_ms + 7000), [false, true]);
     let deleted_ms = world.commit(&deletion).header.time_ms;
     assert_eq!(expire(deleted_ms + 4000), [false, true]);

@@ -27,6 +27,9 @@ pub(super) struct Client<'c> {
 impl Client<'_> {
     /// Only the first shard declares classes, and creates assets.
     pub(super) fn request(&mut self, is_first_shard: bool) -> Request {
+        if self.seen.has_reversals && self.random.permille(200) {
+            return self.reversal();
+        }
         if self.seen.is_living && is_first_shard && self.random.permille(300) {
             return self.request_of_protocol_5();
         }
@@ -94,6 +97,19 @@ impl Client<'_> {
         (current < LAST_VERSION).then(|| vec![(ISSUER, deed)])
     }
 
+    /// The owner or the authority pays one coin back to the first party, and does not look whether that was done.
+    fn reversal(&mut self) -> Request {
+        let (party, mut transfer) =
+            self.take(|asset, owner| asset.kind == Kind::Coin && matches!(owner, Owner::Key(_)))?;
+        let rest = transfer.outputs[0].amount - 1;
+        transfer.outputs = vec![Shares::of(0, 1)];
+        transfer.outputs.extend((rest > 0).then(|| Shares::of(party, rest)));
+        transfer.is_reversal = true;
+        transfer.act = self.random.permille(500).then_some(Power::Reassign);
+        let by_authority = transfer.act.map(|_| authority(self.seen.version(Kind::Coin)));
+        Some(vec![(by_authority.unwrap_or(party), Deed::Transfer(transfer))])
+    }
+
     fn accept(&mut self) -> Request {
         let (party, transfer) = self.take_of(&[Kind::Car])?;
         let acceptance = Some(self.number(self.seen.next_acceptance(transfer.id)));
@@ -154,11 +170,23 @@ impl Client<'_> {
         let party = self.random.pick(&shares.owner.parties());
         let (inputs, outputs) = (vec![(at, shares)], vec![Shares::of(party, shares.amount)]);
         let (asset, end) = (assets[&id], End::Stays);
-        let (act, revision, is_edit, acceptance) = Default::default();
+        let (act, revision, is_edit, acceptance, is_reversal) = Default::default();
         let named = asset.version;
         Some((
             party,
-            Transfer { id, asset, inputs, outputs, end, act, revision, named, is_edit, acceptance },
+            Transfer {
+                id,
+                asset,
+                inputs,
+                outputs,
+                end,
+                act,
+                revision,
+                named,
+                is_edit,
+                acceptance,
+                is_reversal,
+            },
         ))
     }
 

@@ -135,6 +135,8 @@ pub(super) struct Transfer {
     pub(super) is_edit: bool,
     /// The number with which it accepts the version `named`.
     pub(super) acceptance: Option<u32>,
+    /// Whether it has the term `reverses`. All reversals of an asset name its CREATE, so that they compete.
+    pub(super) is_reversal: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -332,6 +334,9 @@ impl Transfer {
         if let Some(number) = self.acceptance {
             terms["accept"] =
                 json!({"class": kind.name(), "version": self.named, "number": number});
+        }
+        if self.is_reversal {
+            terms["reverses"] = json!(self.id);
         }
         metadata["$cairn"] = terms;
         let spends: Vec<_> =

@@ -62,6 +62,8 @@ pub(super) enum Objection {
     Published,
     /// A handover of a retired asset.
     Retired,
+    /// The payment was paid back already.
+    Reversed,
 }
 
 impl Objection {
@@ -97,6 +99,7 @@ impl Objection {
             | Self::Escrowed => "RECORD_EDITOR",
             Self::Unsealed | Self::Published => "CLASS_SEALED",
             Self::Retired => "OUTPUT_RETIRED",
+            Self::Reversed => "REVERSAL_DONE",
         }
     }
 }
@@ -106,6 +109,8 @@ impl Objection {
 pub(super) struct Model {
     /// Whether it has protocol 5.
     pub(super) is_living: bool,
+    /// Whether its clients reverse payments.
+    pub(super) has_reversals: bool,
     /// The time of its last block.
     pub(super) time_ms: u64,
     pub(super) versions: BTreeMap<Kind, u32>,
@@ -126,6 +131,8 @@ pub(super) struct Model {
     acceptances: BTreeMap<TransactionId, u32>,
     /// The number of transfers of each asset.
     transfers: BTreeMap<TransactionId, u32>,
+    /// Each asset with a party that has paid it back.
+    reversals: BTreeSet<(TransactionId, Party)>,
 }
 
 impl Model {
@@ -222,6 +229,9 @@ impl Model {
                     (Objection::FrozenIssuer, self.is_stopped(*kind, *signer)),
                     (Objection::ExpiredIssue, self.is_expired(&self.assets[id])),
                 ]
+            }
+            Deed::Transfer(it) if reversal(it).is_some_and(|it| self.reversals.contains(&it)) => {
+                return [Objection::Reversed].into();
             }
             Deed::Transfer(it)
                 if it.inputs.iter().any(|(at, _)| !self.outputs.contains_key(at)) =>
@@ -409,6 +419,7 @@ impl Model {
                 _ = self.custody.insert(*id, (*number, *custodian))
             }
         }
+        self.reversals.extend(deed.transfer().and_then(reversal));
         if let Some(revision) = deed.revision() {
             self.records.insert(deed.transfer().map_or(*own, |it| it.id), revision);
             self.claims.extend(
@@ -427,6 +438,11 @@ pub(super) fn is_refund(signer: Party, transfer: &Transfer) -> bool {
         && transfer.acceptance.is_none()
         && transfer.inputs.iter().all(|(_, it)| is_sent(it))
         && transfer.outputs.iter().all(|it| it.owner == Owner::Key(signer))
+}
+
+/// The asset and the owner of a reversal. All have the same payment, payer and amount.
+fn reversal(transfer: &Transfer) -> Option<(TransactionId, Party)> {
+    transfer.is_reversal.then(|| (transfer.id, transfer.inputs[0].1.owner.parties()[0]))
 }
 
 /// Whether two members of a group spend one output, or make one claim.

@@ -14,7 +14,7 @@ use cairn_testing::Random;
 use serde_json::Value;
 
 use super::{
-    OF_PROTOCOL_5,
+    OF_PROTOCOL_5, WITH_REVERSALS,
     classes::{ISSUER, Kind},
     clients::Client,
     deed::{self, About, Asset, Deed, Draft, End, Intent, Owner, Shares, Transfer},
@@ -101,6 +101,7 @@ impl World {
             let (recent, pending, targets) = Default::default();
             let mut model = Model::default();
             model.is_living = is_living;
+            model.has_reversals = seed >= WITH_REVERSALS;
             Shard { ledger, model, recent, pending, targets }
         });
         let (events, moves, supply, updates) = Default::default();

@@ -94,6 +94,8 @@ pub enum Plant {
     AuthorityWithoutConsent,
     /// A frozen key still creates assets of its class.
     FrozenIssues,
+    /// The receiver and the authority both pay a payment back.
+    ReversedTwice,
 }
 
 /// Breaks this rule, and no other, for all records in this thread.

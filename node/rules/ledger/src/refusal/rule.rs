@@ -148,6 +148,8 @@ pub enum RegisterRule {
     NumberTaken = 112,
     /// No editor has signed for a record that has editors, or the record has none.
     RecordEditor = 113,
+    /// The payment was paid back already.
+    ReversalDone = 114,
 }
 
 impl RegisterRule {

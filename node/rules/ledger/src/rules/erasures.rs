@@ -5,7 +5,7 @@ use crate::{
     erasure::{Erasure, Ground, Request, Target},
     ids::Hash,
     refusal::{Refusal, Rule},
-    registry,
+    registry::{self, Kind},
     transaction::Parsed,
 };
 
@@ -41,7 +41,7 @@ impl Checker<'_, '_> {
                 return Err(Rule::ErasureTarget.at("asset.data.targets", why));
             }
             request.check(self.registry, view, target)?;
-            self.check_target(view, &request, target)
+            self.check_target(view, transaction, ground, target)
         })
     }
 
@@ -49,32 +49,54 @@ impl Checker<'_, '_> {
     fn check_target(
         &mut self,
         view: &View,
-        request: &Request<'_>,
+        erasure: &Parsed,
+        ground: Ground,
         target: &Target,
     ) -> Result<(), Refusal> {
-        let (asset, id, signers) = (target.asset, target.transaction, request.signers.iter());
-        match request.ground {
+        let (asset, signers) = (target.asset, erasure.signers(0));
+        match ground {
             // Otherwise a thief could erase what identifies the asset.
-            Ground::Owner => self.accepted_version(view, asset).map_or(Ok(()), |own| {
-                self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), signers)
-            }),
+            Ground::Owner if matches!(self.registry.kind(view, asset), Kind::OfClass(_)) => {
+                self.accepted_version(view, asset).map_or(Ok(()), |own| {
+                    self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), signers)
+                })
+            }
             _ if !self.electorate.rules().has_living_registers() => Ok(()),
-            Ground::Issuer | Ground::Administrator => {
-                let class = self.registry.erasing_class(view, asset, request.ground);
+            // The owner of a handover or an attestation is its writer, who has acted for the class.
+            Ground::Owner | Ground::Issuer | Ground::Administrator => {
+                let class = self.registry.erasing_class(view, asset, ground);
                 let current = class.and_then(|it| self.current_version(view, &it.name));
                 current.map_or(Ok(()), |it| self.check_may_act(view, &it, signers))
             }
-            Ground::Retention
-                if self.registry.rules_of(view, asset).is_some_and(|it| it.records)
-                    && self.registry.is_present_revision(view, asset, id) =>
-            {
-                let why = format_args!(
-                    "has transaction {id}, the present revision of a record: it is kept until another replaces it"
-                );
-                Err(Rule::ErasureGround.at("asset.data.targets", why))
-            }
-            Ground::Retention | Ground::Election => Ok(()),
+            Ground::Retention => self.check_retained_revision(view, erasure, target),
+            Ground::Election => Ok(()),
         }
+    }
+
+    /// The period of a revision begins when it is replaced. The state has no times, so a validator vouches for that one.
+    fn check_retained_revision(
+        &mut self,
+        view: &View,
+        erasure: &Parsed,
+        target: &Target,
+    ) -> Result<(), Refusal> {
+        let (record, id) = (target.asset, target.transaction);
+        if !self.registry.rules_of(view, record).is_some_and(|it| it.records) {
+            return Ok(());
+        }
+        if self.registry.is_present_revision(view, record, id) {
+            let why = format_args!(
+                "has transaction {id}, the present revision of a record: it is kept until another replaces it"
+            );
+            return Err(Rule::ErasureGround.at("asset.data.targets", why));
+        }
+        if self.registry.is_replaced_revision(view, record, id) && !self.is_of_validator(erasure) {
+            let why = format_args!(
+                "must have a validator, because transaction {id} is a replaced revision: validators erase it when its period has ended"
+            );
+            return Err(Rule::ErasureSigner.at(SIGNERS, why));
+        }
+        Ok(())
     }
 
     pub(super) fn check_erasure_vote(

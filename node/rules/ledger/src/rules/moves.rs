@@ -263,7 +263,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    fn is_of_validator(&self, transaction: &Parsed) -> bool {
+    pub(super) fn is_of_validator(&self, transaction: &Parsed) -> bool {
         let validators = self.electorate.record().map_or(&[][..], |it| it.set().validators());
         let mut keys = validators.iter().flat_map(|it| [&it.consensus_key, &it.member_key]);
         keys.any(|key| transaction.signers(0).any(|signer| signer == key))

@@ -39,6 +39,8 @@ pub(crate) struct Reserved {
     pub(crate) idempotency_key: Option<IdempotencyKey>,
     pub(crate) motion: Option<Motion>,
     pub(crate) register: Option<Box<RegisterTerms>>,
+    /// The key that it takes if it pays a payment back.
+    pub(crate) reversal_key: Option<OutputReference>,
     /// The encoded [`Figures`] of an asset.
     pub(crate) figures: Option<Hash>,
     /// Whether its expiry has a form that only protocol 5 reads.
@@ -214,11 +216,13 @@ impl Reserved {
             class.map(|it| [0, 1].map(|next| registry::class_key(&it.name, it.version + next)));
         let kept_metadata = kept_metadata(reserved, idempotency_key);
         let motion = field.optional("motion", |it| Motion::read(it, rules))?;
+        let reversal_key = register.as_ref().and_then(|it| register::reversal_key(it, transaction));
         Ok(Self {
             terms,
             idempotency_key,
             motion,
             register,
+            reversal_key,
             class_keys,
             kept_metadata,
             ..Self::default()
@@ -262,8 +266,11 @@ impl Reserved {
 
     /// The keys of its entries that another transaction may have taken, except those of declarations.
     pub(crate) fn exclusive_keys(&self) -> impl Iterator<Item = OutputReference> {
-        let single =
-            [self.idempotency_key.map(|it| it.row()), self.body_hash.map(registry::body_key)];
+        let single = [
+            self.idempotency_key.map(|it| it.row()),
+            self.body_hash.map(registry::body_key),
+            self.reversal_key,
+        ];
         let claims = self.claims().filter(|(.., number)| *number > 0);
         single
             .into_iter()

@@ -97,7 +97,7 @@ enum ConditionDetails {
     },
 }
 
-/// What a transaction asks of the rules of protocols 3 and 4. Times are in milliseconds since 1970.
+/// What a transaction asks of the rules, from protocol 3 on. Times are in milliseconds since 1970.
 #[derive(ToSchema)]
 struct Terms {
     /// 32 random bytes, which an erasure removes with the data.
@@ -155,6 +155,29 @@ struct Terms {
     freeze: FreezeTerm,
     #[schema(required = false)]
     custody: CustodyTerm,
+    #[schema(required = false)]
+    custody_class: ClassTerm,
+    #[schema(required = false)]
+    edit: EditTerm,
+    #[schema(required = false)]
+    accept: AcceptTerm,
+    /// The payment that the first output of a TRANSFER pays back.
+    #[schema(required = false)]
+    reverses: Id,
+}
+
+/// From protocol 5 on: a revision that an editor of the class signs in place of the owners `from`.
+#[derive(ToSchema)]
+struct EditTerm {
+    from: Vec<PublicKey>,
+}
+
+/// From protocol 5 on: the owner of a record accepts the powers in the current version of its class.
+#[derive(ToSchema)]
+struct AcceptTerm {
+    class: String,
+    version: u32,
+    number: u32,
 }
 
 /// From protocol 4 on: the rules that a CREATE or a revision repeats from its class.
@@ -162,7 +185,7 @@ struct Terms {
 struct RegisterTerm {
     #[schema(required = false)]
     records: bool,
-    #[schema(required = false, pattern = "^(exact|looks)$")]
+    #[schema(required = false, pattern = "^(exact|looks|looks2|compact)$")]
     compare: String,
     #[schema(required = false)]
     expires_field: String,
@@ -170,7 +193,7 @@ struct RegisterTerm {
     conserved_field: String,
 }
 
-/// The revision of a record that a TRANSFER makes, with the class of the record's CREATE.
+/// The revision of a record that a TRANSFER makes, with the version of the class that it obeys.
 #[derive(ToSchema)]
 struct RevisionTerm {
     number: u32,
@@ -211,7 +234,7 @@ struct CustodyTerm {
 }
 
 /// From protocol 4 on: what a member's statement votes for, or what a declaration carries out. It has either
-/// `close_class`, or `freeze_link` and `number`.
+/// `close_class`, or `freeze_link` and `number`, or from protocol 5 on `replace_authority`, `keys` and `threshold`.
 #[derive(ToSchema)]
 struct MotionTerm {
     /// The name of a class.
@@ -223,6 +246,15 @@ struct MotionTerm {
     /// One more than the number of motions that have frozen this link.
     #[schema(required = false)]
     number: u32,
+    /// The name of a class.
+    #[schema(required = false)]
+    replace_authority: String,
+    /// The next keys of its authority, sorted.
+    #[schema(required = false)]
+    keys: Vec<PublicKey>,
+    /// How many of them must sign.
+    #[schema(required = false)]
+    threshold: u32,
 }
 
 /// An output of a TRANSFER that moves to the chain `to`. Its condition names the receiver.

@@ -6,6 +6,10 @@ const OWNER: u8 = 2;
 const CLERK: u8 = 3;
 const COLLEAGUE: u8 = 4;
 
+/// The two keys of the first validator.
+const CONSENSUS_KEY: u8 = 1;
+const MEMBER: u8 = 129;
+
 fn version(number: u32, more: Value) -> Version {
     Version::new(number, merged(json!({"records": true}), more))
 }
@@ -269,28 +273,33 @@ fn a_revision_that_names_the_first_version_obeys_the_accepted_one() {
 }
 
 #[test]
-fn retention_spares_the_present_revision() {
+fn retention_spares_the_present_revision_and_only_a_validator_erases_a_replaced_one() {
     let class = version(1, json!({"erasure": {"retention_seconds": 1}}));
     let record = class.asset(json!({"n": 1}), &[to(OWNER, 1)]);
     let second = At::new(&record).by_owner(OWNER, &class, json!({"n": 2}));
     let deletion = At::new(&record).revised_by(&second).by_owner(OWNER, &class, Value::Null);
-    let erasure = |target: &[u8]| {
+    let erasure_by = |signer, target: &[u8]| {
         let targets = json!([{"transaction": id(target), "asset": id(&record)}]);
         let data = json!({"ground": "retention", "targets": targets, "before_ms": 1});
-        state(9, data, json!({"declares": "erasure"}))
+        state(signer, data, json!({"declares": "erasure"}))
     };
+    let erasure = |target: &[u8]| erasure_by(9, target);
     let (mut old, mut new) = (ledger(4), upgraded());
     (old.time_ms, new.time_ms) = (2000, 2000);
     expect(&mut old, &[(&class.declared(), "ok"), (&record, "ok"), (&erasure(&record), "ok")]);
+    expect(&mut old, &[(&second, "ok"), (&erasure_by(OWNER, &record), "ok")]);
     let story = [
         (&class.declared(), "ok"),
         (&record, "ok"),
         (&erasure(&record), "ERASURE_GROUND"),
         (&second, "ok"),
-        (&erasure(&record), "ok"),
-        (&erasure(&second), "ERASURE_GROUND"),
+        (&erasure(&record), "ERASURE_SIGNER"),
+        (&erasure_by(MEMBER, &record), "ok"),
+        (&erasure_by(MEMBER, &second), "ERASURE_GROUND"),
         (&deletion, "ok"),
-        (&erasure(&second), "ok"),
+        (&erasure(&second), "ERASURE_SIGNER"),
+        (&erasure_by(CONSENSUS_KEY, &second), "ok"),
+        (&erasure(&deletion), "ok"),
     ];
     expect(&mut new, &story);
 }
@@ -321,6 +330,7 @@ fn protocol_4_refuses_what_protocol_5_adds_as_it_was_released() {
         (&record, "ok"),
         (&at.by_editor(CLERK, &class, json!({})), "FIELD_UNKNOWN"),
         (&at.accept(CLERK, 1, 1), "FIELD_UNKNOWN"),
+        (&send(CLERK, at.input(), json!({"reverses": chain()}), &[to(OWNER, 1)]), "FIELD_UNKNOWN"),
         (&state(1, json!(null), json!({"about": about, "custody_class": 7})), "FIELD_UNKNOWN"),
         (&state(1, json!(null), json!({"about": about, "motion": motion})), "FIELD_UNKNOWN"),
         (&short, "CLASS_SCHEMA"),

@@ -194,3 +194,74 @@ fn after_many_transfers_the_custodian_names_the_last_one() {
     let hand = |owned_in| state(21, json!(null), handover(&stone, 2, owned_in));
     expect(&mut ledger, &[(&hand(None), "CUSTODY_SIGNER"), (&hand(Some(&last)), "ok")]);
 }
+
+fn erasure_by_owner(owner: u8, target: &[u8]) -> Vec<u8> {
+    let outputs = json!([{"transaction_id": id(target), "output_index": 0}]);
+    let targets = json!([{"transaction": id(target), "outputs": outputs}]);
+    state(owner, json!({"ground": "owner", "targets": targets}), json!({"declares": "erasure"}))
+}
+
+#[test]
+fn a_frozen_custodian_erases_no_handover_as_its_owner() {
+    let rules = json!({"custody": true, "erasure": {"by": ["owner"]}});
+    let class = Version::new(1, merged(authority(&["freeze"]), rules));
+    let stone = class.asset(json!(null), &[to(2, 1)]);
+    let named = json!({"custody_class": {"name": "a", "version": 1}});
+    let second = state(21, json!({"driver": "Ben"}), merged(handover(&stone, 2, None), named));
+    let erasure = erasure_by_owner(21, &second);
+    let custodian = json!({"key": public(21)});
+    expect_upgraded(&[
+        (&class.declared(), "ok"),
+        (&stone, "ok"),
+        (&state(2, json!(null), handover(&stone, 1, Some(&stone))), "ok"),
+        (&second, "ok"),
+        (&freeze(AUTHORITY, &custodian, 1), "ok"),
+        (&erasure, "FROZEN"),
+        (&freeze(AUTHORITY, &custodian, 2), "ok"),
+        (&erasure, "ok"),
+    ]);
+}
+
+#[test]
+fn the_receiver_and_the_authority_pay_a_payment_back_once_and_nobody_else_can_stop_them() {
+    let class = Version::new(1, authority(&["reassign"]));
+    let shares = [to(2, 5), to(3, 5), to(3, 5), to(3, 5), to(3, 5), to(4, 5)];
+    let points = class.asset(json!(null), &shares);
+    let payment = send(2, (&points, &points, 0), json!({}), &[to(3, 5)]);
+    let term = json!({"reverses": id(&payment)});
+    let back =
+        |signer, at, outputs: &[Share]| send(signer, (&points, &points, at), term.clone(), outputs);
+    let taken =
+        merged(term.clone(), json!({"authority": {"act": "reassign", "from": [public(3)]}}));
+    let taken = merged(terms(taken), json!({"reason": "reversal"}));
+    let taken = signed(pay(AUTHORITY, (&points, &payment, 0), taken, &[to(2, 5)]), &[AUTHORITY]);
+    let retired = merged(term.clone(), json!({"retire": 0}));
+    let before = [
+        (&class.declared(), "ok"),
+        (&points, "ok"),
+        (&payment, "ok"),
+        (&send(3, (&points, &points, 1), retired, &[to(2, 5)]), "FIELD_VALUE"),
+        (&back(4, 5, &[to(2, 5)]), "ok"),
+        (&back(3, 1, &[to(2, 1), to(3, 4)]), "ok"),
+        (&back(3, 2, &[to(4, 5)]), "ok"),
+    ];
+    let (own, again) = (back(3, 3, &[to(2, 5)]), back(3, 4, &[to(2, 5)]));
+    for (first, second) in [(&own, &taken), (&taken, &own)] {
+        let story = [(first, "ok"), (second, "REVERSAL_DONE"), (&again, "REVERSAL_DONE")];
+        expect_upgraded(&[&before[..], &story].concat());
+    }
+}
+
+#[test]
+fn a_frozen_key_still_erases_its_asset_from_before_the_authority() {
+    let erasable = json!({"erasure": {"by": ["owner"]}});
+    let first = Version::new(1, erasable.clone());
+    let stone = first.asset(json!({"n": 1}), &[to(2, 1)]);
+    expect_upgraded(&[
+        (&first.declared(), "ok"),
+        (&stone, "ok"),
+        (&Version::new(2, merged(erasable, authority(&["freeze"]))).declared(), "ok"),
+        (&freeze(AUTHORITY, &json!({"key": public(2)}), 1), "ok"),
+        (&erasure_by_owner(2, &stone), "ok"),
+    ]);
+}

@@ -38,6 +38,7 @@ pub(super) fn check_terms(
             ("custody_class", &["custody"], &[]),
             ("edit", &["revision"], &["authority", "escrow"]),
             ("accept", &["chain"], &["revision", "authority", "escrow", "retire", "move"]),
+            ("reverses", &["chain"], &["revision", "accept", "escrow", "retire", "move"]),
         ],
     )?;
     let unique = class_of(terms, Some(own)).map_or(&[][..], |it| &it.unique);
@@ -83,6 +84,25 @@ pub(super) fn check_terms(
         Some(_) | None => return Ok(()),
     };
     Err(field.fault(SchemaFault::Value, why))
+}
+
+/// The key that a reversal takes. It covers who pays how much to whom, so only a true repayment can use it up.
+pub(super) fn reversal_key(own: &RegisterTerms, transaction: &Parsed) -> Option<OutputReference> {
+    let payment = own.reverses?;
+    let repaid = transaction.outputs().first()?;
+    let mut debtors = match own.former_owners() {
+        Some(owners) => Vec::from_iter(owners.iter().map(|it| it.0)),
+        None => Vec::from_iter(transaction.signers(0).map(|it| it.0)),
+    };
+    debtors.sort_unstable();
+    Some(registry::hashed(&[
+        b"cairn/reversal/1",
+        &transaction.asset.0,
+        &payment.0,
+        debtors.as_flattened(),
+        &repaid.condition.fingerprint().sha256,
+        &repaid.amount.to_be_bytes(),
+    ]))
 }
 
 fn class_of<'t>(terms: &'t Terms, own: Option<&'t RegisterTerms>) -> Option<&'t ClassReference> {
