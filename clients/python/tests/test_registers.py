@@ -45,11 +45,12 @@ from cairn_client import (
     Transient,
     Trust,
     attachment,
+    reversals,
     transport,
 )
 from cairn_client.canonical import Json
 from cairn_client.definitions import normalised
-from cairn_client.effects import Request
+from cairn_client.effects import Flow, Request
 from cairn_client.response import Response
 
 PAGE = Path("registers.py").resolve()
@@ -447,6 +448,25 @@ def test_a_transaction_with_a_missing_await_commits_nothing(client: Client, url:
     assert [client.record(it)["revision"] for it in (source, target)] == [1, 1]
 
 
+def test_the_receiver_and_the_authority_reverse_once_at_the_same_moment(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    look = reversals._earlier
+
+    def too_early(*_: object) -> Flow[None]:
+        monkeypatch.setattr(reversals, "_earlier", look)
+        yield from ()
+
+    money = euros(client, 100)
+    client.transfer(Transfer(money, to={bob.public: 60}), alice)
+    for faster, slower in ((bob, judge), (judge, bob)):
+        payment = client.transfer(Transfer(money, to={bob.public: 30}), alice).id
+        first = client.reverse(payment, faster)
+        monkeypatch.setattr(reversals, "_earlier", too_early)
+        assert client.reverse(payment, slower).id == first.id
+        assert client.balance(alice.public, money) == 40
+
+
 def test_editors_change_several_records_together(client: Client) -> None:
     client.declare_class({"name": "file", "records": True, "editors": {"keys": [clerk.address]}}, alice)
     ids = [client.create(Create({"n": it}, class_="file"), alice).asset for it in range(2)]
@@ -457,6 +477,14 @@ def test_editors_change_several_records_together(client: Client) -> None:
     )
     with pytest.warns(RegisterWarning, match="adds freeze, reassign, withdraw only for new assets"):
         client.change_class("file", {"authority": AUTHORITY}, alice)
+
+
+def test_an_authority_before_protocol_5_comes_with_a_warning(
+    url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lie(monkeypatch, url, "status", lambda it: it | {"protocol": 4})
+    with Client([url]) as earlier, pytest.warns(RegisterWarning, match="administrators alone can replace"):
+        earlier.declare_class({"name": "unprotected", "authority": AUTHORITY}, alice)
 
 
 def test_a_file_of_an_asset_that_is_no_longer_valid_has_warnings(client: Client, tmp_path: Path) -> None:

@@ -39,7 +39,7 @@ export interface Reassignment extends Withdrawal {
 }
 
 /** An act whose options are checked and copied. A withdrawal lacks `to`. */
-export type Act = Withdrawal & { to?: Condition }
+export type Act = Withdrawal & { to?: Condition; reverses?: string }
 
 export function checkedWithdrawal(given: Withdrawal, further: string[] = []): Act {
   checkOptions(given, ['asset', 'from', 'reason', 'amount', 'spend', 'idempotencyKey', ...further])
@@ -158,6 +158,7 @@ async function nextAct(client: Reads, act: Act, keys: PublicKey[]): Promise<Prep
     salt: randomSalt(),
     retire: act.to ? undefined : 0,
     authority: { act: power, from: owned.owners ?? keysOf(owned.to) },
+    reverses: act.reverses,
     idempotency: act.idempotencyKey === undefined ? undefined : idempotencyKey(keys[0] ?? '', act.idempotencyKey),
     ...(deletes && { revision: { number: revision + 1, class: reference }, register: repeatedRules(rules) }),
   }

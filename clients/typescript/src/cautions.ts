@@ -67,6 +67,10 @@ export async function cautionsOfClass(client: Reads, definition: ClassDefinition
   const found: string[] = []
   if (records && erasure?.retention_seconds && !(await hasProtocol(client, 5)))
     found.push(`before protocol 5 anybody can erase the present data of ${name} after its retention period`)
+  if (definition.authority && !(await hasProtocol(client, 5))) {
+    const who = definition.administrators?.length ? 'its administrators alone' : 'nobody'
+    found.push(`before protocol 5 ${who} can replace the keys of the authority of ${name}`)
+  }
   const powers = records ? powersIn(definition) : []
   if (version === 1 || powers.length + sealed.length === 0) return found
   const former: ClassDefinition = Object((await client.class(name, { version: version - 1 })).definition)

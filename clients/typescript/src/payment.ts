@@ -23,7 +23,7 @@ import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
-import { idempotencyKey, type Metadata, type MoveTerm, randomSalt, type Terms, withTerms } from './terms.js'
+import { idempotencyKey, type Metadata, randomSalt, type Terms, withTerms } from './terms.js'
 import {
   AMOUNT_MAX,
   nameOf,
@@ -94,7 +94,7 @@ export class Payment {
     client: Reads,
     given: Transfer,
     keys: PublicKey[],
-    how: { isDistinct?: boolean; signer?: Signer; move?: MoveTerm; salt?: string },
+    how: { isDistinct?: boolean; signer?: Signer; terms?: Pick<Terms, 'move' | 'reverses'>; salt?: string },
   ): Promise<Payment> {
     const transfer = checkedTransfer(given)
     const payment = new Payment(client, transfer, keys)
@@ -103,7 +103,7 @@ export class Payment {
     const request = amount === 'everything' ? [amount, ...(spend ?? []).map(nameOf)].join(' ') : undefined
     const hasKey = text !== undefined || (how.isDistinct && !spend)
     const idempotency = hasKey ? idempotencyKey(keys[0] ?? '', text, request) : undefined
-    const metadata = withTerms(await metadataOf(client, transfer, { ...payment.#terms, move: how.move }), {
+    const metadata = withTerms(await metadataOf(client, transfer, { ...payment.#terms, ...how.terms }), {
       idempotency,
       salt: how.salt,
     })

@@ -50,6 +50,7 @@ export interface RegisterTerms {
   custody_class?: Pick<ClassReference, 'name' | 'version'>
   edit?: { from: PublicKey[] }
   accept?: { class: string; version: number; number: number }
+  reverses?: string
 }
 
 /** Present from protocol 5 on. */

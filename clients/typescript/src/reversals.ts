@@ -1,17 +1,18 @@
 // Pays a payment back once, as its receiver or as the authority of its class.
+import { perform } from './acts.js'
 import { type Condition, keysOf } from './conditions.js'
 import { hasCode, PaymentError } from './errors.js'
 import { senderOf } from './escrows.js'
 import { isSameShare, useOf } from './idempotency.js'
-import { bareKey, type PublicKey } from './keys.js'
+import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { checkOptions, ownMetadata } from './options.js'
-import type { Reads } from './reads.js'
+import type { Transfer } from './payment.js'
+import { hasProtocol, type Reads } from './reads.js'
 import type { Standing } from './registers.js'
 import { type Sent, sentOf } from './sending.js'
 import type { Signed } from './signed.js'
-import { idempotencyKey } from './terms.js'
+import { idempotencyKey, type Terms } from './terms.js'
 import { type Share, sharesOf, sum } from './transaction.js'
-import type { Wallet } from './wallet.js'
 
 export interface ReverseOptions {
   /** Only the receiver can add some. */
@@ -26,9 +27,15 @@ interface Reversal {
   returned: Share
 }
 
-export async function reverse(wallet: Wallet, id: string, options: ReverseOptions): Promise<Sent> {
+export async function reverse(
+  client: Reads,
+  signers: [Signer, ...Signer[]],
+  id: string,
+  options: ReverseOptions,
+  pay: (transfer: Transfer, terms: Pick<Terms, 'reverses'>) => Promise<Sent>,
+): Promise<Sent> {
   checkOptions(options, ['metadata', 'owner'])
-  const { client, publicKey: signer } = wallet
+  const signer = signers[0].publicKey
   const metadata = ownMetadata(options.metadata)
   const reversal = await reversalOf(client, id, signer, options.owner && bareKey(options.owner))
   const { asset, receiver, returned } = reversal
@@ -39,18 +46,35 @@ export async function reverse(wallet: Wallet, id: string, options: ReverseOption
   const reason = `reversal of ${id}`
   const ofAuthority = `${reason} to ${receiver}`
   const authority = await keysEver(client, standing)
-  for (const key of [idempotencyKey(receiver, reason), ...authority.map((it) => idempotencyKey(it, ofAuthority))]) {
+  const keys = [idempotencyKey(receiver, reason), ...authority.map((it) => idempotencyKey(it, ofAuthority))]
+  const earlier = await earlierReversal(client, reversal, keys)
+  if (earlier) return earlier
+  if (metadata && signer !== receiver)
+    throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
+  const terms = { reverses: (await hasProtocol(client, 5)) ? id : undefined }
+  const payBack = (metadata: object | null) => pay({ asset, ...returned, metadata, idempotencyKey: reason }, terms)
+  const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? payBack(metadata) : Promise.reject(error))
+  try {
+    if (signer === receiver) return await payBack({ ...metadata, reverses: id }).catch(unmarked)
+    const act = { asset, from: receiver, ...returned, reason, idempotencyKey: ofAuthority, ...terms }
+    return (await perform(client, act, signers))[0] as Sent
+  } catch (error) {
+    // Another signer may have been faster.
+    const found = client.currentHeight().then(() => earlierReversal(client, reversal, keys))
+    return (await found.catch(() => undefined)) ?? Promise.reject(error)
+  }
+}
+
+async function earlierReversal(
+  client: Reads,
+  reversal: Reversal,
+  keys: ReturnType<typeof idempotencyKey>[],
+): Promise<Sent | undefined> {
+  for (const key of keys) {
     const use = await useOf(client, key)
     if (use && paysBack(use.earlier, reversal)) return { ...sentOf(use.answer.json(), use.earlier), resubmitted: true }
   }
-  if (signer !== receiver) {
-    if (metadata) throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
-    const [sent] = await wallet.reassign({ asset, from: receiver, ...returned, reason, idempotencyKey: ofAuthority })
-    return sent as Sent
-  }
-  const pay = (metadata: object | null) => wallet.transfer({ asset, ...returned, metadata, idempotencyKey: reason })
-  const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? pay(metadata) : Promise.reject(error))
-  return pay({ ...metadata, reverses: id }).catch(unmarked)
+  return undefined
 }
 
 async function reversalOf(client: Reads, id: string, signer: PublicKey, owner?: PublicKey): Promise<Reversal> {

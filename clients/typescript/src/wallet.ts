@@ -35,7 +35,7 @@ import type { Seal } from './seal-paths.js'
 import type { Sent } from './sending.js'
 import { type Split, split } from './split.js'
 import { attest, type Statement } from './statements.js'
-import { type MoveTerm, randomSalt, type Subject, withTerms } from './terms.js'
+import { randomSalt, type Subject, type Terms, withTerms } from './terms.js'
 import { type Transacted, transact, type Work } from './transact.js'
 
 export interface Swap extends Side {
@@ -98,7 +98,7 @@ export class Wallet {
 
   /** Locks the shares of a move, and does not wait for their arrival. A refund goes to all keys together. */
   lock(move: Move): Promise<Moved> {
-    return lock(this.client, move, this.#keys, (transfer, term) => this.#pay(transfer, term))
+    return lock(this.client, move, this.#keys, (transfer, term) => this.#pay(transfer, { move: term }))
   }
 
   /**
@@ -228,7 +228,7 @@ export class Wallet {
 
   /** Pays back all that a receiver got in a transfer, as that receiver or as the authority. It happens once. */
   reverse(payment: string, options: ReverseOptions = {}): Promise<Sent> {
-    return reverse(this, payment, options)
+    return reverse(this.client, this.#signers, payment, options, (transfer, terms) => this.#pay(transfer, terms))
   }
 
   /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */
@@ -269,10 +269,10 @@ export class Wallet {
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
   }
 
-  async #pay(transfer: Transfer, move?: MoveTerm): Promise<Sent> {
+  async #pay(transfer: Transfer, terms?: Pick<Terms, 'move' | 'reverses'>): Promise<Sent> {
     const payment = await Payment.of(this.client, transfer, this.#keys, {
       isDistinct: true,
-      move,
+      terms,
       signer: this.#signers[0],
     })
     return pay(payment, this.#signers)

@@ -312,6 +312,18 @@ test('an act names what it leaves, and an error its remedy', async () => {
   assert.match(warnings[0], new RegExp(`keeps escrows .* ${held.id}:0 \\(6 shares`))
 })
 
+test('the receiver and the authority reverse once at the same moment', async () => {
+  const [regulator, receiver] = [newWallet(), newWallet()]
+  const { wallet, create } = await register({ authority: { keys: [regulator.publicKey], may } })
+  const asset = await create({ n: 1 }, { amount: 100n })
+  await wallet.transfer({ asset, to: receiver.publicKey, amount: 60n })
+  const { id } = await wallet.transfer({ asset, to: receiver.publicKey, amount: 30n })
+  const [first, second] = await Promise.all([receiver, regulator].map((it) => it.reverse(id)))
+  assert.equal(first.id, second.id)
+  assert.equal((await client.transaction(first.id)).terms.reverses, id)
+  assert.equal(await client.balance(wallet.publicKey, asset), 40n)
+})
+
 test('fields that are unique together need compare', async () => {
   await assert.rejects(register({ unique: ['plant+month'] }), /need compare/)
 })

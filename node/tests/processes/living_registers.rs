@@ -1,9 +1,13 @@
 //! Registers that change, and writes that do what was meant or fail, with the command.
 
+use std::sync::mpsc;
+
+use cairn_client::{AttachedBy, Client, Notice, Trust, attachment};
 use serde_json::json;
 
 use super::{
     commands::text,
+    federation::until,
     trade::{Market, words},
 };
 
@@ -12,7 +16,7 @@ const WITH_IBAN: &str =
     r#"{"properties":{"vin":{},"iban":{"type":"string"}},"additionalProperties":false}"#;
 
 #[test]
-fn a_record_takes_a_new_column_and_its_seal() {
+fn a_record_takes_a_new_column_with_its_seal_and_a_rule_to_erase_it() {
     let market = Market::open(5, "living-columns");
     market.run("reader publish");
     market.run(&format!("class create car --records --unique vin --schema {CLOSED}"));
@@ -23,6 +27,13 @@ fn a_record_takes_a_new_column_and_its_seal() {
     market.run(update);
     assert_eq!(market.run("record get car/V1")["data"]["iban"]["sealed"], "cairn/1");
     assert_eq!(market.run("open car/V1 --field iban")["fields"][0]["value"], "DE89");
+
+    market.run("class update car --erasable-by issuer");
+    market.run("record accept car/V1");
+    let id = market.run("record get car/V1")["id"].as_str().unwrap().to_owned();
+    market.run(&format!("erase --asset {id} --yes"));
+    let is_gone = || !market.says(&format!("record get {id}")).contains("iban");
+    until("the column is erased", || is_gone().then_some(()));
 }
 
 #[test]
@@ -58,7 +69,8 @@ fn protocol_4_seals_what_a_later_version_demands_or_refuses() {
     market.refuses("class update open --add-editor b", "upgrade --protocol 5");
     market.refuses("record accept open", "upgrade --protocol 5");
 
-    market.run("class create bond --reissuable --authority c");
+    let declared = market.says("class create bond --reissuable --authority c");
+    assert!(declared.contains("its administrators alone can replace"), "{declared}");
     market.run("asset create --class bond --data {}");
     assert!(market.says("asset show bond").contains("replaced without it by a"));
     let freeze = market.says("authority freeze --class bond --owner a --reason stolen --key c");
@@ -101,7 +113,7 @@ fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
 #[test]
 fn an_authority_consents_to_its_replacement_or_the_members_vote() {
     let market = Market::open(5, "living-authority");
-    market.run("class create bond --authority c");
+    assert!(!market.says("class create bond --authority c").contains("can replace"));
     market.refuses("class update bond --authority a", "AUTHORITY_SIGNER");
     market.run("class update bond --authority b --key a --key c");
     market.run(&format!("class close bond --yes --key {}", market.member_key()));
@@ -197,6 +209,20 @@ fn a_payment_is_reversed_once_and_a_hold_is_taken_in_part_or_cancelled() {
     assert_eq!(done["left"], json!([format!("{escrow}:0")]));
 }
 
+/// The assets of which the Rust library warns when it verifies a file.
+fn stopped_in_the_library(market: &Market, file: &str) -> Vec<String> {
+    let (sender, stopped) = mpsc::channel();
+    let client = Client::builder([market.shell.url.clone()]).on_notice(move |notice| {
+        if let Notice::Stopped { asset, .. } = notice {
+            sender.send(asset.to_string()).unwrap();
+        }
+    });
+    let trust = Trust::read(&std::fs::read(market.genesis()).unwrap()).unwrap();
+    let file = attachment(&market.shell.home.join(file)).unwrap();
+    client.build().unwrap().verify_file(&file, AttachedBy::default(), &trust).unwrap();
+    stopped.try_iter().collect()
+}
+
 #[test]
 fn whatever_shows_an_asset_says_that_it_is_stopped_and_names_the_unit() {
     let market = Market::open(5, "living-states");
@@ -212,6 +238,7 @@ fn whatever_shows_an_asset_says_that_it_is_stopped_and_names_the_unit() {
     let offline = market.says(&format!("verify receipt receipt.json {trust}"));
     assert!(offline.contains("lack their decimal point") && offline.contains("later withdrawal"));
 
+    assert!(stopped_in_the_library(&market, "cert.pdf").is_empty());
     let views = [
         format!("verify file cert.pdf {trust}"),
         format!("tx show {id}"),
@@ -233,6 +260,7 @@ fn whatever_shows_an_asset_says_that_it_is_stopped_and_names_the_unit() {
     all_say("frozen", &["asset list", "query outputs --asset cert"]);
     market.run("authority withdraw --asset cert --owner a --reason forged --key c");
     all_say("withdrawn", &[]);
+    assert_eq!(stopped_in_the_library(&market, "cert.pdf"), [id]);
     assert!(market.says(&views[0]).contains(r#"with the reason "forged""#));
 
     market.run("class create stone --unique n --authority c");

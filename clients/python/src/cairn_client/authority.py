@@ -51,6 +51,7 @@ class Act:
     amount: int | None = None
     spend: OutputReference | None = None
     idempotency_key: str | None = None
+    reverses: str | None = None
 
     @property
     def power(self) -> str:
@@ -65,14 +66,14 @@ def reassign(
     session: Session, asset: str, key: Signer, *more: Signer, to: Condition, **taking: Unpack[Taking]
 ) -> Flow[list[Sent]]:
     """Give shares to another owner. Many outputs take several transactions, unless there is an `amount`."""
-    return _perform(session, act_of(asset, new_owner(to), taking), [key, *more])
+    return perform(session, act_of(asset, new_owner(to), taking), [key, *more])
 
 
 def withdraw(
     session: Session, asset: str, key: Signer, *more: Signer, **taking: Unpack[Taking]
 ) -> Flow[list[Sent]]:
     """Retire shares in the same way. It deletes a record."""
-    return _perform(session, act_of(asset, None, taking), [key, *more])
+    return perform(session, act_of(asset, None, taking), [key, *more])
 
 
 def prepare_reassignment(
@@ -161,7 +162,7 @@ def nothing_held(act: Act) -> Insufficient:
     )
 
 
-def _perform(session: Session, act: Act, keys: Sequence[Signer]) -> Flow[list[Sent]]:
+def perform(session: Session, act: Act, keys: Sequence[Signer]) -> Flow[list[Sent]]:
     yield from _check_reach(session, act)
     if not (done := (yield from perform_if_held(session, act, keys))):
         raise nothing_held(act)
@@ -203,6 +204,8 @@ def _next(session: Session, act: Act, signers: Sequence[str]) -> Flow[Prepared |
         terms |= {"retire": 0} | (revision_terms(now) if now["rules"].get("records") else {})
     if act.idempotency_key is not None:
         terms["idempotency"] = {"key": key_of(act.idempotency_key), "payer": signers[0]}
+    if act.reverses:
+        terms["reverses"] = act.reverses
     inputs = [Unspent(it.output, all_of(sorted(set(signers))), it.amount) for it in spent]
     shares = [Share(act.to or former, amount), *change(spent, amount)]
     return Prepared.transfer(act.asset, {"reason": act.reason, TERMS: terms}, inputs, shares)

@@ -95,6 +95,9 @@ def of_class(session: Session, definition: Json) -> Flow[list[str]]:
         found.append(
             f"before protocol 5 anybody can erase the present data of {name} after its retention period"
         )
+    if definition.get("authority") and not (yield from session.has_protocol(5)):
+        who = "its administrators alone" if definition.get("administrators") else "nobody"
+        found.append(f"before protocol 5 {who} can replace the keys of the authority of {name}")
     powers, sealed = _powers_in(definition), _sealed_in(definition)
     if definition["version"] == 1 or not (powers or sealed):
         return found

@@ -266,6 +266,7 @@ def payment_of(
     *,
     is_keyed: bool = True,
     lock: Json | None = None,
+    reverses: str | None = None,
 ) -> Flow[_Payment]:
     own_metadata(transfer.merge_metadata)
     # Named outputs identify a payment by themselves.
@@ -273,7 +274,9 @@ def payment_of(
         transfer = with_key(transfer)
     shares, terms = shares_of(transfer, keys[0])
     owners = [it.condition for it in shares]
-    metadata = yield from metadata_of(session, transfer, keys[0], terms | {"move": lock})
+    metadata = yield from metadata_of(
+        session, transfer, keys[0], terms | {"move": lock, "reverses": reverses}
+    )
     if transfer.everything_to:
         owners = [checked_condition(transfer.everything_to)]
         if transfer.idempotency_key:

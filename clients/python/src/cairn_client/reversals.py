@@ -2,18 +2,18 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from . import models, reads
 from .addresses import public_key
-from .authority import reassign
+from .authority import Act, perform
 from .canonical import Json
 from .conditions import Condition, keys_of
 from .effects import Flow
 from .errors import PaymentError, Pruned, Rejected
 from .idempotency import use_of
 from .keys import Signer
-from .payments import Transfer, transfer
+from .payments import Transfer, payment_of
 from .response import answer_of
 from .sending import Sent
 from .session import Session
@@ -54,38 +54,54 @@ def reverse(
     reversal = yield from _reversal_of(
         session, payment, key.public, None if owner is None else public_key(owner)
     )
-    asset, (payer, amount) = reversal.payment.asset, reversal.returned
     yield from session.current_height()
-    now = yield from standing(session, asset)
+    now = yield from standing(session, reversal.payment.asset)
     authority = (now["authority"] or {}).get("keys", [])
     if key.public not in (reversal.receiver, *authority):
         raise _not_reversible(
             payment, f"{key.public} has received nothing in it, and is no key of an authority"
         )
-    if earlier := (yield from _earlier(session, reversal, (yield from _keys_ever(session, now)))):
+    keys_ever = yield from _keys_ever(session, now)
+    if earlier := (yield from _earlier(session, reversal, keys_ever)):
         return earlier
-    if key.public != reversal.receiver:
-        if own:
-            raise ValueError("the reversal by an authority has only its reason: leave out `metadata`")
-        [sent] = yield from reassign(
-            session,
-            asset,
-            key,
-            *more,
-            to=payer,
-            from_=reversal.receiver,
-            amount=amount,
-            reason=reversal.text,
-            idempotency_key=reversal.key_of_authority,
-        )
-        return sent
-    back = Transfer(asset, to=[reversal.returned], metadata=own, idempotency_key=reversal.text)
+    if own and key.public != reversal.receiver:
+        raise ValueError("the reversal by an authority has only its reason: leave out `metadata`")
     try:
-        return (yield from transfer(session, replace(back, metadata=own | {"reverses": payment}), key, *more))
+        return (yield from _repay(session, reversal, [key, *more], own))
+    except (Rejected, PaymentError):
+        # Another signer may have been faster.
+        yield from session.current_height()
+        if earlier := (yield from _earlier(session, reversal, keys_ever)):
+            return earlier
+        raise
+
+
+def _repay(session: Session, reversal: _Reversal, keys: Sequence[Signer], metadata: Json) -> Flow[Sent]:
+    id, asset, (payer, amount) = reversal.payment.id, reversal.payment.asset, reversal.returned
+    term = id if (yield from session.has_protocol(5)) else None
+    if keys[0].public != reversal.receiver:
+        act = Act(
+            asset,
+            payer,
+            reversal.receiver,
+            reversal.text,
+            amount=amount,
+            idempotency_key=reversal.key_of_authority,
+            reverses=term,
+        )
+        return (yield from perform(session, act, keys))[0]
+
+    def pay(metadata: Json) -> Flow[Sent]:
+        back = Transfer(asset, to=[reversal.returned], metadata=metadata, idempotency_key=reversal.text)
+        payment = yield from payment_of(session, back, [it.public for it in keys], keys[0], reverses=term)
+        return (yield from payment.pay(keys))
+
+    try:
+        return (yield from pay(metadata | {"reverses": id}))
     except Rejected as error:
         if error.code != "CLASS_SCHEMA":
             raise
-    return (yield from transfer(session, back, key, *more))
+    return (yield from pay(metadata))
 
 
 def _reversal_of(session: Session, id: str, signer: str, owner: str | None) -> Flow[_Reversal]:

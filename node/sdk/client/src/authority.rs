@@ -48,6 +48,8 @@ pub struct AuthorityAct {
     amount: Option<u64>,
     named: Option<OutputReference>,
     idempotency_key: Option<String>,
+    /// The term `reverses`.
+    pub(crate) reverses: Option<TransactionId>,
 }
 
 impl AuthorityAct {
@@ -71,6 +73,7 @@ impl AuthorityAct {
             amount: None,
             named: None,
             idempotency_key: None,
+            reverses: None,
         }
     }
 
@@ -299,6 +302,7 @@ impl Client {
 
         let mut own = RegisterTerms::default();
         own.authority = Some(Act { act: power, from: owned.owners.clone() });
+        own.reverses = act.reverses;
         if let Some(class) =
             standing.class.filter(|_| standing.rules.records && power == Power::Withdraw)
         {

@@ -140,14 +140,12 @@ impl Client {
         rules: &RegisterRules,
         keys: &[&SigningKey],
     ) -> Result<Sent> {
-        self.sign_and_send(
-            self.prepare_register(
-                class,
-                rules,
-                &Vec::from_iter(keys.iter().map(|key| key.public())),
-            )?,
-            keys,
-        )
+        let signers = Vec::from_iter(keys.iter().map(|key| key.public()));
+        let sent = self.sign_and_send(self.prepare_register(class, rules, &signers)?, keys)?;
+        if rules.authority.is_some() && self.has_living_registers().is_ok_and(|it| !it) {
+            self.notify(&crate::Notice::AuthorityUnprotected(class));
+        }
+        Ok(sent)
     }
 
     /// The declaration of a version, which all of `signers` sign with [`Prepared::sign`].

@@ -1,5 +1,7 @@
 //! Proves by receipts that committed transactions have attached a file.
 
+use cairn_base::clock;
+
 use crate::{
     Client, Error, Fault, NotFound, Notice, Parsed, PublicKey, Query, Receipt, Result, Subject,
     TransactionId, Trust, ledger::terms::File,
@@ -32,6 +34,7 @@ impl AttachedBy {
 impl Client {
     /// The receipts of the oldest transactions that have attached a file under any name, without revoked statements.
     /// It sees every block that was decided before the call. That a statement is in force is one validator's word.
+    /// A receipt stays valid when its asset does not: [`Notice::Stopped`] warns of that, and [`Client::asset_state`] tells it.
     ///
     /// # Errors
     /// [`NotFound::File`] if there is none.
@@ -55,12 +58,36 @@ impl Client {
             let has_file = files.any(|it| (it.size, it.sha256) == (file.size, file.sha256));
             if has_file && by.takes(&found) && !self.has_revocation(&found, trust)? {
                 receipts.push(self.verify(&found.id(), trust)?);
+                self.note_if_stopped(&found);
             }
             if receipts.len() == AttachedBy::RECEIPTS_MAX {
                 break;
             }
         }
         if receipts.is_empty() { Err(NotFound::File(file.sha256).into()) } else { Ok(receipts) }
+    }
+
+    fn note_if_stopped(&self, found: &Parsed) {
+        let asset = match found.terms().and_then(|it| it.about) {
+            Some(Subject::Asset(asset)) => asset,
+            Some(Subject::Key(_)) => return,
+            None => found.asset(),
+        };
+        let state = match self.asset_state(&asset) {
+            Ok(state) => state,
+            Err(cause) => {
+                self.notify(&Notice::StateUnknown { asset, cause: &cause });
+                return;
+            }
+        };
+        let is_stopped = state.withdrawn_by.is_some()
+            || state.deleted
+            || state.expires_ms.is_some_and(|it| it <= clock::unix_ms())
+            || state.frozen_by.is_some()
+            || !state.frozen_parents.is_empty();
+        if is_stopped {
+            self.notify(&Notice::Stopped { asset, state: &state });
+        }
     }
 
     fn has_revocation(&self, found: &Parsed, trust: &Trust) -> Result<bool> {

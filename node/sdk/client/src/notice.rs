@@ -71,4 +71,21 @@ pub enum Notice<'a> {
     VotedAlready,
     /// The first transaction is a statement that has attached the file, and the second has revoked it.
     Revoked(TransactionId, TransactionId),
+    /// The asset of a verified file is withdrawn, deleted, expired or frozen, or is made from a frozen one.
+    Stopped {
+        /// The asset that has the file, or that the statement with the file is about.
+        asset: TransactionId,
+        /// What stops it.
+        state: &'a crate::api::registers::AssetState,
+    },
+    /// The file is verified, but the state of its asset cannot be read.
+    StateUnknown {
+        /// The asset.
+        asset: TransactionId,
+        /// Why.
+        cause: &'a Error,
+    },
+    /// The chain lacks protocol 5. So the administrators of this class, which was just declared, can replace its authority
+    /// without its consent, and nobody can once the class is closed.
+    AuthorityUnprotected(&'a crate::ClassDefinition),
 }

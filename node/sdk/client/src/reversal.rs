@@ -31,6 +31,7 @@ pub struct Reversal {
 }
 
 /// What a reversal pays.
+#[derive(Clone)]
 struct Debt {
     asset: TransactionId,
     receiver: PublicKey,
@@ -82,28 +83,47 @@ impl Client {
         if let Some(earlier) = self.earlier_reversal(reversal, &debt, &standing)? {
             return Ok(earlier);
         }
-        if let Some(receiver) = keys.iter().find(|it| it.public() == debt.receiver) {
-            let metadata = self.naming_payment(reversal, &debt.asset)?;
-            let transfer = Transfer::of(debt.asset).share(debt.share).metadata(metadata);
+        // Another signer may have been faster.
+        self.repay(reversal, &debt, &standing, keys).or_else(|error| {
+            self.earlier_reversal(reversal, &debt, &standing).ok().flatten().ok_or(error)
+        })
+    }
+
+    fn repay(
+        &self,
+        reversal: &Reversal,
+        debt: &Debt,
+        standing: &Standing,
+        keys: &[&SigningKey],
+    ) -> Result<Sent> {
+        let reverses = self.has_living_registers()?.then_some(reversal.payment);
+        let Debt { asset, receiver, share } = debt.clone();
+        if let Some(receiver) = keys.iter().find(|it| it.public() == receiver) {
+            let metadata = self.naming_payment(reversal, &asset)?;
+            let mut transfer = Transfer::of(asset).share(share).metadata(metadata);
+            transfer.reverses = reverses;
             return self.transfer(&transfer.idempotency_key(reversal.name()), &[*receiver]);
         }
-        let authority = standing.authority.unwrap_or_default().keys;
-        if !signers.iter().any(|it| authority.contains(it)) {
-            let why = format_args!("its receiver {} has to sign, or an authority", debt.receiver);
+        let authority = standing.authority.clone().unwrap_or_default().keys;
+        if !keys.iter().any(|it| authority.contains(&it.public())) {
+            let why = format_args!("its receiver {receiver} has to sign, or an authority");
             return Err(reversal.impossible(why));
         }
         if reversal.metadata != "null" {
             return Err(reversal.impossible("an act of the authority takes no metadata"));
         }
-        let name = reversal.name_for_authority(&debt);
-        let Debt { asset, receiver, share } = debt;
-        let act = AuthorityAct::reassign(asset, receiver, share.condition, reversal.name());
+        let name = reversal.name_for_authority(debt);
+        let mut act = AuthorityAct::reassign(asset, receiver, share.condition, reversal.name());
+        act.reverses = reverses;
         Ok(self.act(&act.amount(share.amount).idempotency_key(name), keys)?.remove(0))
     }
 
     fn debt_of(&self, reversal: &Reversal, signers: &[PublicKey]) -> Result<Debt> {
         let payment = self.current_transaction(&reversal.payment)?;
-        if payment.operation() != Operation::Transfer || payment.register_terms().is_some() {
+        let is_of_register = payment.register_terms().is_some_and(|it| {
+            it.authority.is_some() || it.revision.is_some() || it.accept.is_some()
+        });
+        if payment.operation() != Operation::Transfer || is_of_register {
             return Err(reversal.impossible("it is no payment from one owner to another"));
         }
         if payment.inputs().iter().any(|it| it.fulfils != payment.inputs()[0].fulfils) {

@@ -39,6 +39,8 @@ pub struct Transfer {
     pub(crate) idempotency_key: Option<String>,
     /// The keyed hash of a [`crate::NamedRequest`].
     pub(crate) request: Option<String>,
+    /// The term `reverses`.
+    pub(crate) reverses: Option<TransactionId>,
     wait: Wait,
 }
 
@@ -56,6 +58,7 @@ impl Transfer {
             terms: Terms::default(),
             idempotency_key: None,
             request: None,
+            reverses: None,
             wait: Wait::Committed,
         }
     }

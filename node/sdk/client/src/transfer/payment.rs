@@ -5,6 +5,7 @@ use cairn_ledger::{
     idempotency::IdempotencyKey,
     json::Strictness,
     limits::AMOUNT_MAX,
+    register::RegisterTerms,
     terms::{Terms, add_salt},
     transaction::{
         self, Output,
@@ -98,8 +99,12 @@ impl Payment {
             return Err(PaymentError::NamedTwice(named[at]).into());
         }
         transfer.for_merges()?;
-        let terms = Terms { chain: client.proven_chain(), ..transfer.terms.clone() };
-        let metadata = &client.with_terms(checked_metadata(&transfer.metadata)?, &terms)?;
+        let chain = transfer.reverses.map(|_| client.chain_for_terms()).transpose()?;
+        let terms = Terms { chain: client.proven_chain().or(chain), ..transfer.terms.clone() };
+        let metadata = client.with_terms(checked_metadata(&transfer.metadata)?, &terms)?;
+        let mut own = RegisterTerms::default();
+        own.reverses = transfer.reverses;
+        let metadata = &own.add_to(&metadata).map_err(PaymentError::Build)?;
         let has_data = has_data(&free_form("null", metadata));
         let key = key_of(client, payer, name)?;
         // Equal payments with one deadline would have one body, which the ledger commits once.

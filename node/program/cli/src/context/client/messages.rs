@@ -288,6 +288,14 @@ pub(crate) fn notice(notice: &Notice<'_>) {
         Notice::Revoked(statement, by) => {
             note!("statement {statement} is revoked, by transaction {by}")
         }
+        Notice::AuthorityUnprotected(class) => {
+            let who =
+                if class.administrators.is_empty() { "nobody" } else { "its administrators alone" };
+            note!(
+                "warning: before protocol 5, {who} can replace the keys of the authority of `{}`",
+                class.name
+            );
+        }
         Notice::Unsalted => note!(
             "warning: the data gets no salt, because no validator has told the protocol of the chain. \
              After an erasure, data that can be guessed stays guessable"
