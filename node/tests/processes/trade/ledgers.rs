@@ -312,6 +312,11 @@ fn a_move_names_its_unit_and_a_freeze_misses_no_shard() {
         market.says("asset move eur 12.50 --to-ledger s1 --to b").contains("shows this as 1250")
     );
     assert!(market.says("link show s1 --asset eur").contains("went out 12.50"));
+    let (home, lock) =
+        (&ledgers.federation(0).nodes[0], market.run("asset move eur 1 --to-ledger s1 --to b"));
+    let (_, report) =
+        home.asks(home.api, &format!("/api/v2/moves/{}", text(&lock, "move_id"))).unwrap();
+    assert!(report.contains(r#""decimals":2"#), "{report}");
     for view in ["balance --owner b", &format!("asset show {id}")] {
         let said = market.says(&format!("{view} --url {south}"));
         assert!(said.contains("lack their decimal point"), "{view}: {said}");

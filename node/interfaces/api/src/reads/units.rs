@@ -1,8 +1,12 @@
 //! Adds the decimal places of their assets to answers with amounts. The released types cannot get further fields.
 
+use std::collections::BTreeSet;
+
 use cairn_ledger::{class::Decimals, ids::TransactionId};
 use cairn_query::{Query, StoreError};
 use serde::Serialize;
+
+use crate::Api;
 
 /// An answer or a row whose amounts are shares of one asset.
 #[derive(Serialize)]
@@ -13,7 +17,13 @@ pub(crate) struct InUnit<T> {
     pub(crate) decimals: Decimals,
 }
 
-/// The rows with their decimal places. It reads each class once.
+/// Whether an answer may have members that earlier releases lack. Validators must give the same bytes for a certified
+/// read, and before protocol 5 some of them may run such a release.
+pub(crate) fn may_add_members(api: &Api, is_certified: bool) -> bool {
+    !is_certified || api.query.history().rules().has_living_registers()
+}
+
+/// The rows with their decimal places. It reads the kinds of all assets together, and each class once.
 pub(crate) fn in_units<T>(
     query: &Query,
     items: Vec<T>,
@@ -21,6 +31,8 @@ pub(crate) fn in_units<T>(
 ) -> Result<Vec<InUnit<T>>, StoreError> {
     let has_registers = query.history().rules().has_registers();
     query.in_registry(|registry, view| {
+        let assets = items.iter().filter_map(&asset_of).filter(|_| has_registers);
+        registry.prefetch_kinds(view, BTreeSet::from_iter(assets));
         let in_unit = |item| {
             let asset = asset_of(&item).filter(|_| has_registers);
             let rules = asset.and_then(|it| registry.rules_of(view, it));

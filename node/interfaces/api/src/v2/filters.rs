@@ -96,7 +96,7 @@ pub(super) struct ByOutput {
     asset_id: Option<schema::Id>,
     /// Only spent outputs, or only unspent ones. A retired or locked output is spent
     spent: Option<bool>,
-    /// `asset` adds the kind, class and issuers of its asset to each output, and its `decimals`
+    /// `asset` adds the kind, class and issuers of its asset to each output
     #[param(pattern = "^asset$")]
     include: Option<String>,
     /// `state` lists the unspent shares of `public_key` without their transactions. Validators that prune can certify that

@@ -10,6 +10,7 @@ use cairn_api_types::{
 };
 use cairn_base::{clock::Stopwatch, text::bare};
 use cairn_ledger::ids::Hash;
+use cairn_query::At;
 
 use super::{
     cursor::{Cursor, CursorScope},
@@ -18,7 +19,12 @@ use super::{
     parameters::{QueryParameters, number},
     respond,
 };
-use crate::{Api, ApiState, PathSegment, at, error::ApiError, server::ServerShutdown};
+use crate::{
+    Api, ApiState, PathSegment, at,
+    error::ApiError,
+    reads::units::{InUnit, in_units},
+    server::ServerShutdown,
+};
 
 /// Open moves
 ///
@@ -55,6 +61,7 @@ async fn open_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let last = (items.len() > limit).then(|| items[limit - 1].id);
     items.truncate(limit);
     let next_cursor = last.map(|id| Cursor { as_of, mark: id.0.to_vec() }.text(&scope));
+    let items = with_decimals(api, items).await?;
     Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
@@ -100,8 +107,22 @@ async fn report(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
             wait.saturating_sub(since.elapsed()),
         );
         if has_ended || left.is_zero() {
-            return found.map(|it| at(it.as_of, Json(it))).ok_or(ApiError::NotFound);
+            let found = with_decimals(api, Vec::from_iter(found)).await?.pop();
+            return found.map(|it| at(it.item.as_of, Json(it))).ok_or(ApiError::NotFound);
         }
         api.query.reaches(next, left).await;
     }
+}
+
+/// The moves with the decimal places that their assets have on this ledger.
+async fn with_decimals(
+    api: &Arc<Api>,
+    moves: Vec<MoveReport>,
+) -> Result<Vec<InUnit<MoveReport>>, ApiError> {
+    let read = api.read(move |query| {
+        let chain = query.genesis().chain();
+        let found = in_units(query, moves, |it| Some(it.record.as_ref()?.asset_on(chain)))?;
+        Ok(At { height: query.height(), found })
+    });
+    Ok(read.await?.found)
 }

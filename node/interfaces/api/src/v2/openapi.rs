@@ -239,6 +239,7 @@ fn describe_additions(schemas: &mut Value) {
     let additions = [
         ("Asset", "state", json!({"$ref": "#/components/schemas/AssetState"})),
         ("Holding", "decimals", state["decimals"].clone()),
+        ("MoveReport", "decimals", state["decimals"].clone()),
         ("OpenEscrow", "decimals", state["decimals"].clone()),
         ("OpenEscrow", "expires_ms", state["expires_ms"].clone()),
         ("OpenEscrow", "frozen_by", frozen_by),

@@ -24,7 +24,7 @@ use crate::{
         catalog,
         records::present_asset,
         state::StateReader,
-        units::in_units,
+        units::{in_units, may_add_members},
     },
 };
 
@@ -150,9 +150,9 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
         }
         let mut reader = OutputReader::new(with_asset);
         let show = move |query: &Query, row: &Row, _| reader.show(query, row);
-        // Each payment lists outputs, and knows its class already.
+        let has_unit = with_asset || may_add_members(&api, crate::certified::pinned().is_some());
         let finish = move |query: &Query, outputs: Vec<Output>| {
-            in_units(query, outputs, |it| with_asset.then_some(it.asset_id))
+            in_units(query, outputs, |it| has_unit.then_some(it.asset_id))
         };
         list.finished_page(&api, &uri, show, finish).await
     };

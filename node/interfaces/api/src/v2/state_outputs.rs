@@ -27,7 +27,10 @@ use super::{
 use crate::{
     Api, at, certified,
     error::ApiError,
-    reads::{PAGE_BYTES_MAX, asset_ids},
+    reads::{
+        PAGE_BYTES_MAX, asset_ids,
+        units::{InUnit, in_units, may_add_members},
+    },
 };
 
 /// A page ends early when it has left out so many statements and declarations.
@@ -84,7 +87,8 @@ pub(super) async fn page(
         most: selection.most,
     };
     let has_all_kinds = selection.labels.is_empty() && !is_only_state;
-    let list = StateList { range, start, scope, has_all_kinds, is_only_state };
+    let has_unit = may_add_members(api, is_only_state);
+    let list = StateList { range, start, scope, has_all_kinds, is_only_state, has_unit };
     let read = api.read(move |query| Ok(At { height: range.as_of, found: list.page(query) }));
     let page = read.await?.found?;
     Ok(Some(at(page.as_of, Json(page))))
@@ -126,10 +130,12 @@ struct StateList {
     /// Whether statements and declarations are listed too.
     has_all_kinds: bool,
     is_only_state: bool,
+    /// Whether outputs have `decimals`.
+    has_unit: bool,
 }
 
 impl StateList {
-    fn page(self, query: &Query) -> Result<Page<Output>, ApiError> {
+    fn page(self, query: &Query) -> Result<Page<InUnit<Output>>, ApiError> {
         let UnspentRange { as_of, newest_first, most, .. } = self.range;
         let mut after = self.start.as_ref().map(|it| it.after(query, newest_first)).transpose()?;
         let mut reader = OutputReader::new(false);
@@ -161,6 +167,7 @@ impl StateList {
             }
             after = part.next;
         };
+        let items = in_units(query, items, |it: &Output| self.has_unit.then_some(it.asset_id))?;
         let cursor = |end| Cursor { as_of, mark: PageToken::of_output(end).0 }.text(&self.scope);
         Ok(Page { as_of, items, next_cursor: end.map(cursor), explain: None })
     }

@@ -270,6 +270,7 @@ async fn answers_have_the_state_and_the_unit_of_an_asset() {
         (&format!("{asset}/history"),            "/items/*/decimals", json!([2])),
         ("/v2/transactions?class=ore",           "/items/*/decimals", json!([2, 2, 2])),
         ("/v2/outputs?class=ore&include=asset&spent=false", "/items/*/decimals", json!([2])),
+        ("/v2/outputs?class=ore&spent=false",    "/items/*/decimals", json!([2])),
     ];
     expect(&register.world, &table).await;
 }
