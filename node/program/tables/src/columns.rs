@@ -6,6 +6,7 @@ use cairn_base::text::is_disruptive;
 
 use super::{
     cells::{Cell, Origin, Reading, Row},
+    currencies,
     days::{DateOrder, DateStyle, Years},
     names::{Meaning, meaning},
     numbers::{Decimal, with_places},
@@ -158,17 +159,22 @@ pub(super) fn decide(
         };
         let reading = (hints.meaning, options.hidden);
         whys.extend(settle(&mut table.grid.rows, at, flags, reading, &name));
+        let flags = &without_currency(&mut table.grid.rows, at, flags, &mut whys);
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
         let is_reference = *purpose == Some(Purpose::Reference) && choice.is_none();
         whys.extend(is_reference.then(|| rounding_doubt(&cells, &name)).flatten());
-        let kind = kind_with_flags(&cells, flags, hints);
-        let kind =
-            kind.map_err(|doubt| whys.push(with_flags(&doubt, &name, names_column, flags.wanted)));
+        let may_be_money = choice.is_none() && flags.wanted != Some(FieldType::String);
+        let of_money = may_be_money.then(|| currencies::advice(&cells, &name)).flatten();
+        let kind = kind_with_flags(&cells, flags, hints).map_err(|doubt| {
+            let why = with_flags(&doubt, &name, names_column, flags.wanted);
+            whys.push(Vec::from_iter([why].into_iter().chain(of_money.clone())).join("; "));
+        });
         let label = if name == table.place(at) { name.clone() } else { format!("column {name:?}") };
         doubts.extend(whys.iter().map(|why| format!("{label}, {why}")));
         if let (Ok(path), Ok(kind)) = (path, kind) {
             let warning = warning(kind, &cells, hints.meaning, &name).filter(|_| choice.is_none());
+            let warning = of_money.map(|it| format!("the values stay text: {it}")).or(warning);
             let warning = is_reference.then(|| rounding_warning(&cells)).flatten().or(warning);
             columns.push(Column {
                 at,
@@ -185,6 +191,21 @@ pub(super) fn decide(
         }
     }
     Ok(columns)
+}
+
+/// Removes the currency from a column that `--number` names. The type that the schema asks for then decides its kind.
+fn without_currency(
+    rows: &mut [Row],
+    at: usize,
+    stated: &Stated,
+    whys: &mut Vec<String>,
+) -> Stated {
+    let had_currency = stated.choice == Some(Choice::Number)
+        && currencies::remove(rows, at).map_err(|why| whys.push(why)).unwrap_or(false);
+    match had_currency && stated.wanted == Some(FieldType::Decimal) {
+        true => Stated { choice: None, ..stated.clone() },
+        false => stated.clone(),
+    }
 }
 
 fn kind_with_flags(cells: &[(u64, &Cell)], stated: &Stated, hints: Hints) -> Result<Kind, Doubt> {

@@ -11,6 +11,7 @@
 
 mod cells;
 mod columns;
+mod currencies;
 mod days;
 mod delimited;
 mod header;

@@ -51,6 +51,14 @@ fn a_table_is_checked_whole_before_any_row_is_paid() {
         let said = bank.shell.fails(1, &pay);
         assert!(said.contains(why), "{row}: {said}");
     }
+    for (reference, is_changed) in [("2027.10", true), ("2027.11", false), ("A-2027.10", false)] {
+        bank.write_table(&format!("{head}@C,2,{reference}\n"));
+        let dry_run = bank.shell.run(&[&pay[..], &["--dry-run"]].concat());
+        let said = String::from_utf8_lossy(&dry_run.stderr);
+        let warning = format!("a spreadsheet changes references such as \"{reference}\"");
+        assert!(dry_run.status.success(), "{said}");
+        assert_eq!(said.contains(&warning), is_changed, "{said}");
+    }
     bank.write_table("payee,amount,reference\n@B,1,A-1\n");
     assert!(bank.shell.fails(1, &pay).contains("--recipient-column"));
 

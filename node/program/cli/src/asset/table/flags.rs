@@ -30,7 +30,7 @@ pub(crate) struct ReadingFlags {
     /// Keep the values of this column as text, also if they look like numbers
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     text: Vec<String>,
-    /// Take the values of this column as numbers, also if they look like identifiers
+    /// Take the values of this column as numbers, also if they look like identifiers or have a currency
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     number: Vec<String>,
     /// Take the targets of the links in this column, in place of their texts
