@@ -74,7 +74,7 @@ fn chosen_seeds() -> Range<u64> {
     if let Some(seed) = number("CAIRN_SIM_SEED") {
         return seed..seed + 1;
     }
-    let seeds = env::var("CAIRN_NODE_SEEDS").unwrap_or_else(|_| "1..3".to_owned());
+    let seeds = env::var("CAIRN_NODE_SEEDS").unwrap_or_else(|_| "2..4".to_owned());
     let range = seeds.split_once("..").and_then(|it| Some(it.0.parse().ok()?..it.1.parse().ok()?));
     range.filter(|it| !it.is_empty()).expect("CAIRN_NODE_SEEDS must be like 0..100")
 }

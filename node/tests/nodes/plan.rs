@@ -15,6 +15,8 @@ pub(crate) enum Feature {
     Upgrade,
     /// The chain has protocol 4 from the start, or from that upgrade on.
     Protocol4,
+    /// It has protocol 5 in place of 4. It comes with `Protocol4`, if the plan has no [`Procedure::NextProtocol`].
+    Protocol5,
     /// Some or all validators prune.
     Pruning,
     Observer,
@@ -70,8 +72,8 @@ pub(crate) enum Procedure {
     AddMember,
     RemoveMember,
     ChangePower,
-    /// The members approve protocol 4, unless the chain has it.
-    UpgradeTo4,
+    /// The members approve the next protocol, unless the chain has the newest.
+    NextProtocol,
 }
 
 /// A liar or a hostile writer.
@@ -140,7 +142,7 @@ const PROCEDURES: &[Procedure] = {
         AddMember,
         RemoveMember,
         ChangePower,
-        UpgradeTo4,
+        NextProtocol,
     ]
 };
 
@@ -233,6 +235,10 @@ impl Plan {
             {
                 rounds[round as usize].threats.push(threat);
             }
+        }
+        let upgrades = rounds.iter().any(|it| it.procedure == Procedure::NextProtocol);
+        if features.contains(&Feature::Protocol4) && !upgrades {
+            features.insert(Feature::Protocol5);
         }
         Self { branch_end, survivors, pruners, home, features, rounds }
     }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fs};
 
+use cairn_ledger::protocol::Protocol;
+
 use crate::{
     clients::{Held, Kind},
     ledger::client_of,
@@ -38,7 +40,10 @@ impl World {
             }
             Procedure::LostQuorum => self.lose_quorum(faults),
             Procedure::RestoreAll => self.restore_all(faults),
-            Procedure::UpgradeTo4 => self.upgrade(4, faults),
+            Procedure::NextProtocol => {
+                let next = (self.north.status().protocol + 1).min(Protocol::NEWEST.number());
+                self.upgrade(next, faults);
+            }
             Procedure::AddMember => self.add_member(faults),
             Procedure::RemoveMember => self.remove_member(faults),
             Procedure::ChangePower => {

@@ -17,12 +17,18 @@ const OFFICE: u8 = 0;
 const OWNER: u8 = 4;
 const BUYER: u8 = 5;
 
+/// On protocol 5, the editor of the record and the one before it.
+const EDITOR: u8 = 6;
+const DISMISSED: u8 = 7;
+
 #[derive(Clone, Copy)]
 pub(crate) struct Register {
     /// A record whose plate is unique.
     car: TransactionId,
     permit: TransactionId,
     expired: TransactionId,
+    /// Whether an editor revises the record, in place of its owner.
+    has_editor: bool,
 }
 
 fn car(revision: u32) -> serde_json::Value {
@@ -46,17 +52,33 @@ impl Register {
             let asset = Create::new(json!({ "until": until })).class("permit");
             create(asset.to(key(OWNER).public(), SUPPLY), until)
         };
-        Self {
+        let register = Self {
             car: create(Create::new(car(1)).class("car"), "car"),
             permit: permit("2999-01-01"),
             expired: permit("2000-01-01"),
+            has_editor: ledger.status().protocol >= 5,
+        };
+        if register.has_editor {
+            register.appoint_editor(ledger);
         }
+        register
+    }
+
+    /// The owner accepts a version with editors, and the next version replaces the editor.
+    fn appoint_editor(self, ledger: &Ledger) {
+        let [editor, dismissed] = [EDITOR, DISMISSED].map(|it| key(it).public());
+        ledger.run(&format!("class update car --add-editor {dismissed} --key shop.key"));
+        ledger.run(&format!("record accept {} --key shop.key", self.car));
+        ledger.run(&format!(
+            "class update car --add-editor {editor} --remove-editor {dismissed} --key shop.key"
+        ));
     }
 
     pub(crate) fn revise(self, clerk: &Application) -> Result<(), Error> {
         let last = clerk.client.standing(&self.car)?.revision;
         let update = Update::new(self.car, last, car(last + 1));
-        let sent = clerk.client.update_record(&update, &[&key(OFFICE)])?;
+        let writer = if self.has_editor { EDITOR } else { OFFICE };
+        let sent = clerk.client.update_record(&update, &[&key(writer)])?;
         clerk.acknowledge(sent);
         let other = clerk.shared.record.lock().revisions.insert(last + 1, sent.id);
         assert_eq!(other, None, "an update is lost: two have replaced revision {last}");
@@ -81,9 +103,11 @@ impl Register {
     pub(crate) fn check(self, node: &Node, record: &Record) {
         let (client, name) = (client_of([node.url()]), &node.name);
         let read = |error: Error| error.to_string();
-        let revision =
-            until(30, "a node has the record", || client.standing(&self.car).map_err(read))
-                .revision;
+        let standing =
+            until(30, "a node has the record", || client.standing(&self.car).map_err(read));
+        let editors = self.has_editor.then(|| vec![key(EDITOR).public()]);
+        assert_eq!(standing.editors, editors, "the editors at {name}");
+        let revision = standing.revision;
         let acknowledged = record.revisions.keys().next_back().expect("the clerks have worked");
         assert!(revision >= *acknowledged, "{name} has lost revision {acknowledged}");
         let freezes = until(30, "a node has the freezes", || {

@@ -111,7 +111,7 @@ impl World {
         let has = |feature| features.contains(&feature);
         let powers = if has(Feature::UnequalPowers) { [3, 4, 3, 3] } else { [1; 4] };
         let founders: Vec<_> = ["alice", "bob", "carol", "dave"].into_iter().zip(powers).collect();
-        let protocol = if has(Feature::Protocol4) { 4 } else { 3 };
+        let protocol = 3 + u16::from(has(Feature::Protocol4)) + u16::from(has(Feature::Protocol5));
         let north = Ledger::found(
             "north",
             10_000,

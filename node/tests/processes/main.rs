@@ -57,6 +57,7 @@ mod outbox;
 mod partial_copies;
 mod payments;
 mod policies;
+mod protocol_5;
 mod pruning;
 mod receipts;
 mod recovery;

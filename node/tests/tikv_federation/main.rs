@@ -33,6 +33,8 @@ mod outages;
 mod parity;
 mod partial_writes;
 mod production;
+#[path = "../processes/protocol_5.rs"]
+mod protocol_5;
 mod state;
 mod tampering;
 #[path = "../processes/terms.rs"]
