@@ -9,7 +9,7 @@ spec:
   monitoring:
     podMonitor: true
     rules: true
-    labels: {release: prometheus} # the labels that your Prometheus selects
+    labels: {release: prometheus} # kube-prometheus-stack selects by the name of its Helm release
   networkPolicy:
     metricsFrom:
       - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}

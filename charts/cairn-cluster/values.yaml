@@ -6,6 +6,10 @@
 # With production, tikv, tikv-small or tikv.enabled, each new validator gets its member key in a Secret, for restores.
 preset: dev
 
+# Lets the platform choose the user and groups of all pods, as OpenShift requires. Set it in each of Cairn's charts.
+global:
+  platformUser: false
+
 # The name of the object. Default: the name of the release.
 name: ""
 labels: {}
@@ -18,7 +22,8 @@ spec: {}
 # `kubectl explain shardedledger.spec` lists the other fields.
 sharding: {}
 
-# `enabled: true` installs PD and TiKV too, and keeps log and state there. The other values are those of cairn-tikv.
+# `enabled: true` installs PD and TiKV too, and keeps log and state there; beside other organisations, only the state.
+# The other values are those of cairn-tikv.
 tikv:
   enabled: false
   pd:
@@ -33,11 +38,18 @@ tikv:
   networkPolicy:
     enabled: true
 
+# Lets the Prometheus operator scrape the validators, observers and gateway, and evaluate their alerts. It sets
+# spec.monitoring. The presets production and tikv do so too.
+monitoring:
+  enabled: false
+  # By default, kube-prometheus-stack selects only objects with the label `release: ITS-RELEASE`.
+  labels: {}
+
 # A small Prometheus, for a cluster that has none. It scrapes the validators, the gateway and the operator, and
 # evaluates their alerts. It keeps two days, and loses them with its pod.
 prometheus:
   enabled: false
-  image: prom/prometheus:v2.53.5
+  image: docker.io/prom/prometheus:v2.53.5
   # The headless Service of the operator's chart, as NAME.NAMESPACE.
   operatorService: cairn-operator-replicas.cairn-system
   resources:

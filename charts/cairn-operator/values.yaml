@@ -20,8 +20,11 @@ validatorPullSecrets: []
 # A mirror, such as registry.example:5000/mirror. It replaces the registry of both images.
 imageRegistry: ""
 
-# Lets the platform choose user and groups of validators, as OpenShift wants it. For the operator itself set
-# podSecurityContext.runAsUser and runAsGroup to null.
+# Lets the platform choose the user and groups of all pods, as OpenShift requires. Set it in each of Cairn's charts.
+global:
+  platformUser: false
+
+# The same, but not for the operator's own pods.
 platformUser: false
 
 # Two replicas: one is the leader, and the other takes over within seconds.
@@ -87,6 +90,13 @@ service:
 
 # Creates a PodDisruptionBudget, so that a drain evicts only one replica at a time.
 podDisruptionBudget: true
+
+# Creates the ServiceMonitor, the PrometheusRule and the dashboards below. The CRDs of the Prometheus operator must be
+# installed.
+monitoring:
+  enabled: false
+  # By default, kube-prometheus-stack selects only objects with the label `release: ITS-RELEASE`.
+  labels: {}
 
 # Creates a ServiceMonitor. The CRD of the Prometheus operator must be installed.
 serviceMonitor:

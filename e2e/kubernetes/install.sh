@@ -128,7 +128,7 @@ give_servers() {
   load "$servers"/*.tar
   for server in pd tikv prometheus; do
     image=$(sed -n "s|^ *image: \(.*/$server:.*\)|\1|p" charts/{cairn-tikv,cairn-cluster}/values.yaml)
-    "$scripts/cluster.sh" tag "cairn.test/$server:1" "docker.io/$image"
+    "$scripts/cluster.sh" tag "cairn.test/$server:1" "$image"
   done
 }
 

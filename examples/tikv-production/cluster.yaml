@@ -11,7 +11,7 @@ spec:
   enableDynamicConfiguration: true
   tlsCluster: {enabled: true} # set it from the start
   pd:
-    baseImage: pingcap/pd
+    baseImage: docker.io/pingcap/pd
     replicas: 3
     maxFailoverCount: 0 # no further pod replaces one that is down
     mountClusterClientSecret: true # for pd-ctl
@@ -29,7 +29,7 @@ spec:
       # PD checks the names of its clients only if this list has two or more.
       cert-allowed-cn = ["TiDB", "cairn"]
   tikv:
-    baseImage: pingcap/tikv
+    baseImage: docker.io/pingcap/tikv
     replicas: 3
     maxFailoverCount: 0 # no further pod replaces one that is down
     mountClusterClientSecret: true # for tikv-ctl

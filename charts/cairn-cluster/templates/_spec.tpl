@@ -1,4 +1,4 @@
-{{/* The spec of the ledger: the preset, then the chart's own TiKV, then `spec`. */}}
+{{/* The spec of the ledger: the preset, then the chart's own TiKV and `monitoring`, then `spec`. */}}
 {{- define "cairn-cluster.spec" -}}
 {{- $spec := dict }}
 {{- if ne .Values.preset "none" }}
@@ -15,6 +15,12 @@
 {{- end }}
 {{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" ($.Values.name | default $.Release.Name) "plaintext" true }}
 {{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
+{{- end }}
+{{- if (.Values.monitoring).enabled }}
+{{- $spec = mergeOverwrite $spec (dict "monitoring" (dict "podMonitor" true "rules" true)) }}
+{{- end }}
+{{- with (.Values.monitoring).labels }}
+{{- $spec = mergeOverwrite $spec (dict "monitoring" (dict "labels" (deepCopy .))) }}
 {{- end }}
 {{- $spec = mergeOverwrite $spec .Values.spec }}
 {{- if and .Subcharts.tikv (ne $spec.order.type "TiKV") (ne $spec.store.type "TiKV") }}

@@ -32,6 +32,7 @@
 {{- end }}
 {{- end }}
 {{- $members := include "cairn-cluster.members" (dict "spec" $spec "ledger" $ledger) }}
+{{- include "cairn-cluster.chooseOrder" (dict "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- with .Values.sharding }}
 {{- $spec = set (deepCopy .) "template" $spec }}

@@ -53,7 +53,7 @@ spec:
       enableServiceLinks: false
       # The pause before the stop, and 40 s for the payments in progress.
       terminationGracePeriodSeconds: 60
-      securityContext: {{- toYaml $gateway.podSecurityContext | nindent 8 }}
+      securityContext: {{- include "cairn-cluster.podSecurityContext" (dict "context" $gateway.podSecurityContext "root" .) | nindent 8 }}
       {{- with ($spec.image).pullSecrets }}
       imagePullSecrets:
         {{- range . }}

@@ -43,7 +43,7 @@ spec:
         checksum/config: {{ toYaml $files | sha256sum }}
     spec:
       automountServiceAccountToken: false
-      securityContext: {{- toYaml .Values.prometheus.podSecurityContext | nindent 8 }}
+      securityContext: {{- include "cairn-cluster.podSecurityContext" (dict "context" .Values.prometheus.podSecurityContext "root" .) | nindent 8 }}
       containers:
         - name: prometheus
           image: {{ $image }}

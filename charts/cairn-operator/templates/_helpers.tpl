@@ -42,3 +42,12 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- with .root.Values.imageRegistry }}{{ $repository = printf "%s/%s" . (regexReplaceAll "^[^/]*[.:][^/]*/" $repository "") }}{{ end -}}
 {{ $repository }}{{ with $tag }}:{{ . }}{{ end }}{{ with .image.digest }}@{{ . }}{{ end }}
 {{- end }}
+
+{{/* The security context of a pod, with the arguments (context, root). */}}
+{{- define "cairn-operator.podSecurityContext" -}}
+{{- if (.root.Values.global).platformUser }}
+{{- omit (.context | default dict) "runAsUser" "runAsGroup" "fsGroup" | toYaml }}
+{{- else }}
+{{- toYaml .context }}
+{{- end }}
+{{- end }}

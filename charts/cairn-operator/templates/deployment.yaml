@@ -32,7 +32,7 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      securityContext: {{- include "cairn-operator.podSecurityContext" (dict "context" .Values.podSecurityContext "root" .) | nindent 8 }}
       containers:
         - name: operator
           image: {{ include "cairn-operator.image" (dict "image" .Values.image "root" .) }}
@@ -53,7 +53,7 @@ spec:
             {{- range .Values.validatorPullSecrets }}
             - --pull-secret={{ . }}
             {{- end }}
-            {{- if .Values.platformUser }}
+            {{- if or .Values.platformUser (.Values.global).platformUser }}
             - --platform-user
             {{- end }}
             {{- with .Values.extraArgs }}{{ toYaml . | nindent 12 }}{{ end }}

@@ -1,6 +1,6 @@
-{{- if .Values.serviceMonitor.enabled }}
+{{- if or .Values.serviceMonitor.enabled (.Values.monitoring).enabled }}
 {{- if not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/ServiceMonitor") }}
-{{- fail "serviceMonitor.enabled is true, and the CRD ServiceMonitor (monitoring.coreos.com/v1) is not installed: install the Prometheus operator first, or leave it false" }}
+{{- fail "monitoring.enabled or serviceMonitor.enabled is true, and the CRD ServiceMonitor (monitoring.coreos.com/v1) is not installed: install the Prometheus operator first, or leave it false" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -10,7 +10,7 @@ metadata:
   {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
   labels:
     {{- include "cairn-operator.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with merge dict (.Values.serviceMonitor.labels | default dict) ((.Values.monitoring).labels | default dict) }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   selector:
     matchLabels: {{- include "cairn-operator.selector" . | nindent 6 }}

@@ -13,13 +13,25 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 app.kubernetes.io/component: {{ .component }}
 {{- end }}
 
+{{/* The fields of a pod that PD and the stores have in common, with the arguments (component, root). */}}
 {{- define "cairn-tikv.pod" -}}
+{{- $values := .root.Values }}
+{{- $own := get $values .component }}
+{{- $context := $values.podSecurityContext }}
+{{- if ($values.global).platformUser }}{{ $context = omit ($context | default dict) "runAsUser" "runAsGroup" "fsGroup" }}{{ end -}}
 enableServiceLinks: false
 automountServiceAccountToken: false
-{{- with .Values.imagePullSecrets }}
+{{- with $values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+securityContext: {{- toYaml $context | nindent 2 }}
+{{- with $own.nodeSelector | default $values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with $own.tolerations | default $values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+affinity: {{- include "cairn-tikv.affinity" . | nindent 2 }}
 {{- end }}
 
 {{/* An image, with the arguments (image, root). A mirror replaces its registry. */}}
@@ -51,10 +63,10 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{ include "cairn-tikv.pdHosts" . | replace " " ":2379," }}:2379
 {{- end }}
 
-{{/* Keeps the pods of a component on different nodes, with the arguments (component, root). */}}
+{{/* Keeps the pods of a component on different nodes or in different zones, with the arguments (component, root). */}}
 {{- define "cairn-tikv.affinity" -}}
 {{- $labels := include "cairn-tikv.selector" . | fromYaml -}}
-{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) -}}
+{{- $term := dict "topologyKey" (.root.Values.topologyKey | default "kubernetes.io/hostname") "labelSelector" (dict "matchLabels" $labels) -}}
 podAntiAffinity:
   {{- if eq (.root.Values.antiAffinity | default "Preferred") "Required" }}
   requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 4 }}

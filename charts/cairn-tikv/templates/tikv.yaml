@@ -1,5 +1,6 @@
 {{- $name := printf "%s-tikv" .Release.Name }}
 {{- $config := .Values.tikv.config | default (.Files.Get "files/tikv.toml") }}
+{{- include "cairn-tikv.checkStorage" (dict "component" "tikv" "root" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -40,8 +41,7 @@ spec:
       annotations:
         checksum/config: {{ sha256sum $config }}
     spec:
-      {{- include "cairn-tikv.pod" . | nindent 6 }}
-      affinity: {{- include "cairn-tikv.affinity" (dict "component" "tikv" "root" .) | nindent 8 }}
+      {{- include "cairn-tikv.pod" (dict "component" "tikv" "root" .) | nindent 6 }}
       containers:
         - name: tikv
           image: {{ include "cairn-tikv.image" (dict "image" .Values.tikv.image "root" .) }}

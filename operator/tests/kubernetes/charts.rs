@@ -3,8 +3,11 @@
 
 mod gateway;
 mod members;
+mod monitoring;
+mod platforms;
 mod releases;
 mod tikv;
+mod tikv_releases;
 
 use std::{fs, path::PathBuf};
 

@@ -16,6 +16,6 @@ annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/images: |
     - name: pd
-      image: pingcap/pd:v8.5.7
+      image: docker.io/pingcap/pd:v8.5.7
     - name: tikv
-      image: pingcap/tikv:v8.5.7
+      image: docker.io/pingcap/tikv:v8.5.7

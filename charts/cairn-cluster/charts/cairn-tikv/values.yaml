@@ -4,16 +4,22 @@
 # Only a parent chart reads this. It is here for upgrades with --reuse-values, which lack the parent's default.
 enabled: false
 
+# Lets the platform choose the user and groups of all pods, as OpenShift requires. Set it in each of Cairn's charts.
+global:
+  platformUser: false
+
 pd:
-  image: pingcap/pd:v8.5.7
+  image: docker.io/pingcap/pd:v8.5.7
   # 1 or 3. Choose it at the installation.
   replicas: 1
   # Lets one of three PDs that has lost its volume join the other two.
   join: false
   storage: 1Gi
   resources: {}
+  nodeSelector: {}
+  tolerations: []
 tikv:
-  image: pingcap/tikv:v8.5.7
+  image: docker.io/pingcap/tikv:v8.5.7
   # At least three, because TiKV keeps three replicas.
   replicas: 3
   storage: 5Gi
@@ -24,8 +30,15 @@ tikv:
     limits: {memory: 1Gi}
   # The text of a configuration file that replaces files/tikv.toml.
   config: ""
+  nodeSelector: {}
+  tolerations: []
+# For PD and the stores, unless they have their own.
+nodeSelector: {}
+tolerations: []
 # Preferred spreads the PDs and the stores over the nodes. Required never puts two of a kind on one node.
 antiAffinity: Preferred
+# With topology.kubernetes.io/zone, antiAffinity applies to zones instead of nodes.
+topologyKey: kubernetes.io/hostname
 # A drain evicts only one PD and one store at a time.
 podDisruptionBudget: true
 networkPolicy:

@@ -7,21 +7,21 @@ use serde_json::{Value, json};
 use super::{folder, gateway, root, tikv::WITH_TIKV};
 use crate::admission::installed;
 
-const EXISTING_TIKV: &str = "--set=preset=tikv,spec.tikv.pdEndpoints={pd:2379},spec.tikv.keyPrefix=a,spec.tikv.plaintext=true";
+pub(super) const EXISTING_TIKV: &str = "--set=preset=tikv,spec.tikv.pdEndpoints={pd:2379},spec.tikv.keyPrefix=a,spec.tikv.plaintext=true";
 
 /// The release `demo` in a namespace of its own.
-struct Release(&'static str);
+pub(super) struct Release(pub(super) &'static str);
 
 impl Release {
-    fn helm(&self, arguments: &[&str]) -> Result<String, String> {
+    pub(super) fn helm(&self, arguments: &[&str]) -> Result<String, String> {
         installed().helm(&[arguments, &["--namespace", self.0]].concat())
     }
 
-    fn apply(&self, chart: &str, values: &str) -> Result<String, String> {
+    pub(super) fn apply(&self, chart: &str, values: &str) -> Result<String, String> {
         self.helm(&["upgrade", "--install", "--create-namespace", "demo", chart, values])
     }
 
-    fn get(&self, what: &str) -> Value {
+    pub(super) fn get(&self, what: &str) -> Value {
         let text = installed().kubectl(&["-n", self.0, "get", what, "-o", "json"]).unwrap();
         serde_json::from_str(&text).unwrap()
     }

@@ -1,18 +1,25 @@
 //! What the charts must render for TiKV 8.5 and its PD to work.
 
+use std::fs;
+
 use cairn_operator::quantity;
 use serde_json::{Value, json};
 
-use super::render;
+use super::{releases::EXISTING_TIKV, render, root};
 use crate::servers::shared;
 
 pub(super) const WITH_TIKV: &str = "--set=preset=tikv-small,tikv.enabled=true";
 
-fn objects(chart: &str, values: &[&str]) -> Vec<Value> {
+/// A founder that does not know the other members yet.
+pub(super) const FOUNDER: &str = "--set=spec.bootstrap.genesisRef.name=agreed";
+
+const MEMBERS: &str = "--set=spec.federation.members[0].name=erin";
+
+pub(super) fn objects(chart: &str, values: &[&str]) -> Vec<Value> {
     serde_saphyr::from_multiple(&render(shared(), chart, values).unwrap()).unwrap()
 }
 
-fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
+pub(super) fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
     let found = objects.iter().find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
     found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
 }
@@ -93,5 +100,49 @@ fn a_keyspace_needs_a_configuration_with_api_version_2() {
         let refusal = render(shared(), "cairn-cluster", &values).err();
         assert_eq!(refusal.is_none(), has_keyspaces, "{config}: {refusal:?}");
         assert!(refusal.is_none_or(|it| it.contains("replaces files/tikv.toml")), "{config}");
+    }
+}
+
+#[test]
+fn a_tikv_of_one_organisation_does_not_order_for_several() {
+    #[rustfmt::skip]
+    let table: &[(&[&str], &str)] = &[
+        (&[WITH_TIKV],                                        "TiKV"),
+        (&[WITH_TIKV, MEMBERS],                               "Raft"),
+        (&[WITH_TIKV, FOUNDER],                               "Raft"),
+        (&["--set=tikv.enabled=true", MEMBERS],               "Raft"),
+        (&[WITH_TIKV, MEMBERS, "--set=spec.order.type=Direct"], "Direct"),
+        (&[WITH_TIKV, MEMBERS, "--set=spec.order.type=TiKV"], "TiKV"),
+        // These manifests may be those of a running ledger whose members share that TiKV.
+        (&[EXISTING_TIKV, MEMBERS],                           "TiKV"),
+    ];
+    for (values, order) in table {
+        let objects = objects("cairn-cluster", values);
+        let spec = &find(&objects, "BlockchainCluster", "demo")["spec"];
+        assert_eq!(spec["order"]["type"], *order, "{values:?}");
+        assert_eq!(spec["store"]["type"], "TiKV", "{values:?}");
+    }
+    let example = fs::read_to_string(root().join("examples/federation-tikv.yaml")).unwrap();
+    let example: Value = serde_saphyr::from_str(&example).unwrap();
+    assert_eq!(example["spec"]["order"]["type"], "Raft");
+    assert_eq!(example["spec"]["store"]["type"], "TiKV");
+}
+
+#[test]
+fn pds_and_stores_are_placed_together_or_each_on_their_own_nodes() {
+    let placed = "--set=tikv.nodeSelector.pool=data,tikv.tolerations[0].key=data,\
+        tikv.tikv.nodeSelector.disk=ssd,tikv.pd.tolerations[0].key=small,\
+        tikv.antiAffinity=Required,tikv.topologyKey=topology.kubernetes.io/zone";
+    let objects = objects("cairn-cluster", &[WITH_TIKV, placed]);
+    for (name, nodes, taint) in [
+        ("demo-pd", json!({ "pool": "data" }), "small"),
+        ("demo-tikv", json!({ "disk": "ssd" }), "data"),
+    ] {
+        let pod = &find(&objects, "StatefulSet", name)["spec"]["template"]["spec"];
+        assert_eq!(pod["nodeSelector"], nodes);
+        assert_eq!(pod["tolerations"], json!([{ "key": taint }]));
+        let apart = &pod["affinity"]["podAntiAffinity"];
+        let term = &apart["requiredDuringSchedulingIgnoredDuringExecution"][0];
+        assert_eq!(term["topologyKey"], "topology.kubernetes.io/zone");
     }
 }

@@ -9,6 +9,7 @@
 {{- if and $claims (ne $isSingle (eq (last $claims) 0)) }}
 {{- fail (printf "the volumes of %s belong to another number of PDs, which cannot change: set pd.replicas=%d, or restore a backup into a new TiKV" $name (ternary 3 1 $isSingle)) }}
 {{- end }}
+{{- include "cairn-tikv.checkStorage" (dict "component" "pd" "root" .) }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -48,8 +49,7 @@ spec:
     metadata:
       labels: {{- include "cairn-tikv.selector" (dict "component" "pd" "root" .) | nindent 8 }}
     spec:
-      {{- include "cairn-tikv.pod" . | nindent 6 }}
-      affinity: {{- include "cairn-tikv.affinity" (dict "component" "pd" "root" .) | nindent 8 }}
+      {{- include "cairn-tikv.pod" (dict "component" "pd" "root" .) | nindent 6 }}
       containers:
         - name: pd
           image: {{ include "cairn-tikv.image" (dict "image" .Values.pd.image "root" .) }}

@@ -1,0 +1,28 @@
+{{/*
+Replaces the order TiKV of a preset or of tikv.enabled if the ledger has other organisations, because a TiKV for each
+would give each its own log. The arguments are (spec, presentSpec, seesCluster, root).
+
+A ledger that exists keeps its order, because the members must agree on a change.
+*/}}
+{{- define "cairn-cluster.chooseOrder" -}}
+{{- $hasOthers := or (include "cairn-cluster.hasOthers" .spec) (include "cairn-cluster.hasOthers" .presentSpec) }}
+{{- if and $hasOthers (eq (dig "order" "type" "" .spec) "TiKV") (not (.root.Values.spec.order).type) }}
+  {{- $isOwnTikv := not (empty .root.Subcharts.tikv) }}
+  {{- $storesInTikv := eq (dig "store" "type" "" .spec) "TiKV" }}
+  {{- $order := "TiKV" }}
+  {{- if .presentSpec }}
+    {{- $order = dig "order" "type" "Raft" .presentSpec }}
+  {{- else if or $isOwnTikv (and .seesCluster $storesInTikv) }}
+    {{- $order = "Raft" }}
+  {{- else if $storesInTikv }}
+# Helm cannot see the cluster, so it keeps the order TiKV. Set spec.order.type=Raft, unless all members share this TiKV.
+  {{- end }}
+  {{- $_ := set .spec.order "type" $order }}
+  {{- if and $isOwnTikv (ne $order "TiKV") (not $storesInTikv) }}{{ $_ := unset .spec "tikv" }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if a spec has other organisations. A founder has a genesisRef before it knows the members. */}}
+{{- define "cairn-cluster.hasOthers" -}}
+{{- if or (.federation).members (.bootstrap).genesisRef }}true{{ end }}
+{{- end }}
