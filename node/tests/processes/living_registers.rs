@@ -37,6 +37,15 @@ fn a_record_takes_a_new_column_with_its_seal_and_a_rule_to_erase_it() {
 }
 
 #[test]
+fn a_plate_is_one_value_with_and_without_its_space() {
+    let market = Market::open(5, "living-plates");
+    market.run("class create car --records --unique plate --compare compact");
+    market.run(r#"asset create --class car --data {"plate":"KX19ABC"}"#);
+    let spaced = r#"asset create --class car --data {"plate":"kx19\u0020abc"}"#;
+    market.refuses(spaced, "CLASS_UNIQUE");
+}
+
+#[test]
 fn protocol_4_seals_what_a_later_version_demands_or_refuses() {
     let market = Market::open(4, "living-older");
     market.run("reader publish");
