@@ -109,7 +109,8 @@ control_plane() {
   service kube-scheduler "$programs/kube-scheduler" --kubeconfig "$box/scheduler.kubeconfig" \
     --authentication-kubeconfig "$box/scheduler.kubeconfig" --authorization-kubeconfig "$box/scheduler.kubeconfig" \
     --leader-elect=false --bind-address 127.0.0.1
-  # Forwards what the machine itself sends to Services.
+  service balancer "$dir/scripts/balancer.sh" "$balancers" "$box/balancers" "$programs/kubectl" --kubeconfig "$dir/kubeconfig"
+  # Forwards what the machine itself sends to Services, and what other clusters send to load balancers.
   service kube-proxy "$programs/kube-proxy" --config "$box/proxy.yaml"
 }
 

@@ -12,11 +12,11 @@ fi
 # The control plane has address 1 of the nodes' network, the nodes have 11, 12, ..., and this machine has 254. Among
 # Services, 1 is the API server and 10 is DNS. Node 1 has the first of the pods' networks, and so on.
 if [[ $network == *:* ]]; then
-  nodes=$network:: node_bits=64 services=$network:1:: service_bits=112
+  nodes=$network:: node_bits=64 services=$network:1:: service_bits=112 balancers=$network:2::/120
   pods_of() { echo "$network:800$1::/64"; }
   all_pods=$network:8000::/33 any=:: server="https://[${nodes}1]:6443"
 else
-  nodes=$network.0. node_bits=24 services=$network.1. service_bits=24
+  nodes=$network.0. node_bits=24 services=$network.1. service_bits=24 balancers=$network.2.0/24
   pods_of() { echo "$network.$((128 + $1)).0/24"; }
   all_pods=$network.128.0/17 any=0.0.0.0 server=https://${nodes}1:6443
 fi

@@ -17,7 +17,7 @@ import time
 EXCEPT = re.compile(os.environ.get("CAIRN_TRACES_EXCEPT") or "(?!)")
 PROGRAMS = re.compile(
     r"etcd|kube-\w+|kube-controller-manager|kubelet|containerd[\w-]*|runc|coredns|pause|cairn[\w-]*|pd-server"
-    r"|cluster\.sh|box\.sh|provisioner\.py|policies\.py"
+    r"|cluster\.sh|box\.sh|provisioner\.py|policies\.py|balancer\.sh"
 )
 # Files that kubelet, kube-proxy and containerd create if they have no /var and /run of their own.
 PATHS = """/run/containerd* /run/netns/* /run/runc /var/lib/containerd /var/lib/kubelet /var/lib/cni /var/lib/kube*
