@@ -26,8 +26,9 @@ OVERTIME_MINUTES = 25
 # A third suite would starve the others on two cores.
 AT_ONCE = 2
 SCENARIOS_AT_ONCE = 3
-# These scenarios take so many minutes each. All but `successors` first build released programs or a release.
+# These scenarios take so many minutes each. Those about releases first build released programs or a release.
 LONG_SCENARIOS = {
+    "clusters": 15,
     "previous-release": 40,
     "protocol": 25,
     "release": 15,

@@ -11,6 +11,8 @@
 # KEEP=1            keeps the cluster running afterwards
 # CLUSTER=existing  uses the cluster of the current kubeconfig; scenarios that break nodes are skipped there
 # RELEASE=FOLDER    the scenario `release` installs this release, instead of building one
+# PREVIOUS=89aec61a the scenario `previous-release` begins with this commit, instead of the last release
+# PREVIOUS_PROGRAMS=FOLDER   it takes that commit's cairn and cairn-operator from here, instead of building them
 # NODES, PROFILE, REGISTRY as for `make cluster` (install.sh)
 #
 # On a machine that cannot run a cluster, nothing is tested, and a message says so.
@@ -23,6 +25,7 @@ begun=$SECONDS
 work=$(mktemp -d)
 scenarios=
 started=
+second=
 
 finish() {
   local status=$?
@@ -31,6 +34,11 @@ finish() {
   if [ -n "$scenarios" ]; then
     kill -TERM "$scenarios" 2>/dev/null || true
     wait "$scenarios" 2>/dev/null || true
+  fi
+  if [ -n "$second" ] && [ -n "${KEEP:-}" ]; then
+    echo "the second cluster keeps running: \`CAIRN_CLUSTER_DIR=$second make cluster-down\` removes it"
+  elif [ -n "$second" ]; then
+    on_second "$scripts/cluster.sh" down || status=1
   fi
   if [ -n "$started" ] && [ -n "${KEEP:-}" ]; then
     echo "the cluster keeps running: \`make cluster-down\` removes it"
@@ -61,15 +69,38 @@ is_chosen() { # SCENARIO
   return 1
 }
 
-# The images and charts of the previous release, under the names that they had then. Returns 75 if the clone lacks it.
+# The images and charts of the previous release. Returns 75 if the clone lacks it.
 prepare_previous_release() {
-  local commit=89aec61a version=0.1.0 name program
+  local commit=${PREVIOUS:-cb39863f} chart=$work/charts/cairn-operator/Chart.yaml tag name program
+  git cat-file -e "$commit^{commit}" 2>/dev/null || return 75
+  git archive "$commit" charts | tar -x -C "$work" || return
+  # This tree may still have that release's version, so the tag also names the commit.
+  tag=$(sed -n 's/^appVersion: //p' "$chart")-$commit
+  sed -i "s/^appVersion: .*/appVersion: $tag/" "$chart"
   for name in cairn cairn-operator; do
-    program=$(e2e/servers/released.sh $commit $name) || return
-    "$scripts/image.py" --at /usr/local/bin/$name ghcr.io/cairndb/$name:$version "$work/$name-previous.tar" "$program" || return
+    program=${PREVIOUS_PROGRAMS:+$PREVIOUS_PROGRAMS/$name}
+    [ -n "$program" ] || program=$(e2e/servers/released.sh "$commit" $name) || return
+    "$scripts/image.py" --at /usr/local/bin/$name "ghcr.io/cairndb/$name:$tag" "$work/$name-previous.tar" "$program" || return
   done
-  git archive $commit charts | tar -x -C "$work" || return
-  export CAIRN_PREVIOUS_CHARTS=$work/charts
+  export CAIRN_PREVIOUS_CHARTS=$work/charts CAIRN_PREVIOUS_TAG=$tag
+}
+
+on_second() { CAIRN_CLUSTER_DIR=$second CAIRN_CLUSTER_NETWORK=$second_network NODES=1 "$@"; }
+
+# A cluster of one node with its own operator, on the next network. Only the mesh's port joins it to the first.
+start_second_cluster() {
+  local network
+  network=$(sed -n 's/^network=//p' "$("$scripts/cluster.sh" where)/settings")
+  case $network in
+    *:*) second_network=${network%:*}:$(printf %x $((0x${network#*:} ^ 1))) ;;
+    *) second_network=${network%.*}.$((${network#*.} ^ 1)) ;;
+  esac
+  second=$("$scripts/cluster.sh" where)-second
+  on_second "$scripts/install.sh" operator
+  on_second "$scripts/install.sh" servers
+  on_second "$scripts/install.sh" load "$work/cairn-next.tar"
+  "$scripts/cluster.sh" connect "$second" 9987
+  export CAIRN_SECOND_CLUSTER_DIR=$second
 }
 
 # Loads further images onto the nodes: those that scenarios upgrade to, and on a new cluster TiKV, Prometheus, an S3
@@ -134,6 +165,7 @@ if [ "$cluster" = own ]; then
   export CAIRN_CLUSTER_SCRIPT=$PWD/$scripts/cluster.sh
 fi
 load_images
+if [ "$cluster" = own ] && is_chosen clusters; then start_second_cluster; fi
 
 # shellcheck disable=SC2086 # several names, separated by spaces
 "${CARGO_TARGET_DIR:-target}/$profile/cairn-scenarios" ${SCENARIO:-${STORY:-}} --times "${TIMES:-1}" --at-once "${AT_ONCE:-1}" ${REPORT:+--report "$REPORT"} &

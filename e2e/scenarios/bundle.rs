@@ -5,7 +5,7 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{ChildStdout, Command, Stdio},
+    process::{ChildStdout, Stdio},
     time::Duration,
 };
 
@@ -87,7 +87,7 @@ impl Bundle<'_> {
 
     /// Saves status, metrics and chain of a validator, ready or not.
     fn validator(&self, pod: &str) -> anyhow::Result<()> {
-        let forward = PortForward::start(self.namespace, pod)?;
+        let forward = PortForward::start(self.cluster, self.namespace, pod)?;
         let [api, admin] = forward.ports;
         let file = |what: &str| self.folder.join(format!("{pod}.{what}"));
         let agent = agent();
@@ -129,8 +129,9 @@ struct PortForward {
 }
 
 impl PortForward {
-    fn start(namespace: &str, pod: &str) -> anyhow::Result<Self> {
-        let mut child = Command::new("kubectl")
+    fn start(cluster: &Cluster, namespace: &str, pod: &str) -> anyhow::Result<Self> {
+        let mut child = cluster
+            .command("kubectl")
             .args(["port-forward", "--namespace", namespace, "--address", "127.0.0.1"])
             .args([format!("pod/{pod}"), format!(":{PORT_API}"), format!(":{PORT_ADMIN}")])
             .stdout(Stdio::piped())

@@ -5,6 +5,7 @@ mod auditor;
 mod backup;
 mod certificates;
 mod charts;
+mod clusters;
 mod control_plane;
 mod drain;
 mod install;
@@ -175,6 +176,12 @@ pub(crate) const ALL: &[Definition] = &[
         run: shards::run,
     },
     Definition {
+        name: "clusters",
+        title: "the tutorial for organisations, on two clusters: four found a ledger, a fifth joins, one moves, one loses everything and returns, all upgrade at once, one leaves",
+        alone: true,
+        run: clusters::run,
+    },
+    Definition {
         name: "drain",
         title: "nodes are drained: one validator is evicted, a second one waits",
         alone: true,
@@ -212,7 +219,7 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "previous-release",
-        title: "the CRDs, the operator and a ledger of the previous release are upgraded by the guide, while clients write",
+        title: "the charts, the operator and a ledger of the previous release are upgraded by the guide, while clients write",
         alone: true,
         run: previous_release::run,
     },

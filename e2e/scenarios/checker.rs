@@ -51,14 +51,28 @@ impl Scenario<'_> {
         seen: &ClientRecord,
         longest_silence: Duration,
     ) -> anyhow::Result<()> {
-        ensure!(seen.refused.is_empty(), "valid transactions were refused: {:?}", seen.refused);
-        ensure!(!seen.acknowledged.is_empty(), "nothing was acknowledged");
         let mut urls = vec![];
         for validator in &federation.validators {
             urls.push((validator.as_str(), federation.address(self, validator)?));
         }
-        let height = self.until("all validators have the same height", || level(&urls))?;
-        let blocks = compare(&urls, height, seen)?;
+        self.check_validators(&urls, seen, longest_silence)
+    }
+
+    /// The same for validators that are given by their names and the URLs of their APIs.
+    ///
+    /// # Errors
+    ///
+    /// As [`Scenario::check`].
+    pub(crate) fn check_validators(
+        &mut self,
+        urls: &[(&str, String)],
+        seen: &ClientRecord,
+        longest_silence: Duration,
+    ) -> anyhow::Result<()> {
+        ensure!(seen.refused.is_empty(), "valid transactions were refused: {:?}", seen.refused);
+        ensure!(!seen.acknowledged.is_empty(), "nothing was acknowledged");
+        let height = self.until("all validators have the same height", || level(urls))?;
+        let blocks = compare(urls, height, seen)?;
         let checked = CheckedLedger {
             transactions: seen.acknowledged.len(),
             blocks,

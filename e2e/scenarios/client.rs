@@ -32,6 +32,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// it.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// The same for a scenario of many minutes, whose newcomers must fetch every block.
+const LONG_PAUSE: Duration = Duration::from_secs(1);
+
 /// What the clients recorded.
 #[derive(Default)]
 pub(crate) struct ClientRecord {
@@ -56,7 +59,13 @@ pub(crate) struct Client {
 impl Client {
     /// Starts clients of the API at `http://host:port`.
     pub(crate) fn start(url: &str, clients: usize) -> Self {
-        Self::with(url, clients, |_, settings| settings).expect("the URL of a Service is valid")
+        Self::with(url, clients, PAUSE, |_, settings| settings)
+            .expect("the URL of a Service is valid")
+    }
+
+    /// Starts one client that sends about a transaction a second.
+    pub(crate) fn slow(url: &str) -> anyhow::Result<Self> {
+        Self::with(url, 1, LONG_PAUSE, |_, settings| settings)
     }
 
     /// Starts, and waits for the first commits.
@@ -69,7 +78,7 @@ impl Client {
     /// Starts clients of the API at `https://host:port` that trust only these root certificates
     /// (PEM). Every second client opens a new connection for each request.
     pub(crate) fn trusting(url: &str, clients: usize, authority: &str) -> anyhow::Result<Self> {
-        Self::with(url, clients, |at, settings| {
+        Self::with(url, clients, PAUSE, |at, settings| {
             settings.ca_pem(authority).idle_connections(usize::from(at % 2 == 0))
         })
     }
@@ -77,6 +86,7 @@ impl Client {
     fn with(
         url: &str,
         clients: usize,
+        pause: Duration,
         settings: impl Fn(usize, Builder) -> Builder,
     ) -> anyhow::Result<Self> {
         let (seen, stop) = (Arc::<Mutex<ClientRecord>>::default(), Arc::<AtomicBool>::default());
@@ -87,7 +97,7 @@ impl Client {
         let start = |at| {
             let api = settings(at, usual.clone()).build()?;
             let (seen, stop) = (Arc::clone(&seen), Arc::clone(&stop));
-            Ok(std::thread::spawn(move || work(&api, at, &seen, &stop)))
+            Ok(std::thread::spawn(move || work(&api, at, pause, &seen, &stop)))
         };
         let threads = (0..clients).map(start).collect::<anyhow::Result<_>>()?;
         Ok(Self { seen, stop, threads, begun: Instant::now(), excused: Mutex::default() })
@@ -183,7 +193,13 @@ impl Client {
 
 /// Creates an asset, transfers it, and repeats that until `stop` is set. A transaction that was
 /// begun is finished.
-fn work(api: &cairn_client::Client, at: usize, seen: &Mutex<ClientRecord>, stop: &AtomicBool) {
+fn work(
+    api: &cairn_client::Client,
+    at: usize,
+    pause: Duration,
+    seen: &Mutex<ClientRecord>,
+    stop: &AtomicBool,
+) {
     let mut number = 0_u64;
     while !stop.load(Ordering::Relaxed) {
         let [create, transfer] = asset_and_transfer(at, number);
@@ -192,7 +208,7 @@ fn work(api: &cairn_client::Client, at: usize, seen: &Mutex<ClientRecord>, stop:
             if !commits(api, &bytes, seen, stop) {
                 break;
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(pause);
         }
     }
 }

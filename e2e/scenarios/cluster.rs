@@ -2,6 +2,7 @@
 //! that crash or disconnect its nodes.
 
 use std::{
+    ffi::OsStr,
     io::{BufRead, BufReader},
     path::PathBuf,
     process::{Child, Command, Stdio},
@@ -17,6 +18,8 @@ pub(crate) struct Cluster {
     nodes: Option<PathBuf>,
     /// A proxy to pods and Services, if this machine has no route to them.
     proxy: Option<Proxy>,
+    /// Its folder, unless it is the cluster of the environment.
+    folder: Option<PathBuf>,
 }
 
 impl Cluster {
@@ -28,7 +31,7 @@ impl Cluster {
     /// When no API server answers, or no operator is installed.
     pub(crate) fn of_environment() -> anyhow::Result<Self> {
         let nodes = std::env::var_os("CAIRN_CLUSTER_SCRIPT").map(PathBuf::from);
-        let mut cluster = Self { nodes, proxy: None };
+        let mut cluster = Self { nodes, proxy: None, folder: None };
         cluster
             .kubectl(&["get", "blockchainclusters", "--all-namespaces"], None)
             .context("no cluster with the operator on it: `make cluster` starts one")?;
@@ -38,18 +41,38 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// The cluster that `make e2e` has started beside this one, with an operator of its own.
+    ///
+    /// # Errors
+    ///
+    /// [`Unsupported`] if there is none.
+    pub(crate) fn second(&self) -> anyhow::Result<Self> {
+        let folder = std::env::var_os("CAIRN_SECOND_CLUSTER_DIR")
+            .ok_or_else(|| Unsupported("it needs a second cluster on this machine".into()))?;
+        Ok(Self { nodes: self.nodes.clone(), proxy: None, folder: Some(folder.into()) })
+    }
+
+    /// A program that acts on this cluster: kubectl, helm or `cluster.sh`.
+    pub(crate) fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = Command::new(program);
+        if let Some(folder) = &self.folder {
+            command.env("CAIRN_CLUSTER_DIR", folder).env("KUBECONFIG", folder.join("kubeconfig"));
+        }
+        command
+    }
+
     /// Runs kubectl.
     pub(crate) fn kubectl(
         &self,
         arguments: &[&str],
         input: Option<&str>,
     ) -> anyhow::Result<String> {
-        run_program(Command::new("kubectl").args(arguments), input)
+        run_program(self.command("kubectl").args(arguments), input)
     }
 
     /// Runs helm.
     pub(crate) fn helm(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        run_program(Command::new("helm").args(arguments), None)
+        run_program(self.command("helm").args(arguments), None)
     }
 
     /// Runs a command of `cluster.sh` on a node: crash, boot, stop, start, cut, heal, exec.
@@ -61,7 +84,7 @@ impl Cluster {
         let script = self.nodes.as_ref().ok_or_else(|| {
             Unsupported("it breaks nodes, which is not allowed on this cluster".into())
         })?;
-        run_program(Command::new(script).args(words), None)
+        run_program(self.command(script).args(words), None)
     }
 
     /// The proxy to pods and Services, if this machine has no route to them.

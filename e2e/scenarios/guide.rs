@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, env, fs, os::unix, path::PathBuf, process::Command};
 
 use anyhow::{Context, ensure};
+use serde_json::{Value, json};
 
 use crate::{
     plugin::search_path,
@@ -42,6 +43,41 @@ impl Guide {
         let namespace = &scenario.namespace;
         guide.shell(&format!("kubectl config set-context --current --namespace {namespace}"))?;
         Ok(guide)
+    }
+
+    /// Gives the reader these contexts, each for the cluster and the namespace of a scenario. The first is
+    /// the current one.
+    pub(crate) fn use_contexts(&self, named: &[(&str, &Scenario)]) -> anyhow::Result<()> {
+        let mut clusters = vec![];
+        let mut users = vec![];
+        let mut contexts = vec![];
+        for (name, scenario) in named {
+            let view = ["config", "view", "--minify", "--flatten", "--output=json"];
+            let own: Value = serde_json::from_str(&scenario.cluster.kubectl(&view, None)?)?;
+            clusters.push(json!({ "name": name, "cluster": own["clusters"][0]["cluster"] }));
+            users.push(json!({ "name": name, "user": own["users"][0]["user"] }));
+            let context = json!({ "cluster": name, "user": name, "namespace": scenario.namespace });
+            contexts.push(json!({ "name": name, "context": context }));
+        }
+        let kubeconfig = json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": clusters,
+            "users": users,
+            "contexts": contexts,
+            "current-context": named.first().map(|(name, _)| name),
+        });
+        Ok(fs::write(self.folder.join("kubeconfig"), kubeconfig.to_string())?)
+    }
+
+    /// Replaces a text that the guide calls a placeholder, in the remaining commands.
+    pub(crate) fn replace(&mut self, placeholder: &str, text: &str) -> anyhow::Result<()> {
+        let is_used = self.steps.iter().any(|step| step.command.contains(placeholder));
+        ensure!(is_used, "no command has {placeholder}");
+        for step in &mut self.steps {
+            step.command = step.command.replace(placeholder, text);
+        }
+        Ok(())
     }
 
     /// Runs the commands of a section, which must be the next one that has any.

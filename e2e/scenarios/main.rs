@@ -4,6 +4,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "scenarios run in real time")]
 
+mod audit;
 mod bundle;
 mod catalogue;
 mod checker;
@@ -112,16 +113,18 @@ fn run_all(
     arguments: &Arguments,
 ) -> Vec<(&'static Definition, ScenarioResult)> {
     let beside_others = arguments.at_once.get() > 1;
+    let start = |definition: &Definition| {
+        Scenario::new(definition, cluster, &arguments.bundles, beside_others)
+    };
     // A scenario that cannot be started has failed; the others run all the same.
-    let one =
-        |definition: &'static Definition| match Scenario::new(definition, cluster, beside_others) {
-            Ok(mut scenario) => scenario.run(definition, &arguments.bundles),
-            Err(error) => {
-                println!("!!! {}: {error:#}", definition.name);
-                let outcome = Outcome::Failed(format!("{error:#}"));
-                ScenarioResult { outcome, took: Duration::ZERO, checked: vec![] }
-            }
-        };
+    let one = |definition: &'static Definition| match start(definition) {
+        Ok(mut scenario) => scenario.run(definition),
+        Err(error) => {
+            println!("!!! {}: {error:#}", definition.name);
+            let outcome = Outcome::Failed(format!("{error:#}"));
+            ScenarioResult { outcome, took: Duration::ZERO, checked: vec![] }
+        }
+    };
     let (alone, together): (Vec<_>, Vec<_>) =
         definitions.iter().enumerate().partition(|(_, definition)| definition.alone);
     let (waiting, ended) = (Mutex::new(together.into_iter()), Mutex::new(vec![]));

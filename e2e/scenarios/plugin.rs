@@ -29,7 +29,7 @@ impl Scenario<'_> {
     }
 
     fn plugin_command(&self, arguments: &[&str]) -> anyhow::Result<Command> {
-        let mut command = Command::new("kubectl");
+        let mut command = self.cluster.command("kubectl");
         command.arg("cairn").args(arguments).args(["--namespace", &self.namespace]);
         // Files that it writes stay among the build's.
         command.env("PATH", search_path()?).current_dir(programs()?);

@@ -29,6 +29,8 @@ pub(crate) struct Scenario<'a> {
     pub(crate) namespace: String,
     /// The Kubernetes cluster that it runs on.
     pub(crate) cluster: &'a Cluster,
+    /// The folder for support bundles.
+    bundles: &'a Path,
     begun: Instant,
     /// Prefix of its output lines when scenarios run in parallel.
     prefix: String,
@@ -42,12 +44,14 @@ impl<'a> Scenario<'a> {
     pub(crate) fn new(
         definition: &Definition,
         cluster: &'a Cluster,
+        bundles: &'a Path,
         beside_others: bool,
     ) -> anyhow::Result<Self> {
         let namespace = format!("scenario-{}", definition.name);
         let prefix =
             if beside_others { format!("{:<13} ", definition.name) } else { String::new() };
-        let scenario = Self { namespace, cluster, begun: Instant::now(), prefix, checked: vec![] };
+        let scenario =
+            Self { namespace, cluster, bundles, begun: Instant::now(), prefix, checked: vec![] };
         println!("\n=== {}: {}", definition.name, definition.title);
         scenario.empty_namespace()?;
         Ok(scenario)
@@ -55,8 +59,13 @@ impl<'a> Scenario<'a> {
 
     /// Creates a further empty namespace, which the scenario has to delete.
     pub(crate) fn beside(&self, suffix: &str) -> anyhow::Result<Self> {
+        self.beside_on(self.cluster, suffix)
+    }
+
+    /// The same on any cluster.
+    pub(crate) fn beside_on(&self, cluster: &'a Cluster, suffix: &str) -> anyhow::Result<Self> {
         let (namespace, prefix) = (format!("{}-{suffix}", self.namespace), self.prefix.clone());
-        let other = Self { namespace, prefix, checked: vec![], ..*self };
+        let other = Self { namespace, cluster, prefix, checked: vec![], ..*self };
         other.empty_namespace()?;
         Ok(other)
     }
@@ -71,7 +80,7 @@ impl<'a> Scenario<'a> {
     }
 
     /// Runs the scenario. Errors are part of the result.
-    pub(crate) fn run(&mut self, definition: &Definition, bundles: &Path) -> ScenarioResult {
+    pub(crate) fn run(&mut self, definition: &Definition) -> ScenarioResult {
         let outcome = match (definition.run)(self) {
             Ok(()) => Outcome::Passed,
             Err(error) if error.is::<Unsupported>() => {
@@ -80,17 +89,7 @@ impl<'a> Scenario<'a> {
             }
             Err(error) => {
                 println!("!!! {}: {error:#}", definition.name);
-                match crate::bundle::bundle(
-                    self.cluster,
-                    &self.namespace,
-                    &bundles.join(definition.name),
-                ) {
-                    Ok(()) => self.print(format!(
-                        "support bundle: {}",
-                        bundles.join(definition.name).display()
-                    )),
-                    Err(error) => self.print(format!("no support bundle: {error:#}")),
-                }
+                self.write_bundle(definition.name);
                 Outcome::Failed(format!("{error:#}"))
             }
         };
@@ -102,6 +101,15 @@ impl<'a> Scenario<'a> {
             }
         }
         ScenarioResult { outcome, took, checked: std::mem::take(&mut self.checked) }
+    }
+
+    /// Writes the support bundle of the namespace into the folder `name`.
+    pub(crate) fn write_bundle(&self, name: &str) {
+        let folder = self.bundles.join(name);
+        match crate::bundle::bundle(self.cluster, &self.namespace, &folder) {
+            Ok(()) => self.print(format!("support bundle: {}", folder.display())),
+            Err(error) => self.print(format!("no support bundle: {error:#}")),
+        }
     }
 
     /// Prints a line with the time since the start.

@@ -2,7 +2,7 @@
 
 use std::{
     io::Read,
-    process::{Command, Stdio},
+    process::Stdio,
     time::{Duration, Instant},
 };
 
@@ -46,7 +46,7 @@ impl Federation {
     pub(crate) fn watch_status(&self, scenario: &Scenario) -> anyhow::Result<StatusWatch> {
         let line =
             r#"jsonpath={.status.quorum} {.status.conditions[?(@.type=="Ready")].reason}{"\n"}"#;
-        let mut kubectl = Command::new("kubectl");
+        let mut kubectl = scenario.cluster.command("kubectl");
         kubectl.args(["-n", &scenario.namespace, "get", "bcc", &self.name, "--watch", "-o", line]);
         let kubectl = KillOnDrop(kubectl.stdout(Stdio::piped()).spawn()?);
         Ok(StatusWatch { kubectl, since: Instant::now() })

@@ -1,7 +1,7 @@
-//! The CRDs, the operator and a ledger of the previous release are upgraded by the commands of the
+//! The charts, the operator and a ledger of the previous release are upgraded by the commands of the
 //! guide, while clients write.
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use serde_json::json;
 
 use crate::{
@@ -9,11 +9,10 @@ use crate::{
     federation::Federation,
     guide::Guide,
     installation::{Charts, SYSTEM, helm, schema, works},
-    rollout::Rollout,
+    rollout::{Rollout, pods},
     scenario::{Scenario, TIMEOUT, Unsupported},
 };
 
-const PREVIOUS: &str = "0.1.0";
 const PRESENT: &str = env!("CARGO_PKG_VERSION");
 const SECTION: &str = "On Kubernetes";
 
@@ -21,6 +20,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let Ok(folder) = std::env::var("CAIRN_PREVIOUS_CHARTS") else {
         return Err(Unsupported("the nodes have no images of the previous release".into()).into());
     };
+    // The version, a hyphen and the commit.
+    let previous = std::env::var("CAIRN_PREVIOUS_TAG").context("CAIRN_PREVIOUS_TAG")?;
     let mut guide = Guide::open(scenario, "docs/guides/upgrade.md")?;
     // The release of the CRDs is in the reader's namespace, which here is not the scenario's.
     guide.shell("HELM_NAMESPACE=default")?;
@@ -29,12 +30,16 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     helm(scenario, &["install", "cairn-crds", &format!("{folder}/cairn-crds")])?;
     let install = ["install", "cairn-operator", &format!("{folder}/cairn-operator"), "--wait"];
     helm(scenario, &[&install[..], &SYSTEM].concat())?;
-    operator_runs(scenario, PREVIOUS)?;
+    operator_runs(scenario, &previous)?;
     ensure!(schema(scenario)? != present_schema, "the previous CRD is the present one");
 
-    let names = ["alice", "bob", "carol", "dave"];
-    let federation = Federation::of(scenario, "bikes", &names, json!({}))?;
-    validators_run(scenario, &federation, PREVIOUS)?;
+    let own = ["--namespace", scenario.namespace.as_str()];
+    let chart = format!("{folder}/cairn-cluster");
+    helm(scenario, &[&["install", "bikes", chart.as_str()][..], &own].concat())?;
+    let validators = ["alice", "bob", "carol", "dave"].map(String::from).into();
+    let federation = Federation { name: "bikes".into(), validators };
+    federation.wait_for(scenario, "Ready", "True")?;
+    validators_run(scenario, &federation, &previous)?;
     let client = Client::committing(&federation.service(scenario)?, 4)?;
     client.wait_for_commits(200, TIMEOUT)?;
     let mut rollout = Rollout::begin(scenario, &federation)?;
@@ -47,8 +52,13 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     works(scenario, &federation, &rollout)?;
     client.wait_for_commits(20, TIMEOUT)?;
 
+    scenario.print("--- the ledger's chart");
+    helm(scenario, &[&["upgrade", "bikes", "charts/cairn-cluster"][..], &own].concat())?;
+    works(scenario, &federation, &rollout)?;
+
     scenario.print("--- the validators");
     guide.run_only(scenario, SECTION, "kubectl patch bcc bikes ")?;
+    both_versions_vote(scenario, &federation, &mut rollout, &client)?;
     rollout.until_settled(scenario, &federation)?;
     rollout.replaced_each_once(scenario)?;
     validators_run(scenario, &federation, PRESENT)?;
@@ -56,27 +66,48 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     scenario.check(&federation, client)
 }
 
-/// Waits until every pod of the operator has the image of this version.
-fn operator_runs(scenario: &Scenario, version: &str) -> anyhow::Result<()> {
+/// Holds the update halfway, where every quorum needs validators of both versions.
+fn both_versions_vote(
+    scenario: &Scenario,
+    federation: &Federation,
+    rollout: &mut Rollout,
+    client: &Client,
+) -> anyhow::Result<()> {
+    rollout.until(scenario, federation, "two validators are replaced", |rollout| {
+        ensure!(rollout.replaced().len() >= 2, "only {:?} are", rollout.replaced());
+        Ok(())
+    })?;
+    federation.patch(scenario, json!({ "paused": true }))?;
+    rollout.until(scenario, federation, "all four vote", |_| {
+        federation.validators.iter().try_for_each(|it| federation.votes(scenario, it))
+    })?;
+    client.wait_for_commits(100, TIMEOUT)?;
+    let pods = pods(scenario, federation)?;
+    let upgraded = pods.values().filter(|pod| pod.image.ends_with(PRESENT)).count();
+    ensure!(upgraded < pods.len(), "the update has gone on although it was paused");
+    scenario.print(format!("100 transactions were committed while {upgraded} of 4 were upgraded"));
+    federation.patch(scenario, json!({ "paused": false }))
+}
+
+/// Waits until every pod of the operator has the image with this tag.
+fn operator_runs(scenario: &Scenario, tag: &str) -> anyhow::Result<()> {
     let get = ["get", "pods", "--output=jsonpath={.items[*].spec.containers[0].image}"];
-    let image = format!("ghcr.io/cairndb/cairn-operator:{version}");
-    scenario.until(&format!("both replicas of the operator run {version}"), || {
+    let image = format!("ghcr.io/cairndb/cairn-operator:{tag}");
+    scenario.until(&format!("both replicas of the operator run {tag}"), || {
         let images = scenario.cluster.kubectl(&[&get[..], &SYSTEM].concat(), None)?;
         ensure!(images == format!("{image} {image}"), "they run {images}");
         Ok(())
     })
 }
 
-fn validators_run(
-    scenario: &Scenario,
-    federation: &Federation,
-    version: &str,
-) -> anyhow::Result<()> {
-    for validator in &federation.validators {
-        let pod = federation.pod(validator);
+fn validators_run(scenario: &Scenario, federation: &Federation, tag: &str) -> anyhow::Result<()> {
+    let version = tag.split_once('-').map_or(tag, |(version, _)| version);
+    for (validator, pod) in pods(scenario, federation)? {
+        ensure!(pod.image == format!("ghcr.io/cairndb/cairn:{tag}"), "{validator}: {pod:?}");
+        let pod = federation.pod(&validator);
         let found = scenario.kubectl_quiet(&["exec", &pod, "--", "cairn", "--version"])?;
         ensure!(found.trim() == format!("cairn {version}"), "{validator} runs {found}");
     }
-    scenario.print(format!("all validators run {version}"));
+    scenario.print(format!("all validators run {tag}"));
     Ok(())
 }

@@ -1,0 +1,98 @@
+//! One organisation: a namespace in one of the clusters, with one validator.
+
+use anyhow::{Context, ensure};
+use serde_json::Value;
+
+use crate::{
+    cluster::Cluster,
+    federation::Federation,
+    scenario::Scenario,
+    validator::{Run, text},
+};
+
+/// The name of the tutorial's ledger.
+const LEDGER: &str = "bikes";
+
+pub(super) struct Member<'a> {
+    /// The name of the organisation, of its validator and of its context.
+    pub(super) name: &'static str,
+    pub(super) place: Scenario<'a>,
+    ledger: Federation,
+}
+
+impl<'a> Member<'a> {
+    pub(super) fn new(
+        scenario: &Scenario<'a>,
+        cluster: &'a Cluster,
+        name: &'static str,
+    ) -> anyhow::Result<Self> {
+        let ledger = Federation { name: LEDGER.into(), validators: vec![name.into()] };
+        Ok(Self { name, place: scenario.beside_on(cluster, name)?, ledger })
+    }
+
+    /// The URL of its client Service.
+    pub(super) fn service(&self) -> anyhow::Result<String> {
+        self.ledger.service(&self.place)
+    }
+
+    /// The URL of its validator's API.
+    pub(super) fn api(&self) -> anyhow::Result<String> {
+        self.ledger.address(&self.place, self.name)
+    }
+
+    pub(super) fn object(&self) -> anyhow::Result<Value> {
+        self.place.object("bcc", LEDGER)
+    }
+
+    pub(super) fn pod(&self) -> anyhow::Result<Value> {
+        self.place.object("pod", &self.ledger.pod(self.name))
+    }
+
+    pub(super) fn run(&self) -> anyhow::Result<Run> {
+        self.ledger.run(&self.place, self.name)
+    }
+
+    /// The name of its validator's volume.
+    pub(super) fn volume(&self) -> anyhow::Result<String> {
+        text(&self.place.object("pvc", &self.ledger.claim(self.name))?["spec"]["volumeName"])
+    }
+
+    /// The address of its load balancer.
+    pub(super) fn address(&self) -> anyhow::Result<String> {
+        let service = self.place.object("service", &format!("{LEDGER}-{}-mesh", self.name))?;
+        text(&service["status"]["loadBalancer"]["ingress"][0]["ip"])
+    }
+
+    /// Ends the connections to an address that it had, as the removal of a real load balancer does.
+    pub(super) fn drop_connections_to(&self, address: &str) -> anyhow::Result<()> {
+        let names = ["get", "nodes", "--output=jsonpath={.items[*].metadata.name}"];
+        let nodes = self.place.kubectl_quiet(&names)?;
+        // conntrack also exits with 1 if it finds nothing.
+        let script = format!("conntrack --delete --orig-dst {address} || [ $? = 1 ]");
+        for machine in nodes.split_whitespace().chain(["cp"]) {
+            self.place.cluster.node(&["exec", machine, "sh", "-c", &script])?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless its ledger is ready and healthy, has exactly these validators, and its validator is connected
+    /// to all others.
+    pub(super) fn is_one_of(&self, names: &[&str]) -> anyhow::Result<()> {
+        let name = self.name;
+        for kind in ["Ready", "NodesHealthy"] {
+            let found = self.ledger.condition(&self.place, kind).context(name)?;
+            ensure!(found["status"] == "True", "{name}: {found}");
+        }
+        let status = self.ledger.status(&self.place, name)?;
+        let power = status["voting_power"].as_object().context("no voting power")?;
+        ensure!(status["voting"] == true, "{name} does not vote: {status}");
+        ensure!(power.len() == names.len(), "the validators of {name} are {power:?}");
+        let peers = status["peers"].as_array().context("no peers")?;
+        for other in names {
+            ensure!(power.contains_key(*other), "the validators of {name} are {power:?}");
+            let is_connected = *other == name || peers.iter().any(|peer| peer == other);
+            ensure!(is_connected, "{name} is not connected to {other}");
+        }
+        Ok(())
+    }
+}
