@@ -141,12 +141,7 @@ pub(super) fn decide(
         if is_hidden && options.hidden.is_none() {
             whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned());
         }
-        let path = match listed {
-            Some(path) => Ok(path),
-            None if *purpose == Some(Purpose::Reference) => Ok(vec![REFERENCE_FIELD.to_owned()]),
-            None if purpose.is_some() => Ok(Vec::new()),
-            None => own_field(table, at, &stated).map(|field| vec![field]),
-        };
+        let path = listed.map_or_else(|| unlisted_path(table, at, &stated), Ok);
         let path = path.map_err(|why| whys.push(why));
         let field = path.as_ref().ok().filter(|it| !it.is_empty());
         let field = field.map_or(&Json::Null, |it| schema::field(&options.schema, it));
@@ -191,6 +186,15 @@ pub(super) fn decide(
         }
     }
     Ok(columns)
+}
+
+/// The field of a column that neither a flag nor the schema places.
+fn unlisted_path(table: &Table, at: usize, stated: &[Stated]) -> Result<Vec<String>, String> {
+    match stated[at].purpose {
+        Some(Purpose::Reference) => Ok(vec![REFERENCE_FIELD.to_owned()]),
+        Some(_) => Ok(Vec::new()),
+        None => own_field(table, at, stated).map(|field| vec![field]),
+    }
 }
 
 /// Removes the currency from a column that `--number` names. The type that the schema asks for then decides its kind.
