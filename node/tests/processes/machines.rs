@@ -29,7 +29,7 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     }
     let again = ["federation", "join", "bikes.federation", "--address", "new.example", "--home"];
     let own = nodes[0].directory.display().to_string();
-    assert!(shell.fails(1, &[&again[..], &[&own]].concat()).contains("[peers]"));
+    assert!(shell.fails(1, &[&again[..], &[&own]].concat()).contains("addresses.toml"));
     let late =
         ["federation", "join", "bikes.federation", "--as", "late", "--address", "late.example"];
     let late = shell.value(&[&late[..], &["--home", "late"]].concat());

@@ -196,7 +196,7 @@ fn correct(
     }
     if file.is_complete() {
         return Err(format!(
-            "{known} is in it with address {}, and all members have the file: begin a new one, or change the address in [peers] of everybody's cairn.toml",
+            "{known} is in it with address {}, and all members have the file: begin a new one, or keep that address here and announce the new one in addresses.toml (docs/guides/federation.md)",
             file.members[known].address
         ));
     }
