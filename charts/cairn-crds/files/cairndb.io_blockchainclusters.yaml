@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: b04767c351592176d26c24e8b24178bc
+    cairndb.io/schema-hash: 107f0fb28a888bbad8b2d928d74d7104
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -362,9 +362,12 @@ spec:
                     default: Auto
                     description: >-
                       Auto allows an eviction only if more than 2/3 of the voting power still votes
-                      afterwards. Disabled creates no PodDisruptionBudget. Auto by default.
+                      afterwards. InTurns also keeps it apart from the evictions of other organisations
+                      at all times, for which the operator has to run. Disabled creates no
+                      PodDisruptionBudget. Auto by default.
                     enum:
                     - Auto
+                    - InTurns
                     - Disabled
                     type: string
                   topologyKey:
@@ -822,7 +825,9 @@ spec:
                             rule: >-
                               self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                         endpoint:
-                          description: Address of its mesh port as host:port, such as bob.example:9987.
+                          description: >-
+                            Address of its mesh port as host:port, such as bob.example:9987. A change needs
+                            no election.
                           maxLength: 261
                           type: string
                           x-kubernetes-validations:
@@ -3204,7 +3209,7 @@ spec:
                     endpoint:
                       description: >-
                         Address of its mesh port for the validators of other organisations, as
-                        host:port. They learn it from the election that adds this validator. By default the load
+                        host:port. The validator announces it to them, also after a change. By default the load
                         balancer of meshService, or else its Service inside the Kubernetes cluster.
                       maxLength: 261
                       type: string

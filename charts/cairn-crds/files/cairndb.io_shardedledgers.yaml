@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: b99cd03d4616ce35350c1bdcfff2c405
+    cairndb.io/schema-hash: cc712ddae115f46af4eddc4e9b6f4093
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -643,9 +643,12 @@ spec:
                         default: Auto
                         description: >-
                           Auto allows an eviction only if more than 2/3 of the voting power still votes
-                          afterwards. Disabled creates no PodDisruptionBudget. Auto by default.
+                          afterwards. InTurns also keeps it apart from the evictions of other organisations
+                          at all times, for which the operator has to run. Disabled creates no
+                          PodDisruptionBudget. Auto by default.
                         enum:
                         - Auto
+                        - InTurns
                         - Disabled
                         type: string
                       topologyKey:
@@ -1103,7 +1106,9 @@ spec:
                                 rule: >-
                                   self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                             endpoint:
-                              description: Address of its mesh port as host:port, such as bob.example:9987.
+                              description: >-
+                                Address of its mesh port as host:port, such as bob.example:9987. A change needs
+                                no election.
                               maxLength: 261
                               type: string
                               x-kubernetes-validations:
@@ -3485,7 +3490,7 @@ spec:
                         endpoint:
                           description: >-
                             Address of its mesh port for the validators of other organisations, as
-                            host:port. They learn it from the election that adds this validator. By default the load
+                            host:port. The validator announces it to them, also after a change. By default the load
                             balancer of meshService, or else its Service inside the Kubernetes cluster.
                           maxLength: 261
                           type: string

@@ -191,6 +191,13 @@ metadata:
   namespace: charts
   labels:
     helm.sh/chart: cairn-cluster-0.2.0
+  annotations:
+    cairndb.io/chart-members: |
+      validators
+      validators[alice].name="alice"
+      validators[bob].name="bob"
+      validators[carol].name="carol"
+      validators[dave].name="dave"
 spec:
   api:
     keysSecret:

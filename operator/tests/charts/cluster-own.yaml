@@ -7,6 +7,10 @@ metadata:
   namespace: charts
   labels:
     helm.sh/chart: cairn-cluster-0.2.0
+  annotations:
+    cairndb.io/chart-members: |
+      validators
+      validators[alice].name="alice"
 spec:
   validators:
   - name: alice

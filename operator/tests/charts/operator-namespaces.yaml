@@ -623,6 +623,61 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: demo-cairn-operator-charts-members
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: cairn-operator-0.2.0
+spec:
+  # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
+  # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: ["team-a","team-b"]}]
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [blockchainclusters, shardedledgers]
+  matchConditions:
+    - name: made-by-the-chart
+      expression: "[object, oldObject].all(o, has(o.metadata.annotations) && 'cairndb.io/chart-members' in o.metadata.annotations)"
+    - name: a-whole-manifest-is-applied
+      expression: >-
+        dyn(request).?options.?fieldManager.orValue('').matches('^(helm.*|kubectl|kubectl-client-side-apply|argocd-controller|kustomize-controller)$')
+  variables:
+    # Each of these two has the new state, and then the old one.
+    - name: lists
+      expression: >-
+        [object, oldObject].map(o, dyn(o.spec).?template.orValue(o.spec)).map(s, s.?validators.orValue([]) + s.?federation.?members.orValue([]))
+    - name: lines
+      expression: "[object, oldObject].map(o, string(o.metadata.annotations['cairndb.io/chart-members']).split('\\n'))"
+    - name: changed
+      expression: >-
+        (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
+    - name: edited
+      expression: >-
+        (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
+        .map(l, l.find('[\\[][^=]*'))
+    - name: unedited
+      expression: >-
+        variables.changed.filter(n, !['name', 'consensusKey'].exists(f, '[' + n + '].' + f in variables.edited) &&
+        ['name', 'power', 'memberKey', 'memberKeySecret', 'endpoint'].exists(f, !('[' + n + '].' + f in variables.edited) &&
+        variables.lists[0].filter(v, v.name == n && f in v).map(v, v[f]) != variables.lists[1].filter(v, v.name == n && f in v).map(v, v[f])))
+  validations:
+    - expression: variables.unedited.size() == 0
+      messageExpression: >-
+        'this manifest would add, remove or change the validator ' + variables.unedited[0] + ', although the values of the chart have no such edit: make spec.validators and spec.federation.members in the values agree with the live object, or change it with kubectl edit'
+---
+# Source: cairn-operator/templates/admission-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: demo-cairn-operator-charts-rules
   labels:
     app.kubernetes.io/name: cairn-operator
@@ -681,6 +736,23 @@ metadata:
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
+---
+# Source: cairn-operator/templates/admission-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: demo-cairn-operator-charts-members
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.2.0"
+    helm.sh/chart: cairn-operator-0.2.0
+spec:
+  policyName: demo-cairn-operator-charts-members
+  validationActions: [Deny]
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -176,7 +176,7 @@ spec:
               weight: 100
       containers:
         - name: pd
-          image: pingcap/pd:v8.5.7
+          image: docker.io/pingcap/pd:v8.5.7
           command: [/pd-server]
           args:
             - --name=$(POD_NAME)
@@ -259,7 +259,7 @@ spec:
               weight: 100
       containers:
         - name: tikv
-          image: pingcap/tikv:v8.5.7
+          image: docker.io/pingcap/tikv:v8.5.7
           command: [/tikv-server]
           args:
             - --config=/etc/tikv/tikv.toml
