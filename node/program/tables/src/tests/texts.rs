@@ -326,8 +326,8 @@ fn what_stays_text_or_is_guessed_has_a_warning() {
         ("a,x\nA,3/24/26",               "--text x",                   None),
         ("a,x\nA,3/24/26",               "--date x=month-day-year",    Some("1969 to 2029")),
         ("a,x\nA,3/24/2026",             "--date x=month-day-year",    None),
-        ("a,x\nA,$12.50\nB,-$3",         "",                           Some("stay text: --number x")),
-        ("a,x\nA,12.50 EUR",             "",                           Some("stay text: --number x")),
+        ("a,x\nA,$12.50\nB,-$3",         "",                           Some("stay text: --number 'x'")),
+        ("a,x\nA,12.50 EUR",             "",                           Some("stay text: --number 'x'")),
         ("a,x\nA,$12.50",                "--text x",                   None),
         ("a,x\nA,R1\nB,R-2",             "",                           None),
         ("a,x\nA,$12.50\nB,free",        "",                           None),
@@ -363,8 +363,8 @@ fn an_amount_loses_its_currency_only_by_a_flag() {
         ("h;x\na;$12.50\nb;£3",                 "--number x", Err("row 3: the currency is")),
         ("h;x\na;$1,200",                       "--number x", Err("can mean two numbers")),
         ("h;x\na;$.50",                         "--number x", Err("is no number")),
-        ("h;x\na;5\nb;$12.50",                  "",           Err("is no number…--number x takes amounts")),
-        ("serial;price\nA;$12.50",              "--class x",  Err("is no number…--number price takes amounts")),
+        ("h;x\na;5\nb;$12.50",                  "",           Err("is no number…--number 'x' takes amounts")),
+        ("serial;price\nA;$12.50",              "--class x",  Err("is no number…--number 'price' takes amounts")),
         ("serial;price\nA;$12.00", "--class x --number price", Ok("{price:'12.00',serial:'A'}")),
     ]);
 }
