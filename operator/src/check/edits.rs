@@ -32,17 +32,17 @@ pub enum Outdated {
 /// A part of an entry that an election can fulfil.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-enum Wish {
+enum Change {
     /// That it is a validator. To return, it needs another consensus key than this one.
     Admission(String),
     MemberKey(String),
     Power(u32),
 }
 
-/// The validators that the spec lists, or has deleted and that may still have a vote. Each has the wishes with
+/// The validators that the spec lists, or has deleted and that may still have a vote. Each has the changes with
 /// which the chain has agreed since their last edit. An annotation of the desired members keeps it between passes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listed(BTreeMap<String, BTreeSet<Wish>>);
+pub struct Listed(BTreeMap<String, BTreeSet<Change>>);
 
 /// Updates `membership.listed`, and moves the differences that no edit has asked for to `membership.outdated`.
 pub(super) fn sift(
@@ -58,7 +58,7 @@ pub(super) fn sift(
     let mut outdated: BTreeMap<String, BTreeSet<Outdated>> = BTreeMap::new();
     let mut counts = |validator: &String, part: Outdated| {
         let is_outdated = match listed.0.get(validator) {
-            Some(fulfilled) => fulfilled.iter().any(|wish| wish.outdated_as() == part),
+            Some(fulfilled) => fulfilled.iter().any(|change| change.outdated_as() == part),
             None => claim(name, validator, observed).is_none(),
         };
         if is_outdated {
@@ -94,9 +94,9 @@ impl Listed {
 
     /// A manifest that founds, joins or returns may be of any age, so it asks for no other keys or power.
     pub(super) fn of_new(spec: &BlockchainClusterSpec) -> Self {
-        let fulfilled = wishes(spec).map(|(name, mut wishes)| {
-            wishes.retain(|wish| !matches!(wish, Wish::Admission(_)));
-            (name.clone(), wishes)
+        let fulfilled = changes(spec).map(|(name, mut changes)| {
+            changes.retain(|change| !matches!(change, Change::Admission(_)));
+            (name.clone(), changes)
         });
         Self(fulfilled.collect())
     }
@@ -110,12 +110,12 @@ impl Listed {
             current.filter(|report| report.elections.iter().all(|it| it.validator != name))
         };
         let mut next = BTreeMap::new();
-        for (name, mut wishes) in wishes(spec) {
-            wishes.retain(|wish| {
-                self.0.get(name).is_some_and(|fulfilled| fulfilled.contains(wish))
-                    || decided(name).is_some_and(|report| wish.is_in_force(name, spec, report))
+        for (name, mut changes) in changes(spec) {
+            changes.retain(|change| {
+                self.0.get(name).is_some_and(|fulfilled| fulfilled.contains(change))
+                    || decided(name).is_some_and(|report| change.is_in_force(name, spec, report))
             });
-            next.insert(name.clone(), wishes);
+            next.insert(name.clone(), changes);
         }
         for name in self.0.into_keys() {
             let power = decided(&name).and_then(|report| report.voting_power.as_ref());
@@ -127,7 +127,7 @@ impl Listed {
     }
 }
 
-impl Wish {
+impl Change {
     fn is_in_force(&self, name: &str, spec: &BlockchainClusterSpec, report: &NodeReport) -> bool {
         match self {
             Self::Power(power) => {
@@ -152,15 +152,16 @@ impl Wish {
 }
 
 /// The keys of a validator here are those that it runs with, so only its power can be outdated.
-fn wishes(spec: &BlockchainClusterSpec) -> impl Iterator<Item = (&String, BTreeSet<Wish>)> {
-    let own = spec.validators.iter().map(|it| (&it.name, BTreeSet::from([Wish::Power(it.power)])));
+fn changes(spec: &BlockchainClusterSpec) -> impl Iterator<Item = (&String, BTreeSet<Change>)> {
+    let own =
+        spec.validators.iter().map(|it| (&it.name, BTreeSet::from([Change::Power(it.power)])));
     let others = spec.federation.iter().flat_map(|it| &it.members).map(|it| {
-        let wishes = [
-            Wish::Admission(it.consensus_key.clone()),
-            Wish::MemberKey(it.member_key.clone()),
-            Wish::Power(it.power),
+        let changes = [
+            Change::Admission(it.consensus_key.clone()),
+            Change::MemberKey(it.member_key.clone()),
+            Change::Power(it.power),
         ];
-        (&it.name, BTreeSet::from(wishes))
+        (&it.name, BTreeSet::from(changes))
     });
     own.chain(others)
 }
