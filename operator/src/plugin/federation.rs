@@ -25,7 +25,7 @@ use super::{
 use crate::{
     clock::Stopwatch,
     crd::{BlockchainCluster, ConfigMapKeyRef},
-    names::{ClusterName, GENESIS_KEY},
+    names::{ANNOTATION_RETURNS, ClusterName, GENESIS_KEY},
 };
 
 pub(super) mod file;
@@ -75,6 +75,9 @@ pub(super) struct Join {
     /// Change nothing unless the file is complete and has this chain id
     #[arg(long, value_name = "CHAIN_ID")]
     fingerprint: Option<String>,
+    /// You are a member already, have lost your cluster, and your earlier validator no longer runs
+    #[arg(long)]
+    returns: bool,
     #[command(flatten)]
     own: Own,
 }
@@ -115,13 +118,15 @@ struct Run<'a> {
     validator: String,
     /// Of the founding file.
     path: &'a Path,
+    /// `--returns`.
+    returns: bool,
 }
 
 pub(super) fn init(kubectl: &Kubectl, arguments: &Init) -> Result<(), String> {
     let Init { name, members, protocol, out, own } = arguments;
     let path = out.clone().unwrap_or_else(|| format!("{name}.federation").into());
     if !path.exists() {
-        return take_part(kubectl, FoundingFile::new(name, *members, *protocol), &path, own);
+        return take_part(kubectl, FoundingFile::new(name, *members, *protocol), &path, own, false);
     }
     let file = FoundingFile::read(&path)?;
     let is_repeated = file.federation == *name
@@ -133,19 +138,19 @@ pub(super) fn init(kubectl: &Kubectl, arguments: &Init) -> Result<(), String> {
             "exists: to take part, use kubectl cairn federation join; to begin anew, delete it";
         return Err(named(&path, why));
     }
-    take_part(kubectl, file, &path, own)
+    take_part(kubectl, file, &path, own, false)
 }
 
 pub(super) fn join(kubectl: &Kubectl, arguments: &Join) -> Result<(), String> {
     let (path, copies) = arguments.files.split_first().expect("at least one is required");
     let file = FoundingFile::read_merged(path, copies)?;
+    if !file.is_complete() && (arguments.returns || arguments.fingerprint.is_some()) {
+        return Err(named(path, "lacks founders, so it has no chain yet"));
+    }
     if let Some(expected) = &arguments.fingerprint {
-        if !file.is_complete() {
-            return Err(named(path, "lacks founders, so it has no chain id yet"));
-        }
         file::compare(&file.genesis()?.chain().to_string(), expected, path)?;
     }
-    take_part(kubectl, file, path, &arguments.own)
+    take_part(kubectl, file, path, &arguments.own, arguments.returns)
 }
 
 fn take_part(
@@ -153,6 +158,7 @@ fn take_part(
     mut file: FoundingFile,
     path: &Path,
     own: &Own,
+    returns: bool,
 ) -> Result<(), String> {
     let ledger = own.ledger.clone().unwrap_or_else(|| file.federation.clone());
     let live = kubectl.find::<BlockchainCluster>("blockchainclusters", &ledger)?;
@@ -161,7 +167,7 @@ fn take_part(
         _ => None,
     });
     let validator = own.validator.clone().or(only).ok_or("name your validator with --as NAME")?;
-    let run = Run { kubectl, own, ledger, validator, path };
+    let run = Run { kubectl, own, ledger, validator, path, returns };
     if let Some(cluster) = &live {
         run.check(cluster, &file)?;
         key::complete(&run, cluster, &file)?;
@@ -193,6 +199,15 @@ fn take_part(
 impl Run<'_> {
     /// Creates the objects that an empty namespace lacks.
     fn create(&self, file: &FoundingFile) -> Result<(), String> {
+        // With a wrong context, a second validator would take the place of one that runs.
+        if file.is_complete() && self.is_listed(file) && !self.returns {
+            return Err(format!(
+                "{} has a member named {}, and this namespace has no ledger {}. If that is you and you have lost your cluster, add --returns; otherwise check the context, or choose another name",
+                self.path.display(),
+                self.validator,
+                self.ledger
+            ));
+        }
         let reference = manifests::genesis_reference(&self.ledger);
         let published =
             ClusterName { namespace: String::new(), name: self.ledger.clone() }.genesis();
@@ -212,6 +227,11 @@ impl Run<'_> {
             self.provide_genesis(&reference, file)?;
         }
         Ok(())
+    }
+
+    fn is_listed(&self, file: &FoundingFile) -> bool {
+        file.members.contains_key(&self.validator)
+            || file.validators().contains_key(&self.validator)
     }
 
     /// Fails unless the object can take part in the federation of this file.
@@ -328,20 +348,25 @@ impl Run<'_> {
         file: &'f FoundingFile,
         own: &Entry,
     ) -> Result<&'f Entries, String> {
-        let founder =
-            file.members.get(&self.validator).filter(|_| running_chain(cluster).is_none());
-        let is_return = self.own.key.is_some() || cluster.spec.chain.chain_id.is_some();
-        match founder {
-            // The chain id covers only the founders, so one of them could have slipped in further validators.
-            Some(founder) if founder.consensus_key == own.consensus_key => Ok(&file.members),
-            // All founders would see the same chain id, so only this one can notice it.
-            Some(_) if !is_return => Err(format!(
-                "{} has another consensus key for {}. If you have lost a volume since you joined, confirm that with --key FILE; otherwise somebody has changed the file",
-                self.path.display(),
-                self.validator
-            )),
-            _ => Ok(file.validators()),
+        if self.returns
+            || cluster.annotations().get(ANNOTATION_RETURNS)
+                == Some(&file.genesis()?.chain().to_string())
+            || running_chain(cluster).is_some()
+            || !self.is_listed(file)
+        {
+            return Ok(file.validators());
         }
+        // The chain id covers only the founders, so one of them could have slipped in further validators.
+        if file.members.get(&self.validator).is_some_and(|it| it.consensus_key == own.consensus_key)
+        {
+            return Ok(&file.members);
+        }
+        // All founders would see the same chain id, so only this one can notice it.
+        Err(format!(
+            "the founders in {} lack the keys of {}. If you are a member and have lost your volume, add --returns; otherwise somebody has changed the file",
+            self.path.display(),
+            self.validator
+        ))
     }
 
     /// Writes the address, and any chain with its members. With `--print` it prints even an unchanged ledger.
@@ -349,6 +374,7 @@ impl Run<'_> {
         let change = |cluster: &BlockchainCluster| {
             let mut patch = Vec::from_iter(manifests::set_address(self, cluster)?);
             if let Some((genesis, members)) = chain {
+                patch.extend(manifests::mark_return(self, cluster, genesis));
                 patch.extend(manifests::bind(self, cluster, genesis, members)?);
             }
             Ok(patch)
@@ -403,9 +429,11 @@ fn genesis_reference(cluster: &BlockchainCluster) -> Result<&ConfigMapKeyRef, St
 fn describe_members(members: &Entries, genesis: &Genesis) -> String {
     let lines: Vec<_> =
         members.iter().map(|(name, it)| format!("  {name} at {}", it.address)).collect();
+    let founders: Vec<_> = genesis.validators().iter().map(|it| it.name.as_str()).collect();
     format!(
-        "The validators in the file:\n\n{}\n\nThe chain id, which all members must see alike:\n\n  {}\n\n",
+        "The validators in the file:\n\n{}\n\nThe founders: {}. The chain id, which all members must see alike:\n\n  {}\n\n",
         lines.join("\n"),
+        founders.join(", "),
         genesis.chain()
     )
 }

@@ -4,11 +4,17 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::kubectl::Kubectl;
-use crate::{crd::BlockchainCluster, names::ANNOTATION_APPROVE};
+use crate::{
+    crd::BlockchainCluster,
+    names::{ANNOTATION_APPROVE, ANNOTATION_RETURNS},
+};
 
 /// Annotations that describe the live object, and do not belong into Git.
 const LIVE_ANNOTATIONS: [&str; 2] =
     ["kubectl.kubernetes.io/last-applied-configuration", ANNOTATION_APPROVE];
+
+/// The chart cairn-cluster notes its values there, and a policy refuses a manifest whose members differ from them.
+const ANNOTATION_CHART: &str = "cairndb.io/chart-members";
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct Writer {
@@ -46,7 +52,13 @@ impl Writer {
         let line = ["patch", "--local", "--filename=-", "--type=json", &patch, "--output=json"];
         let edited = kubectl.filter(&line, &live)?;
         let edited: Value = serde_json::from_slice(&edited).map_err(|error| error.to_string())?;
-        print_manifest(&declared(&edited))
+        if edited["metadata"]["annotations"][ANNOTATION_CHART].is_null() {
+            return print_manifest(&declared(&edited));
+        }
+        self.say(&format!(
+            "The chart cairn-cluster renders {ledger}, so the first document has values for that chart."
+        ));
+        print_manifest(&chart_values(&edited))
     }
 
     /// Prints a message, apart from any manifests.
@@ -76,4 +88,15 @@ fn declared(live: &Value) -> Value {
     json!({
         "apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "spec": live["spec"],
     })
+}
+
+/// The values with the fields that these commands change.
+fn chart_values(live: &Value) -> Value {
+    let mut spec = live["spec"].as_object().cloned().unwrap_or_default();
+    spec.retain(|field, _| ["validators", "federation", "chain"].contains(&field.as_str()));
+    let mut values = json!({ "spec": spec });
+    if let Some(chain) = live["metadata"]["annotations"].get(ANNOTATION_RETURNS) {
+        values["annotations"] = json!({ ANNOTATION_RETURNS: chain });
+    }
+    values
 }

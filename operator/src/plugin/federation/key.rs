@@ -27,7 +27,8 @@ pub(super) fn complete(
     file: &FoundingFile,
 ) -> Result<(), String> {
     let validator = &cluster.spec.validators[position(cluster, &run.validator)?];
-    let is_first_run = run.own.validator.is_some() && running_chain(cluster).is_none();
+    let is_asked = run.own.validator.is_some() || run.own.key.is_some();
+    let is_first_run = (is_asked || !run.is_listed(file)) && running_chain(cluster).is_none();
     if !is_first_run || run.own.writer.print || validator.member_key_signer.is_some() {
         return Ok(());
     }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use cairn_founding::{Entries, FoundingFile};
 use cairn_ledger::genesis::Genesis;
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::{Run, file::member, key, running_chain};
 use crate::{
     crd::{BlockchainCluster, ConfigMapKeyRef, MemberSpec},
-    names::GENESIS_KEY,
+    names::{ANNOTATION_RETURNS, GENESIS_KEY},
     plugin::validators::{others, position, set_endpoint},
 };
 
@@ -58,9 +59,13 @@ pub(super) fn ledger(run: &Run<'_>, file: &FoundingFile) -> Result<Value, String
         spec["federation"]["members"] = json!(elsewhere(file.validators(), &[name]));
         spec["chain"] = json!({ "chainId": file.genesis()?.chain() });
     }
+    let mut metadata = json!({ "name": run.ledger });
+    if run.returns {
+        metadata["annotations"] = json!({ ANNOTATION_RETURNS: file.genesis()?.chain() });
+    }
     Ok(json!({
         "apiVersion": "cairndb.io/v1alpha1", "kind": "BlockchainCluster",
-        "metadata": { "name": run.ledger },
+        "metadata": metadata,
         "spec": spec,
     }))
 }
@@ -74,6 +79,25 @@ pub(super) fn set_address(
     let present = cluster.spec.validators[at].endpoint.as_ref();
     let address = run.own.address.as_ref().filter(|it| present != Some(*it));
     Ok(address.map(|address| set_endpoint(at, address)))
+}
+
+/// The patch for `--returns`, with which the operator accepts a genesis that has other keys than the validator.
+pub(super) fn mark_return(
+    run: &Run<'_>,
+    cluster: &BlockchainCluster,
+    genesis: &Genesis,
+) -> Option<Value> {
+    let chain = genesis.chain().to_string();
+    let present = cluster.annotations();
+    if !run.returns || present.get(ANNOTATION_RETURNS) == Some(&chain) {
+        return None;
+    }
+    if present.is_empty() {
+        let value = json!({ ANNOTATION_RETURNS: chain });
+        return Some(json!({ "op": "add", "path": "/metadata/annotations", "value": value }));
+    }
+    let path = format!("/metadata/annotations/{}", ANNOTATION_RETURNS.replace('/', "~1"));
+    Some(json!({ "op": "add", "path": path, "value": chain }))
 }
 
 /// The patch that names the chain and the other members. It is empty the second time, because an old file must not

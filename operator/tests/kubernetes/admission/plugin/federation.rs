@@ -116,7 +116,13 @@ fn members_found_admit_and_remove_and_an_old_file_undoes_nothing() {
     let mut forged = alice.file("bikes.federation");
     forged.members.get_mut("alice").unwrap().consensus_key = machine(7).consensus_key;
     forged.write(&alice.path("forged")).unwrap();
-    alice.refuses("join forged", "somebody has changed the file");
+    alice.refuses("join forged --key alice-alice.key", "somebody has changed the file");
+    // Alice is among the current validators, and the genesis lacks her.
+    let mut usurped = FoundingFile::new("bikes", 1, 5);
+    usurped.enter("machine", machine(9)).unwrap();
+    let own = alice.file("bikes.federation").members["alice"].clone();
+    usurped.with_newcomer("alice", own).unwrap().write(&alice.path("usurped")).unwrap();
+    alice.refuses("join usurped", "somebody has changed the file");
     // The same chain id, with one more validator.
     let padded = alice.file("bikes.federation").with_newcomer("mallory", machine(8)).unwrap();
     padded.write(&alice.path("padded")).unwrap();
@@ -159,8 +165,10 @@ fn a_member_returns_with_its_key_file_and_no_key_is_replaced() {
     let chain = found_with_a_machine(&carol);
     let (saved, secret) = (fs::read(carol.key_file()).unwrap(), "carol-carol-member-key");
     fs::remove_file(carol.key_file()).unwrap();
-    carol.run("join bikes.federation");
+    // As after Helm: the Secret exists, the file lacks the validator, and --as is not needed.
+    carol.ledger.plugin("federation init other --ledger carol", "").unwrap();
     assert_eq!(fs::read(carol.key_file()).unwrap(), saved, "the Secret gives the file back");
+    carol.run("join bikes.federation");
 
     let request = carol.file("bikes.federation").with_newcomer("late", machine(6)).unwrap();
     request.write(&carol.path("late.request")).unwrap();
@@ -178,14 +186,16 @@ fn a_member_returns_with_its_key_file_and_no_key_is_replaced() {
     kubectl(&["delete", "bcc", "carol"], &Value::Null).unwrap();
     carol.refuses("init cars", "belongs to chain");
     cairn_keys::save(carol.path("other.key"), &cairn_keys::generate()).unwrap();
-    carol.refuses("join current --key other.key", "neither was changed");
+    carol.refuses("join current", "add --returns");
+    carol.refuses("join current --returns --key other.key", "neither was changed");
     let lost = ["delete", &format!("secret/{secret}"), "cm/carol-founding", "cm/carol-genesis"];
     kubectl(&lost, &Value::Null).unwrap();
-    carol.refuses("join current --key missing.key", "name your key file with --key");
+    carol.refuses("join current --returns --key missing.key", "name your key file with --key");
     assert!(!carol.path("missing.key").exists() && carol.live().is_null());
 
     let returned = Organisation { seed: 4, ..carol };
-    assert!(returned.start("join current").contains(&chain));
+    assert!(returned.start("join current --returns").contains(&chain));
+    assert_eq!(returned.live()["metadata"]["annotations"]["cairndb.io/returns"], chain);
     assert_eq!(
         (returned.others(), &get("secret", secret)["data"]),
         ("late machine".into(), &stored)
@@ -223,4 +233,11 @@ fn printed_manifests_found_a_ledger_and_have_no_secret() {
     assert_eq!(bob.others(), "machine");
     apply(&without);
     assert_eq!(bob.others(), "");
+
+    kubectl(&["annotate", "bcc", "bob", "cairndb.io/chart-members=validators"], &Value::Null)
+        .unwrap();
+    let moved = bob.ledger.plugin("members move bob bob new.example --print", "").unwrap().0;
+    let values = yaml(&moved);
+    assert_eq!(values["spec"]["validators"][0]["endpoint"], "new.example:9987");
+    assert!(values["kind"].is_null(), "{moved}");
 }
