@@ -12,8 +12,10 @@ A ledger that exists keeps its order, because the members must agree on a change
   {{- $order := "TiKV" }}
   {{- if .presentSpec }}
     {{- $order = dig "order" "type" "Raft" .presentSpec }}
-  {{- else if or $isOwnTikv (and .seesCluster $storesInTikv) }}
+  {{- else if and .seesCluster (or $isOwnTikv $storesInTikv) }}
     {{- $order = "Raft" }}
+  {{- else if $isOwnTikv }}
+    {{- fail "Helm cannot see whether this ledger runs already, and with the order TiKV each member's TiKV would be a log of its own: set spec.order.type=Raft for a new ledger, and for a running one the order that `kubectl get bcc` shows" }}
   {{- else if $storesInTikv }}
 # Helm cannot see the cluster, so it keeps the order TiKV. Set spec.order.type=Raft, unless all members share this TiKV.
   {{- end }}

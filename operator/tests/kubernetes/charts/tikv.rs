@@ -104,14 +104,15 @@ fn a_keyspace_needs_a_configuration_with_api_version_2() {
 }
 
 #[test]
-fn a_tikv_of_one_organisation_does_not_order_for_several() {
+fn rendered_manifests_neither_guess_nor_change_the_order_of_a_federation() {
+    for others in [MEMBERS, FOUNDER] {
+        let refusal = render(shared(), "cairn-cluster", &[WITH_TIKV, others]).unwrap_err();
+        assert!(refusal.contains("set spec.order.type=Raft for a new ledger"), "{refusal}");
+    }
     #[rustfmt::skip]
     let table: &[(&[&str], &str)] = &[
         (&[WITH_TIKV],                                        "TiKV"),
-        (&[WITH_TIKV, MEMBERS],                               "Raft"),
-        (&[WITH_TIKV, FOUNDER],                               "Raft"),
-        (&["--set=tikv.enabled=true", MEMBERS],               "Raft"),
-        (&[WITH_TIKV, MEMBERS, "--set=spec.order.type=Direct"], "Direct"),
+        (&[WITH_TIKV, MEMBERS, "--set=spec.order.type=Raft"], "Raft"),
         (&[WITH_TIKV, MEMBERS, "--set=spec.order.type=TiKV"], "TiKV"),
         // These manifests may be those of a running ledger whose members share that TiKV.
         (&[EXISTING_TIKV, MEMBERS],                           "TiKV"),
@@ -122,6 +123,10 @@ fn a_tikv_of_one_organisation_does_not_order_for_several() {
         assert_eq!(spec["order"]["type"], *order, "{values:?}");
         assert_eq!(spec["store"]["type"], "TiKV", "{values:?}");
     }
+}
+
+#[test]
+fn the_example_of_a_member_with_its_own_tikv_has_an_order_that_all_can_share() {
     let example = fs::read_to_string(root().join("examples/federation-tikv.yaml")).unwrap();
     let example: Value = serde_saphyr::from_str(&example).unwrap();
     assert_eq!(example["spec"]["order"]["type"], "Raft");
