@@ -15,7 +15,7 @@ use super::{Refusal, can_change, volumes};
 use crate::{
     crd::{BlockchainCluster, ValidatorSpec},
     manifest::Kind,
-    names::{ClusterName, GENESIS_KEY},
+    names::{ANNOTATION_RETURNS, ClusterName, GENESIS_KEY},
     observe::{NodeReport, Observed},
 };
 
@@ -250,7 +250,9 @@ fn agree(
     let is_new = |it: &ValidatorSpec| {
         it.member_key_secret.is_some() && volumes::claim(name, &it.name, observed).is_none()
     };
-    if here().all(|(it, _)| is_new(it)) {
+    let chain = genesis.chain().to_string();
+    let is_declared = cluster.annotations().get(ANNOTATION_RETURNS) == Some(&chain);
+    if is_declared || here().all(|(it, _)| is_new(it)) {
         return Ok(None);
     }
     let silent = here().map(|(it, _)| it.name.as_str());
@@ -262,7 +264,6 @@ fn agree(
         here()
             .all(|(it, founder)| with_keys(observed, &it.name).is_some_and(|it| holds(it, founder)))
     };
-    let chain = genesis.chain().to_string();
     if all(&|report, _| report.chain_id == chain) {
         return Ok(None);
     }
@@ -271,14 +272,14 @@ fn agree(
     }
     let has_member_keys =
         all(&|report, founder| report.member_key == founder.member_key.to_string());
-    if cluster.spec.chain.chain_id.is_some()
-        || has_member_keys && !has_swapped_key(cluster, genesis)
-    {
+    if has_member_keys && !has_swapped_key(cluster, genesis) {
         return Ok(None);
     }
     compare(cluster, observed, genesis).map_err(|mut refusals| {
-        let message = "set it to the chain's id if this member returns to a running chain";
-        refusals.push(mismatch("spec.chain.chainId", message.into()));
+        let message = format!(
+            "only if this member returns to a running chain, set {ANNOTATION_RETURNS} to {chain}"
+        );
+        refusals.push(mismatch("metadata.annotations", message));
         refusals
     })
 }

@@ -1,6 +1,8 @@
 //! A member gets another address, or returns after the loss of its Kubernetes cluster.
 
-use cairn_operator::{check::check, crd::BlockchainClusterSpec, manifest::Kind};
+use cairn_operator::{
+    check::check, crd::BlockchainClusterSpec, manifest::Kind, names::ANNOTATION_RETURNS,
+};
 use serde_json::json;
 
 use super::{
@@ -92,21 +94,23 @@ fn a_genesis_that_comes_after_the_pod_is_compared_unless_the_member_returns() {
     replace(&mut world, "a3", "a4");
     let (consensus, member) = (founder.consensus_key, founder.member_key);
     #[rustfmt::skip]
-    let table = [ // its keys, another consensus key of a1, with the chain's id, published
+    let table = [ // its keys, another consensus key of a1, declared as a return, published
         ([other, member],     false, false, true,  "a return"),
-        ([consensus, member], false, true,  false, "a founding with other members"),
+        ([consensus, member], false, false, false, "a founding with other members"),
         ([other, other],      false, false, false, "another member key"),
         ([other, other],      false, true,  true,  "a return after a rotation"),
         ([other, member],     true,  false, false, "a forged genesis"),
         ([other, member],     true,  true,  true,  "a return after another one"),
     ];
-    for (keys, is_swapped, is_pinned, expected, why) in table {
+    for (keys, is_swapped, is_declared, expected, why) in table {
         let mut spec = world.owner("b").spec().clone();
-        spec.chain.chain_id = is_pinned.then(|| chain.clone());
+        spec.chain.chain_id = Some(chain.clone());
         if is_swapped {
             spec.federation.as_mut().unwrap().members[0].consensus_key = other.to_string();
         }
-        let simulation = waiting(&spec);
+        let mut simulation = waiting(&spec);
+        let returns = (ANNOTATION_RETURNS.to_owned(), chain.clone());
+        simulation.cluster.metadata.annotations = is_declared.then(|| [returns].into());
         let mut observed = simulation.observe();
         observed.genesis_reference.clone_from(&genesis);
         let report = observed.nodes.get_mut("b1").unwrap().as_mut().unwrap();
