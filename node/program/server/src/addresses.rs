@@ -10,6 +10,8 @@ use std::{
 };
 
 use cairn_base::{text, toml_text::parse_toml};
+use cairn_chain::identity::is_more_than_a_third;
+use cairn_history::History;
 use cairn_mesh::{Addresses, Mesh};
 use cairn_observer::ObserverPort;
 use tokio::{task::block_in_place, time::sleep};
@@ -17,6 +19,7 @@ use tokio::{task::block_in_place, time::sleep};
 use crate::{
     LOG_TARGET,
     config::{Config, check_host_port},
+    epoch::OpenedEpoch,
 };
 
 /// The file in the data directory with the last address that each peer has announced.
@@ -69,13 +72,14 @@ pub(crate) struct AddressUpdater {
     configured: Addresses,
     remembered: Addresses,
     remembered_file: PathBuf,
+    history: Arc<History>,
     mesh: Arc<Mesh>,
     observers: Arc<ObserverPort>,
 }
 
 impl AddressUpdater {
     /// Gives the mesh its first addresses.
-    pub(crate) fn open(config: &Config, mesh: Arc<Mesh>, observers: Arc<ObserverPort>) -> Self {
+    pub(crate) fn open(config: &Config, epoch: &OpenedEpoch, observers: Arc<ObserverPort>) -> Self {
         let remembered_file = config.data.join(REMEMBERED_FILE);
         let remembered = serde_json::from_slice(&fs::read(&remembered_file).unwrap_or_default());
         let mut updater = Self {
@@ -83,7 +87,8 @@ impl AddressUpdater {
             configured: config.peers.clone(),
             remembered: remembered.unwrap_or_default(),
             remembered_file,
-            mesh,
+            history: Arc::clone(&epoch.history),
+            mesh: Arc::clone(&epoch.mesh),
             observers,
         };
         updater.update();
@@ -100,6 +105,8 @@ impl AddressUpdater {
     fn update(&mut self) {
         let listed = self.file.read();
         self.mesh.update_addresses(listed, &self.remembered);
+        let set = &self.history.epoch().set;
+        self.mesh.confirm_addresses(|peers| is_more_than_a_third(set, peers.iter().copied()));
         let announced = self.mesh.announced_addresses();
         let mut newest = self.configured.clone();
         newest.extend(listed.clone());

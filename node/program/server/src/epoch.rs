@@ -229,9 +229,8 @@ impl EpochOpener {
         node.certifier.begin(config, &epoch, &shell)?;
         self.observers.attach(shell.status(), node.certifier.service());
         epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
-        let addresses = block_in_place(|| {
-            AddressUpdater::open(config, Arc::clone(&epoch.mesh), Arc::clone(&self.observers))
-        });
+        let addresses =
+            block_in_place(|| AddressUpdater::open(config, &epoch, Arc::clone(&self.observers)));
         self.mesh.start(&epoch.mesh)?;
         let unknown_peers = UnknownPeers::new(&node.config, &epoch.history);
         self.attach(&epoch, &shell, signs_from, Arc::clone(&unknown_peers));

@@ -5,6 +5,9 @@
 //! So each validator sends an *announcement* to its peers: its own address, and those that other validators have
 //! given for themselves. An announced address is tried besides the known ones, and never replaces one.
 //!
+//! Another validator's address counts only if more than a third of the voting power reports it. Otherwise one liar
+//! could name a proxy of its own, which passes the handshake on, and then delays the frames of two honest validators.
+//!
 //! An announcement is a one-way message on the channel for blocks, where programs that do not know it ignore it:
 //! a tag, then a line `NAME HOST:PORT` for each validator.
 
@@ -48,6 +51,8 @@ struct Changing {
     announced: Addresses,
     /// The last announcement of each peer.
     reported: BTreeMap<Peer, Addresses>,
+    /// The addresses that enough of these announcements agree on.
+    confirmed: Addresses,
     /// The announcement of this validator. Empty while it has nothing to announce.
     announcement: Bytes,
 }
@@ -70,9 +75,24 @@ impl AddressBook {
         let mut all = self.known(peer);
         let Some(name) = self.name(peer) else { return all };
         let changing = self.changing.lock();
-        let tables = std::iter::once(&changing.announced).chain(changing.reported.values());
-        add_new(&mut all, tables.filter_map(|table| table.get(name)));
+        add_new(&mut all, changing.announced.get(name));
+        add_new(&mut all, changing.confirmed.get(name));
         all
+    }
+
+    /// Keeps the reported addresses whose reporters are enough.
+    pub(super) fn confirm(&self, are_enough: impl Fn(&[Peer]) -> bool) {
+        let mut changing = self.changing.lock();
+        let mut reporters: BTreeMap<(&String, &String), Vec<Peer>> = BTreeMap::new();
+        for (peer, reported) in &changing.reported {
+            for line in reported {
+                reporters.entry(line).or_default().push(*peer);
+            }
+        }
+        reporters.retain(|_, peers| are_enough(peers));
+        let lines = reporters.into_keys().map(|(name, address)| (name.clone(), address.clone()));
+        let confirmed: Addresses = lines.collect();
+        changing.confirmed = confirmed;
     }
 
     pub(super) fn announced(&self) -> Addresses {
@@ -177,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_liar_adds_one_address_for_each_peer_and_none_is_passed_on() {
+    fn a_report_has_one_valid_address_for_each_peer_and_is_not_passed_on() {
         let (long, many) = (format!("carol {}:1", "x".repeat(260)), "carol a:1\n".repeat(7000));
         #[rustfmt::skip]
         let table = [
@@ -192,6 +212,9 @@ mod tests {
             book.receive(from, format!("{TAG}carol earlier:1").as_bytes());
             book.receive(from, TAG.as_bytes());
             book.receive(from, format!("{TAG}{lines}").as_bytes());
+            book.confirm(|peers| peers.len() > 1);
+            assert_eq!(book.all(2), ["carol:1"], "one peer's word: {why}");
+            book.confirm(|_| true);
             assert_eq!(book.all(2).join(" "), expected, "{why}");
             assert_eq!(book.known(2), ["carol:1"], "{why}");
             assert_eq!(book.update(&Addresses::new(), &Addresses::new()), None, "{why}");
@@ -202,7 +225,7 @@ mod tests {
     fn a_liar_that_keeps_announcing_addresses_takes_every_second_turn_at_most() {
         let (book, mut rotation, mut right) = (book(), Rotation::default(), 0);
         for port in 1..=100 {
-            book.receive(1, format!("{TAG}carol wrong:{port}").as_bytes());
+            book.receive(2, format!("{TAG}carol wrong:{port}").as_bytes());
             right += u32::from(rotation.current(&book.all(2)).unwrap() == "carol:1");
             rotation.advance();
         }

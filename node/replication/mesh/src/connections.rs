@@ -486,8 +486,8 @@ async fn finish_handshake(
     }
 }
 
-/// Tries the addresses in turn; the member key proves who answers. It stays at one that gave a stable connection, and
-/// at one that refuses this process, because that notice must be renewed before it expires.
+/// Tries the addresses in turn; the member key proves who answers. After a stable connection it begins again with the
+/// most trusted one. It stays at one that refuses this process, because that notice must be renewed before it expires.
 async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector) {
     let mut addresses = Rotation::default();
     let dial_now = &connections.dial_now[usize::from(peer)];
@@ -529,6 +529,7 @@ async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector
                 }
                 if lasted.elapsed() >= STABLE_AFTER {
                     backoff.reset();
+                    addresses = Rotation::default();
                 } else {
                     is_refused = connections.is_reported_by(peer);
                     if !is_refused {

@@ -49,7 +49,7 @@
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
 //! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
-//! | announcement of addresses | For each peer without a connection, one more address is dialled in turn, where only that peer's key gets past the TLS handshake. Guests have none. |
+//! | announcement of addresses | Its own address may be any host, which then gets a TLS hello. The address of another validator needs more than a third of the power. Guests have none. |
 //! | inquiry | The answers of [`Channel::Blocks`], one at a time. |
 //! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
 
@@ -433,6 +433,12 @@ impl Mesh {
         if let Some(announcement) = self.connections.services.addresses.update(listed, remembered) {
             self.broadcast(Channel::Blocks, announcement);
         }
+    }
+
+    /// Dials the addresses that peers report for other validators, if `are_enough` accepts those who agree on one.
+    /// Later reports count with the next call.
+    pub fn confirm_addresses(&self, are_enough: impl Fn(&[Peer]) -> bool) {
+        self.connections.services.addresses.confirm(are_enough);
     }
 
     /// The last address that each validator has announced for itself.

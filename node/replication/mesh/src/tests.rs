@@ -445,28 +445,38 @@ async fn an_offer_does_not_replace_the_connection_that_serves() {
 }
 
 #[tokio::test]
-async fn two_validators_that_have_moved_find_each_other_beside_a_liar() {
+async fn two_validators_that_have_moved_find_each_other_and_not_by_one_peers_word() {
     let (listeners, real) = listeners(4).await;
     let mut at = real.clone();
     at[2] = left_address().await;
     at[3] = left_address().await;
     let node = |(n, listener): (u8, _)| node(members(4, 1), n.into(), &key(n), listener, &at);
     let nodes: Vec<Node> = (0..).zip(listeners).map(node).collect();
-    // The liar says that both are at its own address.
-    let lies = [2, 3].into_iter().flat_map(|peer| listed(peer, &real[0])).collect();
-    let none = Addresses::new();
-    nodes[0].mesh.update_addresses(&none, &lies);
-    let book = &nodes[2].mesh.connections.services.addresses;
-    eventually("the lie is dialled", || nodes[2].mesh.counters().unauthenticated > 0).await;
-    assert_eq!(book.all(3), [at[3].clone(), real[0].clone()]);
+    let (none, mesh) = (Addresses::new(), &nodes[2].mesh);
+    let book = &mesh.connections.services.addresses;
+
+    // A liar names an address at which the handshake would succeed, as at a proxy of its own.
+    let proxy = real[3].replace("127.0.0.1", "localhost");
+    nodes[0].mesh.update_addresses(&none, &listed(3, &proxy));
+    eventually("the lie has arrived", || {
+        let has_arrived = std::cell::Cell::new(false);
+        mesh.confirm_addresses(|peers| {
+            has_arrived.set(true);
+            peers.len() > 1
+        });
+        has_arrived.get()
+    })
+    .await;
+    assert_eq!(book.all(3), [at[3].as_str()]);
 
     nodes[3].mesh.update_addresses(&listed(3, &real[3]), &none);
     eventually("they are connected", || {
-        nodes[1].mesh.update_addresses(&none, &none);
-        nodes[2].mesh.is_connected(3)
+        nodes[..2].iter().for_each(|it| it.mesh.update_addresses(&none, &none));
+        mesh.confirm_addresses(|peers| peers.len() > 1);
+        mesh.is_connected(3)
     })
     .await;
-    assert_eq!(nodes[1].mesh.announced_addresses(), listed(3, &real[3]));
+    assert_eq!(book.all(3), [at[3].as_str(), real[3].as_str()]);
 }
 
 #[tokio::test]
