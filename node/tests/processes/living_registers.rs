@@ -28,7 +28,19 @@ fn a_record_takes_a_new_column_with_its_seal_and_a_rule_to_erase_it() {
     assert_eq!(market.run("record get car/V1")["data"]["iban"]["sealed"], "cairn/1");
     assert_eq!(market.run("open car/V1 --field iban")["fields"][0]["value"], "DE89");
 
+    assert!(market.says("asset show car/V1").contains("revised under version 2"));
+    let search = r#"record list --class car --filter asset.iban="DE89""#;
+    assert!(market.says(search).contains("asset.iban is sealed"));
+    market.write("read.json", &market.run("record get car/V1")["data"].to_string());
+    market.refuses("record update car/V1 --revision 2 --data @read.json", "cairn open");
+    let without = market.says(r#"record update car/V1 --revision 2 --data {"vin":"V1"}"#);
+    assert!(without.contains("leaves out `iban`"), "{without}");
+    market.run(&update.replace("--revision 1", "--revision 3"));
+
     market.run("class update car --erasable-by issuer");
+    let refused = market.shell.run(&words("erase --asset car/V1 --yes"));
+    let said = String::from_utf8([refused.stdout, refused.stderr].concat()).unwrap();
+    assert!(!refused.status.success() && said.contains("cairn record accept"), "{said}");
     market.run("record accept car/V1");
     let id = market.run("record get car/V1")["id"].as_str().unwrap().to_owned();
     market.run(&format!("erase --asset {id} --yes"));
@@ -100,7 +112,10 @@ fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
     };
     market.run(&update("NEW", 1, "c"));
     assert!(market.says("asset show car/NEW").contains("issued by b data written by c"));
-    market.refuses(&update("OLD", 1, "c"), "do not own");
+    market.refuses(&update("OLD", 1, "c"), "cairn record accept");
+    market.refuses("class update car --remove-editor a", "is no editor, and never was one");
+    market.refuses("class update car --remove-issuer c", "is no issuer, and never was one");
+    market.refuses("class update car --no-seal vin", "is not sealed, and never was");
     market.refuses("record accept car/OLD --key c", "do not own");
     for outcome in ["committed", "unchanged"] {
         assert_eq!(market.run("record accept car/OLD --key b")["outcome"], outcome);
@@ -117,6 +132,40 @@ fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
     market.refuses(&update("NEW", 2, "b"), "has editors");
     market.refuses("record delete car/NEW --revision 2 --key b", "has editors");
     market.run("record delete car/NEW --revision 2 --key c");
+    let again = market.says("class update car --remove-editor b");
+    assert!(again.contains("removed before") && !again.contains("no longer"), "{again}");
+    let last = market.says("class update car --remove-editor c");
+    assert!(last.contains("no editor is left") && !last.contains("editors still"), "{last}");
+}
+
+#[test]
+fn the_import_of_a_colleague_restores_no_erased_or_withdrawn_record() {
+    let market = Market::open(5, "living-colleague");
+    market.run(
+        "class create per --records --unique no --issuer a,b --authority c --erasable-by issuer",
+    );
+    market.write("p.csv", "no,name\n1,Erika\n2,Forged\n3,Bob\n");
+    let first = market.list("asset import p.csv --class per");
+    market.run("erase --asset per/1 --yes");
+    market.run("record delete per/1 --revision 1");
+    market.run("authority withdraw --asset per/2 --owner a --reason forged --key c");
+    market.run("record delete per/3 --revision 1");
+    // The erased record is not the last that had its value.
+    let other = market.run(r#"asset create --class per --data {"no":1}"#);
+    market.run(&format!("record delete {} --revision 1", text(&other, "asset_id")));
+
+    let import = "asset import p.csv --class per --key b";
+    let rows = market.list(import);
+    let states = Vec::from_iter(rows.iter().map(|it| text(it, "status")));
+    assert_eq!(states, ["skipped", "skipped", "committed"]);
+    assert_eq!(rows[0]["id"], first[0]["id"]);
+    assert!(market.says(import).contains("not written again"));
+    assert_eq!(market.list("record list").len(), 1);
+
+    assert!(market.says(r#"record list --filter asset.no="3""#).contains("is a number"));
+    assert!(market.says("record list --class per --filter asset.name=3").contains("is a text"));
+    market.run("authority freeze --class per --owner b --reason stolen --key c");
+    assert!(market.says("asset holders per/3").contains("OWNER FROZEN: b"));
 }
 
 #[test]

@@ -4,7 +4,7 @@ mod shards;
 mod sheet;
 pub(super) mod statement;
 
-use std::{thread, time::Duration};
+use std::{collections::BTreeSet, thread, time::Duration};
 
 use cairn_accounts::csv::{amount_cells, line};
 use cairn_base::{
@@ -142,16 +142,19 @@ pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<P
     let decimals = Scales::on(&client)?.of_asset(&supply.asset_id)?;
     let mut sheet = Sheet::new(&client, context, &HOLDERS_HEAD);
     let query = Query::new().as_of(cutoff.as_of).page_size(PAGE_ROWS);
+    let mut owners = BTreeSet::new();
     sheet.add(
         || client.library().holders(&supply.asset_id, query.clone()),
         |_, holding| {
+            arguments.when.add_owners(&mut owners, holding);
             Ok((
                 holding_cells(holding, decimals),
                 marked(merged([json!(holding), json!(cutoff)]), decimals),
             ))
         },
     )?;
-    sheet.flush().map(|()| Printed::nothing())
+    sheet.flush()?;
+    Caveats::note_frozen_owners(&client, &supply.asset_id, &owners).map(|()| Printed::nothing())
 }
 
 fn holding_cells(holding: &Holding, decimals: Decimals) -> Vec<String> {
@@ -272,6 +275,13 @@ impl Account {
 }
 
 impl When {
+    /// Collects the keys to check for a freeze, which says nothing about the past.
+    fn add_owners(&self, owners: &mut BTreeSet<PublicKey>, holding: &Holding) {
+        if self.at.is_none() && self.as_of.is_none() && owners.len() < PAGE_ROWS as usize {
+            owners.extend(&holding.public_keys);
+        }
+    }
+
     /// A height has a meaning on one shard only.
     fn merges(&self, ledgers: &Ledgers) -> bool {
         ledgers.shards().is_some() && self.as_of.is_none()

@@ -4,6 +4,7 @@ pub(crate) mod close;
 mod definition;
 mod privacy;
 mod register;
+mod removals;
 mod replace;
 mod schemas;
 
@@ -226,24 +227,25 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
     if is_closed(&current) && !(is_living && version.register.names_authority()) {
         return Err(Failure::general(format!("the class `{}` is closed for ever", current.name)));
     }
-    for key in remove_issuer.iter().filter(|key| !current.issuers.contains(key)) {
-        note!("{} is no issuer of version {}", names::shown(key), current.version);
-    }
     let rules =
         client.library().rules_before(&current.name, current.version + 1).map_err(failure)?;
+    let former = Definition { class: current.clone(), rules: rules.clone() };
+    removals::check(arguments, &former, client.library())?;
     let mut class = version.applied_to(current.clone())?;
     class.issuers.retain(|key| !remove_issuer.contains(key));
     class.issuers.extend(add_issuer.iter().filter(|key| !current.issuers.contains(key)));
     let mut next = Definition { class, rules: version.register.applied_to(rules.clone())? };
     register::change_editors(&mut next.rules, add_editor, remove_editor);
-    register::note_remaining_editors(&next, remove_issuer, remove_editor, || {
+    let issuers = remove_issuer.iter().filter(|key| current.issuers.contains(key));
+    let editors = remove_editor.iter().filter(|key| removals::is_editor(&former, key));
+    register::note_remaining_editors(&next, issuers.chain(editors).collect(), || {
         client.library().register_rules(&current.name, 1).is_ok_and(|it| it.editors.is_some())
     });
     if next.to_json() != current.to_json_with(&rules) {
         next.class.version += 1;
         note!("{}", Printed::fields(&described(&next), Json::Null).table);
         privacy::note_unsealable(&current, &next.class, rules.records && !is_living);
-        register::note_changes(&Definition { class: current, rules }, &next, is_living);
+        register::note_changes(&former, &next, is_living);
         register::note_retention(&next.class, &next.rules, is_living);
         return version.declare(&client, &next, &keys);
     }

@@ -1,5 +1,7 @@
 //! `cairn query`: finds assets, transactions and outputs by fields or words, and prints them page by page.
 
+mod mismatch;
+
 use std::collections::BTreeSet;
 
 use cairn_base::exit::Failure;
@@ -341,17 +343,10 @@ fn print_rows(
         Ok(())
     })?;
     if let Some(filter) = selection.filter.as_deref().filter(|_| !has_rows) {
-        note!("nothing matches; {}", field_advice(filter));
+        let advice = mismatch::advice(&ledgers.first()?, listing.path, selection.class(), filter);
+        note!("nothing matches; {}", harmless(&advice));
     }
     Ok(has_rows)
-}
-
-/// A filter on a field that no row has is valid, so a mistyped path only gives an empty list.
-fn field_advice(filter: &str) -> &'static str {
-    match filter.contains("asset.data.") {
-        true => "a filter names a field of the data as asset.NAME, without `data`",
-        false => "names of fields are case-sensitive",
-    }
 }
 
 fn select_on(

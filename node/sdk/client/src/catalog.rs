@@ -120,6 +120,31 @@ impl Client {
             };
             return values.iter().map(one).collect();
         }
+        self.post_unique_values(class, field, values, "")
+    }
+
+    /// For each value, the record that took it last if `back` is 1, the one before that if it is 2, and so on. It may be
+    /// deleted, or have another value now. This is the word of one node.
+    ///
+    /// # Errors
+    /// The code `PARAM_UNKNOWN` from a validator of an earlier release.
+    pub fn former_records(
+        &self,
+        class: &str,
+        field: &str,
+        values: &[String],
+        back: u32,
+    ) -> Result<Vec<Option<TransactionId>>> {
+        self.post_unique_values(class, field, values, &format!("&former={back}"))
+    }
+
+    fn post_unique_values(
+        &self,
+        class: &str,
+        field: &str,
+        values: &[String],
+        parameters: &str,
+    ) -> Result<Vec<Option<TransactionId>>> {
         let longest = values.iter().map(String::len).fold(1, usize::max);
         let mut found = Vec::with_capacity(values.len());
         for some in values.chunks((UNIQUE_BYTES_MAX / longest).clamp(1, UNIQUE_VALUES_MAX)) {
@@ -129,7 +154,8 @@ impl Client {
                 values: some.to_vec(),
             };
             let body = serde_json::to_vec(&asked).expect("it has only texts");
-            let path = format!("/api/v2/unique-values?min_height={}", self.seen_height());
+            let path =
+                format!("/api/v2/unique-values?min_height={}{parameters}", self.seen_height());
             let answer = self.post(&path, BodyKind::Json, &body)?.success()?;
             let UniqueAssets { assets, as_of } = answer.json()?;
             if assets.len() != some.len() {

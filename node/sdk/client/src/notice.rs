@@ -54,6 +54,8 @@ pub enum Notice<'a> {
     },
     /// A repeated call has found this transaction, and cannot compare its sealed values.
     NotCompared(TransactionId),
+    /// An update leaves out the field with this path, which is sealed in the revision with this number.
+    SealedFieldDropped(&'a str, u32),
     /// A validator is still building its index of accounts. Its answer has the progress.
     IndexBehind(&'a ErrorAnswer),
     /// A certified read has passed the verification.

@@ -23,9 +23,9 @@ use serde_json::value::RawValue;
 
 pub use self::transaction::RecordTransaction;
 use crate::{
-    Client, Condition, Error, ErrorCode, Fault, Height, Pages, PaymentError, Prepared, PublicKey,
-    Query, RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError, TransactionId,
-    Transient, Unspent,
+    Client, Condition, Error, ErrorCode, Fault, Height, Notice, Pages, PaymentError, Prepared,
+    PublicKey, Query, RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError,
+    TransactionId, Transient, Unspent,
     http::BodyKind,
     moves::public_keys,
     output_condition,
@@ -229,6 +229,12 @@ impl Client {
         let Replaced { versions, rules, held, editor, data: earlier } = replaced;
         let chain = Some(self.chain_for_terms()?);
         let given = checked_metadata(&update.metadata)?;
+        // A record that was read and edited still has the envelopes of its last revision, which no schema takes.
+        if let Some(data) = data
+            && let Some(path) = envelope_path(&value_of("data", data)?)
+        {
+            return Err(SealError::SealedAlready(path.join(".")).into());
+        }
         let protection =
             self.protection_of((data.as_deref(), given), Some(&versions), seals)?.of_revision();
         let class = versions.named.reference();
@@ -242,10 +248,6 @@ impl Client {
             None => held.spend,
         };
         if let Some(data) = data {
-            // A record that was read and edited still has the envelopes of its last revision.
-            if let Some(path) = envelope_path(&value_of("data", data)?) {
-                return Err(SealError::SealedAlready(path.join(".")).into());
-            }
             own.claims = match &earlier {
                 Some(earlier) if keeps_values((&class, &rules), earlier, data) => {
                     vec![0; class.unique.len()]
@@ -265,7 +267,15 @@ impl Client {
             None if data.is_some() => self.replaced_data(update)?,
             known => known,
         };
-        earlier.map_or(Ok(()), |earlier| check_stays_sealed(&earlier, *replaces, &prepared))?;
+        if let Some(earlier) = &earlier {
+            check_stays_sealed(earlier, *replaces, &prepared)?;
+        }
+        if let Some((earlier, data)) = earlier.as_ref().zip(data.as_ref()) {
+            let (earlier, data) = (value_of("data", earlier)?, value_of("data", data)?);
+            for path in dropped_paths(&earlier, Some(&data)) {
+                self.notify(&Notice::SealedFieldDropped(&path, *replaces));
+            }
+        }
         Ok(prepared)
     }
 
@@ -421,6 +431,21 @@ fn unsealed_path<'a>(earlier: &'a Value<'_>, later: &Value<'_>) -> Option<Vec<&'
     earlier.as_object()?.iter().find_map(|(name, value)| {
         Some([vec![&**name], unsealed_path(value, later.get(name)?)?].concat())
     })
+}
+
+/// The paths of the envelopes in `earlier` where `later` has no value.
+fn dropped_paths(earlier: &Value<'_>, later: Option<&Value<'_>>) -> Vec<String> {
+    let mut paths = Vec::new();
+    for (name, value) in earlier.as_object().unwrap_or_default() {
+        let name: &str = name;
+        let next = later.and_then(|it| it.get(name));
+        if !is_envelope(value) {
+            paths.extend(dropped_paths(value, next).iter().map(|below| format!("{name}.{below}")));
+        } else if next.is_none() {
+            paths.push(name.to_owned());
+        }
+    }
+    paths
 }
 
 /// Removes all of a value but what lies at these paths.

@@ -16,7 +16,7 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     register::Series,
-    registry::{Kind, Registry},
+    registry::{Kind, Registry, class_key},
     rules::{OutputState, Reads, View},
     terms::Subject,
     transaction::parse_stored,
@@ -268,12 +268,30 @@ impl Planner<'_> {
             self.add(ground, target, period.zip(before_ms));
             return Ok(Ok(ground));
         }
+        reasons.extend(self.unaccepted_rule(target.asset, registry));
         reasons.extend(
             reasons
                 .is_empty()
                 .then(|| format!("the class `{}` has no rule for erasure", class.name)),
         );
         Ok(Err(reasons.join("; ")))
+    }
+
+    /// Says so if the current version of a record's class has a ground that its owner has not accepted.
+    fn unaccepted_rule(&self, asset: TransactionId, registry: &mut Registry<'_>) -> Option<String> {
+        let view = View::default();
+        let is_record = registry.rules_of(&view, asset)?.records;
+        let accepted = registry.erasing_class(&view, asset, Ground::Issuer)?;
+        let version = registry.version(&view, &accepted.name);
+        let current = registry.class(&view, class_key(&accepted.name, version))?;
+        let is_wider = current.erasure.by.iter().any(|it| !accepted.erasure.allows(*it));
+        let can_accept = is_record && self.eraser.query.history().rules().has_living_registers();
+        (can_accept && is_wider).then(|| {
+            format!(
+                "the rule for erasure in version {version} of `{}` applies to this record once its owner has run cairn record accept",
+                accepted.name
+            )
+        })
     }
 
     /// When the period of retention of a target begins: with its block, or with the revision that has replaced it.

@@ -220,6 +220,23 @@ impl Query {
         Ok(self.entry(holding_key(last.id, value), as_of)?.map(|_| record))
     }
 
+    /// The record that had taken a unique value `back` claims before the next one, whether or not it still has it.
+    pub(crate) fn former_record_with(
+        &self,
+        value: OutputReference,
+        back: u32,
+        as_of: Height,
+    ) -> Result<Option<TransactionId>, StoreError> {
+        let number = self.next_claim(value, None, as_of)?.saturating_sub(back);
+        if number == 0 {
+            return Ok(None);
+        }
+        self.in_registry(|registry, view| {
+            let claim = registry.get(view, Series::Claims(value).key(number));
+            claim.map(|it| registry.record_of(view, it))
+        })
+    }
+
     /// The number with which the next revision of a record, or a new record, takes a value; 0 if the record has it.
     pub fn next_claim(
         &self,

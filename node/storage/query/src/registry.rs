@@ -125,6 +125,22 @@ impl Query {
         }
     }
 
+    /// For each value in a unique field, the record that took it last if `back` is 1, the one before that if it is 2,
+    /// and so on.
+    pub fn former_records(
+        &self,
+        class: &str,
+        field: &str,
+        values: &[String],
+        back: u32,
+        as_of: Height,
+    ) -> Result<Vec<Option<TransactionId>>, StoreError> {
+        let field = UniqueField::new(field, self.rules_of_class(class, 1)?.compare);
+        let keys =
+            values.iter().map(|it| field.key(class, &field.form_of_text(it).unwrap_or_default()));
+        keys.map(|key| self.former_record_with(key, back, as_of)).collect()
+    }
+
     /// The policy in force.
     pub fn policy(&self) -> Result<PolicyInForce, StoreError> {
         let At { height, found: (id, policy) } = self.at(|| {

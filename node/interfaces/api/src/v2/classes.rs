@@ -139,7 +139,7 @@ async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
         let missing = || ApiError::Value { name, wanted: "must be given".to_owned() };
         parameters.text(name).map(str::to_owned).ok_or_else(missing)
     });
-    look_up(api, UniqueValues { class: class?, field: field?, values: vec![value?] }).await
+    look_up(api, UniqueValues { class: class?, field: field?, values: vec![value?] }, None).await
 }
 
 /// The assets with many unique values
@@ -150,6 +150,9 @@ async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     path = "/api/v2/unique-values",
     operation_id = "find_unique_values",
     tag = "classes",
+    params(
+        ("former" = Option<u32>, Query, description = "With 1, the record that took each value last, also if it is deleted or has another value now; with 2, the one before it, and so on"),
+    ),
     request_body = UniqueValues,
     responses(
         (status = 200, description = "The assets", body = UniqueAssets),
@@ -163,14 +166,20 @@ pub(super) async fn unique_values(State(api): ApiState, request: Request) -> Res
 }
 
 async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    let parameters = QueryParameters::ask(api, request.uri(), &["former"]).await?;
+    let former = parameters.text("former").map(|text| {
+        let wanted = "must be a whole number from 1".to_owned();
+        let back = text.parse::<u32>().ok().filter(|it| *it > 0);
+        back.ok_or(ApiError::Value { name: "former", wanted })
+    });
+    let former = former.transpose()?;
     let asked: UniqueValues =
         json_body(api, request, "`class`, `field` and strings in `values`").await?;
     if asked.values.len() > UNIQUE_VALUES_MAX {
         let wanted = format!("must be at most {UNIQUE_VALUES_MAX}: send several requests");
         return Err(ApiError::Value { name: "values", wanted });
     }
-    look_up(api, asked).await
+    look_up(api, asked, former).await
 }
 
 /// Reads a body with unique values, which is an object with these `members`.
@@ -189,7 +198,11 @@ pub(super) async fn json_body<T: serde::de::DeserializeOwned>(
 }
 
 /// A wrong class or field is an error, so that it does not look like a value that is free.
-async fn look_up(api: &Arc<Api>, asked: UniqueValues) -> Result<Response, ApiError> {
+async fn look_up(
+    api: &Arc<Api>,
+    asked: UniqueValues,
+    former: Option<u32>,
+) -> Result<Response, ApiError> {
     let (UniqueValues { class, field, values }, height) = (asked, api.latest());
     let class =
         read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
@@ -200,7 +213,11 @@ async fn look_up(api: &Arc<Api>, asked: UniqueValues) -> Result<Response, ApiErr
         return Err(ApiError::Value { name: "field", wanted });
     };
     let read = api.read(move |query| {
-        Ok(At { height, found: query.unique_assets(&class.name, &field, &values, height)? })
+        let found = match former {
+            Some(back) => query.former_records(&class.name, &field, &values, back, height)?,
+            None => query.unique_assets(&class.name, &field, &values, height)?,
+        };
+        Ok(At { height, found })
     });
     Ok(at(height, Json(UniqueAssets { assets: read.await?.found, as_of: height })))
 }

@@ -1,6 +1,9 @@
 //! Balances, holders and supply as sums over shards. Nothing is printed before every shard has answered.
 
-use std::{array, collections::BTreeMap};
+use std::{
+    array,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use cairn_accounts::csv::amount_cells;
 use cairn_base::exit::Failure;
@@ -17,6 +20,7 @@ use super::{
     when_indexed,
 };
 use crate::{
+    asset::Caveats,
     console::{
         Output,
         print::{Printed, harmless},
@@ -88,13 +92,17 @@ pub(super) fn holders(parts: &[Part], when: &When, context: &Context) -> Result<
     let Part { client: home, asset, .. } = &parts[0];
     let decimals = asset.map(|id| Scales::on(home)?.of_asset(&id)).transpose()?.unwrap_or_default();
     let mut sheet = Sheet::new(home, context, &HOLDERS_HEAD);
+    let mut owners = BTreeSet::new();
     for (holding, each) in holdings(&pin(parts, when)?)? {
+        when.add_owners(&mut owners, &holding);
         sheet.push((
             holding_cells(&holding, decimals),
             merged([marked(json!(holding), decimals), json!({ "shards": each })]),
         ))?;
     }
-    sheet.flush().map(|()| Printed::nothing())
+    sheet.flush()?;
+    asset.iter().try_for_each(|id| Caveats::note_frozen_owners(home, id, &owners))?;
+    Ok(Printed::nothing())
 }
 
 /// The sums, and their JSON with the supply of each shard.

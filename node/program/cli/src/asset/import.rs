@@ -2,6 +2,7 @@
 
 mod class;
 mod differences;
+mod former;
 mod issuer;
 mod preview;
 mod survey;
@@ -211,7 +212,12 @@ fn checked_rows<'p>(
     if survey.class.is_some() || seals || arguments.new || arguments.table.owner_column.is_some() {
         survey.run(&mut rows, &mut faults)?;
     }
-    faults.check(&arguments.file).map(|()| rows)
+    faults.check(&arguments.file)?;
+    if let Some((class, client)) = survey.class.filter(|it| it.register.records).zip(survey.client)
+    {
+        former::skip_ended(&mut rows, class, client.library())?;
+    }
+    Ok(rows)
 }
 
 /// Prints the rows that differ from their assets and fails, unless they are to be skipped.
@@ -339,7 +345,11 @@ fn missing<'r, 'p: 'r>(
     Ok(items)
 }
 
-fn line_of_existing(row: u64, Existing { id, differences, erased }: &Existing) -> Row {
+fn line_of_existing(row: u64, Existing { id, differences, erased, skipped }: &Existing) -> Row {
+    if let Some(why) = skipped {
+        let report = json!({ "id": id, "status": "skipped", "reason": { "message": why } });
+        return line(row, &report.into());
+    }
     if differences.is_empty() {
         let mut report = json!({ "id": id, "status": "committed", "resubmitted": true });
         if erased.is_some() {

@@ -65,6 +65,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         warnings.extend(all.into_iter().map(|(name, it)| (name, it + &on)));
         if asset.is_null() {
             (asset, caveats) = (found, here);
+            // A node that has pruned the revision shows the rest.
+            if !is_json
+                && caveats.standing.revision > 1
+                && let Ok(last) = part.client.library().record(&id)
+            {
+                asset.set("revised_under", json!(last.class_version));
+            }
             // A validator that does not name the kind has neither classes nor statements.
             if !asset["kind"].is_null() {
                 relations::add(&part.client, &id, &mut asset, arguments.statements_by.as_ref())?;
@@ -288,11 +295,12 @@ fn class(asset: &Json) -> Option<String> {
         let warning = "none: anybody can create an asset with this data, so check who issued it";
         return (kind(asset) == "asset").then(|| warning.to_owned());
     };
-    Some(format!(
-        "{name}, version {}, declared by {}",
-        class["version"],
-        cells::keys(&class["declared_by"])
-    ))
+    let first =
+        format!("version {}, declared by {}", class["version"], cells::keys(&class["declared_by"]));
+    Some(match asset["revised_under"].as_u64().filter(|it| Some(*it) > class["version"].as_u64()) {
+        Some(version) => format!("{name}, revised under version {version}; created under {first}"),
+        None => format!("{name}, {first}"),
+    })
 }
 
 /// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.

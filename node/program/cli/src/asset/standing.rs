@@ -77,6 +77,23 @@ impl Caveats {
         }
     }
 
+    /// Says on stderr which of these holders of an asset are frozen.
+    pub(crate) fn note_frozen_owners(
+        client: &Client,
+        asset: &TransactionId,
+        owners: &BTreeSet<PublicKey>,
+    ) -> Result<(), Failure> {
+        if owners.is_empty() || !has_registers(client.library())? {
+            return Ok(());
+        }
+        let standing = client.library().standing(asset).map_err(failure)?;
+        let frozen = Self { standing, ..Self::default() }.frozen_owners(client, owners)?;
+        for (name, text) in frozen.iter().flat_map(|it| it.warnings(client)) {
+            note!("{}", harmless(&format!("{name}: {text}")));
+        }
+        Ok(())
+    }
+
     /// What stops the asset now.
     pub(crate) fn stops(&self) -> Vec<(&'static str, String)> {
         let mut all = self.warnings();

@@ -19,7 +19,7 @@ pub(super) struct PrivacyFlags {
     sealed: SealFlags,
     /// Stop requiring that this field is sealed
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
-    no_seal: Vec<String>,
+    pub(super) no_seal: Vec<String>,
     /// Who may erase data without an election; list all roles that may [default for a new class: nobody]
     #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
     erasable_by: Vec<String>,

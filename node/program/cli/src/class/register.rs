@@ -1,5 +1,7 @@
 //! The rules of a register in flags and in words.
 
+use std::collections::BTreeSet;
+
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
     Authority, ClassDefinition, Comparison, Decimals, Power, PublicKey, RegisterRules,
@@ -173,11 +175,9 @@ pub(super) fn change_editors(
 /// `always_had_editors` tells whether version 1 has editors, and so every record.
 pub(super) fn note_remaining_editors(
     Definition { class, rules }: &Definition,
-    issuers: &[PublicKey],
-    editors: &[PublicKey],
+    removed: BTreeSet<&PublicKey>,
     always_had_editors: impl Fn() -> bool,
 ) {
-    let removed = std::collections::BTreeSet::from_iter(issuers.iter().chain(editors));
     for key in removed.into_iter().filter(|_| rules.records) {
         let why = match &rules.editors {
             None => "the records that it owns, because the class has no editors",
@@ -185,10 +185,17 @@ pub(super) fn note_remaining_editors(
             Some(it) if it.issuers && class.issuers.contains(key) => {
                 "records, until --remove-issuer names it"
             }
-            Some(_) => {
-                if !class.issuers.contains(key) {
+            Some(it) => {
+                let has_editor = !it.keys.is_empty() || it.issuers && !class.issuers.is_empty();
+                if !has_editor {
                     note!(
-                        "{} can no longer transfer the records with editors that it owns, or accept new rules for them; editors still update them",
+                        "warning: no editor is left, so nobody updates the records with editors until --add-editor names one"
+                    );
+                }
+                if !class.issuers.contains(key) {
+                    let rest = if has_editor { "; editors still update them" } else { "" };
+                    note!(
+                        "{} can no longer transfer the records with editors that it owns, or accept new rules for them{rest}",
                         names::shown(key)
                     );
                 }

@@ -23,7 +23,8 @@ pub(crate) const UNIT_UNKNOWN: (&str, &str) = (
 );
 
 /// What a ledger knows about the amounts of an asset from another federation.
-pub(crate) const UNIT_OF_VOUCHER: &str = "its amounts here lack their decimal point: if it has 2 decimals at its home, divide them by 100";
+pub(crate) const UNIT_OF_VOUCHER: &str =
+    "its amounts here lack their decimal point: only its home knows how many decimals it has";
 
 impl Ledgers {
     /// The decimals in which a person types amounts of an asset. Later messages have them too.

@@ -309,6 +309,8 @@ fn the_dates_of_exports_are_read_or_stop_the_import() {
         ("x\n3/24/45",                         named, Err("two centuries…month-day-year,1950")),
         ("x\n3/24/45",  "--date x=month-day-year,1950", Ok("{x:'2045-03-24'}")),
         ("x\n24-Mar-26",                       "",    Err("century is open…--date 'x=day-month-year'")),
+        ("x\n05-Mar-2024\n17-OCT-23", "--date day-month-year,1950", Ok("{x:'2024-03-05'} {x:'2023-10-17'}")),
+        ("x\n05-Mar-2024\n17-OCT-23",          "",    Err("century is open")),
         ("bought\n24.03.26",                   "",    Err("century is open…--date 'bought=day-month-year'")),
         ("x\n1.2.10",          "--date day-month-year", Ok("{x:'1.2.10'}")),
         ("x\n20260324",      "--date x=year-month-day", Ok("{x:'2026-03-24'}")),

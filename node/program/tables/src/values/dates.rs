@@ -91,15 +91,21 @@ fn stated_orders(texts: &[Text<'_>]) -> Vec<DateOrder> {
     DateOrder::ALL.into_iter().filter(of_all).collect()
 }
 
-/// The kind of a column that begins with a date such as `3/24/26`, which only a flag gives its order and its century.
+/// The kind of a column of dates with one such as `3/24/26`, which only a flag gives its order and its century.
 /// `1.2.10` may be a version.
 fn with_short_years(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Doubt> {
-    let Some(first @ (_, text)) = texts.iter().find(|it| !is_missing(it.1)).copied() else {
+    let Some(top) = texts.iter().find(|it| !is_missing(it.1)).copied() else {
         return Ok(None);
     };
-    if is_number(text) || !orders_of(&[first]).is_empty() || stated_orders(&[first]).is_empty() {
-        return Ok(None);
-    }
+    let is_short = |it: &Text<'_>| {
+        !is_number(it.1) && orders_of(&[*it]).is_empty() && !stated_orders(&[*it]).is_empty()
+    };
+    // Below a text or a date of ISO 8601, earlier releases have left such a value as it is.
+    let found = match orders_of(&[top]).is_empty() || is_year_first(top.1) {
+        true => Some(top).filter(is_short),
+        false => texts.iter().copied().find(is_short),
+    };
+    let Some(first @ (_, text)) = found else { return Ok(None) };
     let is_surely_date = text.contains(|it: char| it == ':' || it.is_alphabetic());
     let is_like_date =
         is_surely_date || text.contains('/') || text.contains('.') && text.len() == 8;

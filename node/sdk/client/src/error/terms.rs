@@ -38,7 +38,9 @@ pub enum TermsError {
     #[error("record {0} is deleted")]
     Deleted(TransactionId),
     /// None of the keys can spend the share of this asset.
-    #[error("these keys do not own {0}, or it is in escrow")]
+    #[error(
+        "these keys do not own {0}, or it is in escrow; the editors of a later version apply once its owner has accepted that version"
+    )]
     NotOwner(TransactionId),
     /// A transaction over records has met a conflict so many times. None of its attempts is committed.
     #[error("other updates came first in each of {0} attempts; nothing was changed")]

@@ -30,6 +30,8 @@ pub(super) struct Existing {
     pub(super) id: TransactionId,
     pub(super) differences: Vec<Difference>,
     pub(super) erased: Option<Erased>,
+    /// Why the row is not written, if the asset has given up its unique value.
+    pub(super) skipped: Option<&'static str>,
 }
 
 /// A row, and its asset if one was found.
@@ -199,7 +201,7 @@ impl Survey<'_> {
                 Err(error) if same.is_some() && error.is_unconfirmed_erasure() => {
                     let report = client.library().report(&id).map_err(failure)?;
                     let erased = report.and_then(|it| it.erased);
-                    return Ok(Some(Existing { id, differences, erased }));
+                    return Ok(Some(Existing { id, differences, erased, skipped: None }));
                 }
                 found => found.map_err(failure)?,
             };
@@ -230,6 +232,6 @@ impl Survey<'_> {
                 differences.extend(differences::of_creations(&own, (&theirs, data), decimals));
             }
         }
-        Ok(Some(Existing { id, differences, erased }))
+        Ok(Some(Existing { id, differences, erased, skipped: None }))
     }
 }

@@ -200,7 +200,12 @@ fn terms(error: &TermsError) -> String {
         TermsError::NotTakeable(why) if why.ends_with("has to be named") => {
             format!("{why} with --spend; nothing was sent")
         }
-        TermsError::NotOwner(id) => format!("{error}: cairn asset show {id} lists its owners"),
+        TermsError::NotOwner(id) => {
+            format!("{error} with cairn record accept. cairn asset show {id} lists its owners")
+        }
+        TermsError::NoPower(..) => format!(
+            "{error}. A record gets a later power once its owner has run cairn record accept"
+        ),
         TermsError::UnknownClass(_) => format!("{error}: cairn class list shows the classes"),
         TermsError::NoClass(_) => format!(
             "{error}. cairn class create NAME --reissuable declares one, for cairn asset create --class NAME"
@@ -246,6 +251,9 @@ fn sealing(error: &SealingError) -> String {
             format!("{error}. cairn reader grant adds a reader to a sealed field")
         }
         SealingError::Irrevocable => format!("{error}: cairn reader rotate"),
+        SealingError::Envelope(SealError::SealedAlready(_)) => format!(
+            "{error}, which cairn open shows to a reader. A key that is no reader cannot keep it: ask a reader to write, or for cairn reader grant"
+        ),
         SealingError::Envelope(SealError::Readers(field, 0)) => {
             format!("`{field}` needs a reader: --seal {field} --for READER names one")
         }
@@ -284,6 +292,10 @@ pub(crate) fn notice(notice: &Notice<'_>) {
                 harmless(link)
             );
         }
+        Notice::SealedFieldDropped(field, revision) => note!(
+            "warning: the new data leaves out `{}`, which is sealed in revision {revision}, so the record loses that field. A reader can open that revision, and write the value again",
+            harmless(field)
+        ),
         Notice::VotedAlready => note!("this member has cast this vote already"),
         Notice::Revoked(statement, by) => {
             note!("statement {statement} is revoked, by transaction {by}")
