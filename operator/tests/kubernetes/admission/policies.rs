@@ -209,5 +209,16 @@ fn a_rendered_manifest_changes_only_the_validators_whose_values_have_changed() {
         assert!(refusal.contains("change the validator dave,"), "{refusal}");
     }
     let edited = json!([{ "name": "alice", "power": 2 }, { "name": "carol" }, erin]);
-    apply(&format!("--set-json=spec.validators={edited}"), client_side).unwrap();
+    let edited = format!("--set-json=spec.validators={edited}");
+    apply(&edited, client_side).unwrap();
+
+    // The released chart has no annotation, in a rollback to it and in the first upgrade from it.
+    let released = cluster("rendered", "validators: [{name: alice, power: 2}, {name: carol}]");
+    let apply_released = ["-n", NAMESPACE, "apply", "-f", "-"];
+    let refusal = servers.kubectl_with(&apply_released, &released.to_string()).unwrap_err();
+    assert!(refusal.contains("change the validator erin,"), "{refusal}");
+    patch(&json!([{ "op": "remove", "path": "/metadata/annotations/cairndb.io~1chart-members" }]));
+    let refusal = apply(unrelated, client_side).unwrap_err();
+    assert!(refusal.contains("change the validator"), "{refusal}");
+    apply(&edited, client_side).unwrap();
 }
