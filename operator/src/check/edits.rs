@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cairn_ledger::genesis::Genesis;
 use serde::{Deserialize, Serialize};
 
 use super::{Membership, volumes::claim};
@@ -21,7 +22,7 @@ use crate::{
 pub enum Outdated {
     /// It has a vote, and no edit has deleted it.
     Unlisted,
-    /// An election has removed it.
+    /// It has no vote, and no edit has asked for its admission since it left, or since the object was made.
     Removed,
     /// An election has given it another member key.
     MemberKey,
@@ -49,12 +50,13 @@ pub(super) fn sift(
     membership: &mut Membership,
     cluster: &BlockchainCluster,
     name: &ClusterName,
+    genesis: &Genesis,
     observed: &Observed,
 ) {
     if cluster.spec.federation.is_none() {
         return;
     }
-    let listed = Listed::stored(cluster, name, observed).updated(&cluster.spec, observed);
+    let listed = Listed::stored(cluster, name, genesis, observed).updated(&cluster.spec, observed);
     let mut outdated: BTreeMap<String, BTreeSet<Outdated>> = BTreeMap::new();
     let mut counts = |validator: &String, part: Outdated| {
         let is_outdated = match listed.0.get(validator) {
@@ -67,7 +69,9 @@ pub(super) fn sift(
         !is_outdated
     };
     membership.removing.retain(|it| counts(it, Outdated::Unlisted));
-    membership.pending.retain(|it| counts(it, Outdated::Removed));
+    membership
+        .pending
+        .retain(|it| may_join(it, &cluster.spec, observed) || counts(it, Outdated::Removed));
     membership.new_keys.retain(|it, _| counts(it, Outdated::MemberKey));
     membership.reweighted.retain(|(it, ..)| counts(it, Outdated::Power));
     membership.joining.retain(|it, _| !outdated.contains_key(it));
@@ -77,34 +81,41 @@ pub(super) fn sift(
 
 impl Listed {
     /// What the last pass has left, or else what is known without it.
-    fn stored(cluster: &BlockchainCluster, name: &ClusterName, observed: &Observed) -> Self {
+    fn stored(
+        cluster: &BlockchainCluster,
+        name: &ClusterName,
+        genesis: &Genesis,
+        observed: &Observed,
+    ) -> Self {
         let Some(live) = observed.objects.get(&(Kind::ConfigMap, name.desired_members())) else {
             let is_new = cluster.status.as_ref().is_none_or(|it| it.protocol.is_none());
             return if is_new { Self::of_new(&cluster.spec) } else { Self::default() };
         };
         let annotation = live["metadata"]["annotations"][ANNOTATION_LISTED].as_str();
         annotation.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(|| {
-            // An earlier operator has written the file.
-            let file = live["data"][MEMBERS_KEY].as_str().unwrap_or_default();
-            let names = file.parse::<toml::Table>().unwrap_or_default().into_iter();
-            let names = names.filter(|(_, entry)| entry.is_table());
-            Self(names.map(|(name, _)| (name, BTreeSet::new())).collect())
+            Self::of_file(live["data"][MEMBERS_KEY].as_str().unwrap_or_default(), genesis)
         })
     }
 
-    /// A manifest that founds, joins or returns may be of any age, so it asks for no other keys or power.
-    pub(super) fn of_new(spec: &BlockchainClusterSpec) -> Self {
-        let fulfilled = changes(spec).map(|(name, mut changes)| {
-            changes.retain(|change| !matches!(change, Change::Admission(_)));
-            (name.clone(), changes)
+    /// What the file of an earlier operator shows. A founder that it lacks was deleted, because the spec had to
+    /// agree with the genesis. Any other validator that it lacks may be a newcomer.
+    fn of_file(file: &str, genesis: &Genesis) -> Self {
+        let founders = genesis.validators().iter().map(|it| (it.name.clone(), BTreeSet::new()));
+        let entries = file.parse::<toml::Table>().unwrap_or_default().into_iter();
+        let entries = entries.filter(|(_, entry)| entry.is_table()).map(|(name, entry)| {
+            let key = entry.get("consensus_key").and_then(toml::Value::as_str);
+            (name, key.map(|it| Change::Admission(it.to_owned())).into_iter().collect())
         });
-        Self(fulfilled.collect())
+        Self(founders.chain(entries).collect())
+    }
+
+    /// A manifest that founds, joins or returns may be of any age, so it asks for no change.
+    pub(super) fn of_new(spec: &BlockchainClusterSpec) -> Self {
+        Self(changes(spec).map(|(name, changes)| (name.clone(), changes)).collect())
     }
 
     fn updated(self, spec: &BlockchainClusterSpec, observed: &Observed) -> Self {
-        // A validator that catches up reports validators of the past.
-        let current = observed.nodes.values().flatten().filter(|it| it.ready && it.quorum);
-        let current = current.max_by_key(|it| it.height);
+        let current = current_report(observed);
         // Votes cannot be taken back, so an open election may still overrule an edit.
         let decided = |name: &str| {
             current.filter(|report| report.elections.iter().all(|it| it.validator != name))
@@ -149,6 +160,23 @@ impl Change {
             Self::Power(_) => Outdated::Power,
         }
     }
+}
+
+/// The newest report of a validator that is level. One that catches up reports validators of the past.
+fn current_report(observed: &Observed) -> Option<&NodeReport> {
+    let current = observed.nodes.values().flatten().filter(|it| it.ready && it.quorum);
+    current.max_by_key(|it| it.height)
+}
+
+/// Whether an entry without a vote may be more than a leftover: the chain is not known yet, or an election is open
+/// for its consensus key, which the rules refuse once it was removed.
+fn may_join(name: &str, spec: &BlockchainClusterSpec, observed: &Observed) -> bool {
+    let Some(report) = current_report(observed) else { return true };
+    let mut members = spec.federation.iter().flat_map(|it| &it.members);
+    let Some(listed) = members.find(|it| it.name == name) else { return true };
+    let elections = report.elections.iter().filter(|it| it.validator == name);
+    let mut entries = elections.filter_map(|it| it.entry.as_ref());
+    entries.any(|it| it.consensus_key.to_string() == listed.consensus_key)
 }
 
 /// The keys of a validator here are those that it runs with, so only its power can be outdated.

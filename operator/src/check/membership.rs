@@ -250,7 +250,7 @@ pub(super) fn reconcile(
         let joining = here.chain(elsewhere).filter(|(name, _)| power.held_by(name) == 0);
         membership.joining = joining.map(|(name, joining)| (name.clone(), joining)).collect();
         membership.new_keys = new_keys(&run, power, observed);
-        edits::sift(&mut membership, cluster, name, observed);
+        edits::sift(&mut membership, cluster, name, genesis, observed);
         if !membership.removing.is_empty() {
             let is_awaited = |it: &&str| {
                 !membership.is_outdated(it, Outdated::Removed)

@@ -96,7 +96,7 @@ fn outdated(checked: &Checked, input: &ReportInput<'_>) -> Option<String> {
         }
         Outdated::Removed => {
             format!(
-                "an election has removed {name}: delete its entry, or write the new consensusKey with which it returns"
+                "the spec lists the former or unelected validator {name}: delete its entry; adding it again with its present keys is a vote to admit"
             )
         }
         Outdated::MemberKey => {

@@ -63,7 +63,7 @@ fn a_refused_removal_cuts_no_link_and_the_other_organisation_sees_it() {
 fn an_outdated_spec_proposes_nothing_and_stays_ready() {
     for (name, edit, words) in [
         ("a7", Add(OnVolume), "the spec lacks the validator a7"),
-        ("a6", Remove, "an election has removed a6"),
+        ("a6", Remove, "the spec lists the former or unelected validator a6"),
         ("a6", Key(NewSecret), "an election has given a6 the memberKey"),
         ("a6", Power(2), "an election has given a6 the power 2"),
     ] {
@@ -84,6 +84,18 @@ fn an_outdated_spec_proposes_nothing_and_stays_ready() {
 }
 
 #[test]
+fn a_new_object_whose_manifest_lists_a_removed_member_becomes_ready() {
+    let mut world = found("a1 a2 a3 a4 b1", OnVolume);
+    world.after(&[("a5", Add(OnVolume))]).agree();
+    world.after(&[]).after(&[("a5", Remove)]);
+    let simulation = &mut world.owner("b").simulation;
+    simulation.objects.remove(&(Kind::ConfigMap, "demo-desired-federation-members".to_owned()));
+    simulation.cluster.status = None;
+    world.after(&[]).says("b", MEMBERSHIP, "False SpecOutdated");
+    world.says("b", "Ready", "True");
+}
+
+#[test]
 fn an_outdated_entry_holds_up_no_removal() {
     let mut world = found("a1 a2 a3 a4 a5 b1", OnVolume);
     world.after(&[("a5", Remove)]).after(&[("a4", Expel)]);
@@ -91,13 +103,15 @@ fn an_outdated_entry_holds_up_no_removal() {
 }
 
 #[test]
-fn a_deletion_counts_also_as_the_first_edit_after_an_upgrade_of_the_operator() {
+fn the_removal_of_a_founder_goes_on_after_an_upgrade_of_the_operator() {
     let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    world.after(&[("b2", Expel)]);
     let members = (Kind::ConfigMap, "demo-desired-federation-members".to_owned());
     let written = world.owner("a").simulation.objects.get_mut(&members).unwrap();
     let annotations = written["metadata"]["annotations"].as_object_mut().unwrap();
     annotations.remove("cairndb.io/listed-members").unwrap();
-    world.after(&[("b2", Expel), ("b2", Remove)]).is_ready_after_restarts(&[]);
+    world.after(&[]).says("a", MEMBERSHIP, "True ElectionOpen");
+    world.after(&[("b2", Remove)]).is_ready_after_restarts(&[]);
 }
 
 #[test]

@@ -23,7 +23,7 @@ const REMEDIES: &[(&str, Remedy)] = &[
     ("the keys of NAME is missing", replace_lost),
     ("NAME: KeyMismatch: the key file is missing", replace_lost),
     ("the spec lacks the validator NAME", follow_election),
-    ("an election has removed NAME", follow_election),
+    ("former or unelected validator NAME", follow_election),
     ("an election has given NAME", follow_election),
 ];
 
