@@ -1,5 +1,5 @@
-//! Lists the unspent outputs of a key on a node that has dropped blocks. The outputs of those blocks come from the
-//! state, so they stay spendable without the blocks, and no wallet waits for a backup.
+//! Lists the unspent outputs of a key or an asset on a node that has dropped blocks. The outputs of those blocks
+//! come from the state, so they stay spendable without the blocks, and no wallet waits for a backup.
 //!
 //! With `source=state` no block adds to a row. So all nodes give the same bytes, which a certified read needs.
 
@@ -14,7 +14,7 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
 };
 use cairn_query::{
-    At, OutputPlace, Query, StoreError, UnspentOutput, UnspentRange, pruned::details,
+    At, OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange, pruned::details,
 };
 use cairn_search::{Label, PageToken, Row, Rows, Selection, SortBy};
 
@@ -49,8 +49,12 @@ pub(super) async fn page(
         return Ok(None);
     }
     let selection = Criteria::of(parameters, Selection::all(Rows::Outputs, Height(0)))?.selection;
-    let is_plain = matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
-        && matches!(selection, Selection { owner: Some(_), filter: None, sort: SortBy::Chain, .. })
+    // An editor finds a record's output by its asset. A node that reads from a backup has the whole rows of that list.
+    let has_owner = selection.owner.is_some();
+    let is_listable = has_owner || (!is_only_state && api.query.pruned_to() > Height(0));
+    let is_plain = is_listable
+        && matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
+        && matches!(selection, Selection { filter: None, sort: SortBy::Chain, .. })
         && ["as_of", "include"].iter().all(|name| parameters.text(name).is_none());
     let Some(list) = selection.unspent_list().filter(|_| is_plain) else {
         let text =
@@ -194,8 +198,12 @@ impl StateList {
             spent_by: None,
             body: None,
         };
+        // A wallet goes on without such an output. An editor needs its condition, and tries the next node.
+        let is_optional = !matches!(self.range.list, UnspentList::Asset(_));
         match reader.show(query, &row) {
-            Err(StoreError::Pruned { .. } | StoreError::Unreachable(_)) if may_lack_block() => {
+            Err(StoreError::Pruned { .. } | StoreError::Unreachable(_))
+                if is_optional && may_lack_block() =>
+            {
                 from_state()
             }
             shown => shown.map(|(item, size)| (item, size.shown)),
