@@ -479,6 +479,12 @@ def test_editors_change_several_records_together(client: Client) -> None:
         client.change_class("file", {"authority": AUTHORITY}, alice)
 
 
+def test_another_period_of_retention_comes_with_a_warning(client: Client) -> None:
+    client.declare_class({"name": "visit", "erasure": {"retention_seconds": 86400}}, alice)
+    with pytest.warns(RegisterWarning, match="existing assets of visit keep their period"):
+        client.change_class("visit", {"erasure": {"retention_seconds": 864000}}, alice)
+
+
 def test_an_authority_before_protocol_5_comes_with_a_warning(
     url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -72,8 +72,12 @@ export async function cautionsOfClass(client: Reads, definition: ClassDefinition
     found.push(`before protocol 5 ${who} can replace the keys of the authority of ${name}`)
   }
   const powers = records ? powersIn(definition) : []
-  if (version === 1 || powers.length + sealed.length === 0) return found
+  if (version === 1) return found
   const former: ClassDefinition = Object((await client.class(name, { version: version - 1 })).definition)
+  if (former.erasure?.retention_seconds !== erasure?.retention_seconds) {
+    const longer = records ? ': from protocol 5 on, the owner of a record takes a longer one with acceptRules' : ''
+    found.push(`existing assets of ${name} keep their period of retention, or their lack of one${longer}`)
+  }
   const added = powers.filter((it) => !powersIn(former).includes(it))
   const remedy = 'from protocol 5 on, the owner of a record agrees with acceptRules'
   if (added.length > 0)

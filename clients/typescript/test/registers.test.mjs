@@ -253,6 +253,12 @@ test('untouched numbers keep their digits', async () => {
   assert.equal(await update({ p: new JsonNumber('42.2') }), `{${fields.replace('42.20', '42.2')},"x":42.2}`)
 })
 
+test('another period of retention comes with a warning', async () => {
+  const { wallet, name } = await register({ records: true, erasure: { retention_seconds: 86400 } })
+  const { warnings } = await wallet.changeClass(name, { erasure: { retention_seconds: 864000 } })
+  assert.match(warnings[0], /keep their period of retention.*acceptRules/)
+})
+
 test('editors change several records together', async () => {
   const clerk = SigningKey.generate()
   const { key, wallet, name, create } = await register({ records: true, editors: { keys: [clerk.publicKey] } })

@@ -49,6 +49,17 @@ fn a_record_takes_a_new_column_with_its_seal_and_a_rule_to_erase_it() {
 }
 
 #[test]
+fn another_period_of_retention_comes_with_a_warning() {
+    let market = Market::open(5, "living-periods");
+    for (name, flag, can_accept) in [("car", " --records", true), ("note", "", false)] {
+        market.run(&format!("class create {name} --retention 30d{flag}"));
+        let said = market.says(&format!("class update {name} --retention 10y"));
+        assert!(said.contains("existing assets keep their period"), "{said}");
+        assert_eq!(said.contains("cairn record accept"), can_accept, "{said}");
+    }
+}
+
+#[test]
 fn a_plate_is_one_value_with_and_without_its_space() {
     let market = Market::open(5, "living-plates");
     market.run("class create car --records --unique plate --compare compact");

@@ -126,3 +126,39 @@ fn a_validator_erases_a_replaced_revision_after_its_period_and_spares_the_presen
     assert!(client.has_data(&second.id).unwrap());
     federation.nothing_alarming();
 }
+
+#[test]
+fn validators_wait_for_the_longer_period_that_a_record_has_accepted() {
+    let (mut federation, client) = start("five-longer-retention");
+    let office = generate();
+    let mut rules = RegisterRules::default();
+    rules.records = true;
+    let declare = |version, retention_seconds: Option<u64>| {
+        let erasure =
+            retention_seconds.map(|_| ErasureDefinition { by: Vec::new(), retention_seconds });
+        let class =
+            ClassDefinition { version, erasure, ..ClassDefinition::new("car", office.public()) };
+        client.declare_register(&class, &rules, &[&office]).unwrap();
+    };
+    declare(1, Some(1));
+    let cars = [1, 2, 3, 4].map(|number| {
+        client.create(&Create::new(json!({"car": number})).class("car"), &office).unwrap().asset
+    });
+    let [for_years, for_ever, for_seconds, unchanged] = cars;
+    for (version, car, period) in
+        [(2, for_years, Some(300_000_000)), (3, for_ever, None), (4, for_seconds, Some(4))]
+    {
+        declare(version, period);
+        client.accept_rules(&car, &[&office]).unwrap().unwrap();
+    }
+    for car in cars {
+        client.update_record(&Update::new(car, 1, json!({"km": 2})), &[&office]).unwrap();
+    }
+
+    until("the first period ends", || client.has_data(&unchanged).ok().filter(|it| !it));
+    federation.nothing_alarming();
+    crash(&mut federation);
+    until("the longer period ends", || client.has_data(&for_seconds).ok().filter(|it| !it));
+    assert!(client.has_data(&for_years).unwrap());
+    assert!(client.has_data(&for_ever).unwrap());
+}

@@ -90,7 +90,7 @@ def of_frozen_issuer(session: Session, class_: str, key: str) -> Flow[list[str]]
 def of_class(session: Session, definition: Json) -> Flow[list[str]]:
     """What a version that has just been declared does not bring about."""
     name, found = definition["name"], []
-    has_retention = definition.get("records") and (definition.get("erasure") or {}).get("retention_seconds")
+    has_retention = definition.get("records") and _period_in(definition)
     if has_retention and not (yield from session.has_protocol(5)):
         found.append(
             f"before protocol 5 anybody can erase the present data of {name} after its retention period"
@@ -99,13 +99,18 @@ def of_class(session: Session, definition: Json) -> Flow[list[str]]:
         who = "its administrators alone" if definition.get("administrators") else "nobody"
         found.append(f"before protocol 5 {who} can replace the keys of the authority of {name}")
     powers, sealed = _powers_in(definition), _sealed_in(definition)
-    if definition["version"] == 1 or not (powers or sealed):
+    if definition["version"] == 1:
         return found
     listed = yield from session.read(f"classes/{name}", version=definition["version"] - 1)
     with answer_of(session.url):
         former = listed["definition"]
         added = sorted(powers - _powers_in(former))
         blocked = [it for it in sorted(sealed - _sealed_in(former)) if refuses_envelope(former, it)]
+        has_other_period = _period_in(former) != _period_in(definition)
+    if has_other_period:
+        message = f"existing assets of {name} keep their period of retention, or their lack of one"
+        remedy = ": from protocol 5 on, the owner of a record takes a longer one with `accept_rules`"
+        found.append(message + remedy if definition.get("records") else message)
     if added:
         message = f"version {definition['version']} of {name} adds {', '.join(added)} only for new assets"
         found.append(f"{message}: from protocol 5 on, the owner of a record agrees with `accept_rules`")
@@ -117,6 +122,11 @@ def of_class(session: Session, definition: Json) -> Flow[list[str]]:
                 f"the schema of earlier assets takes no sealed value in {path}, so their writes must omit it"
             )
     return found
+
+
+def _period_in(definition: Json) -> int | None:
+    period: int | None = (definition.get("erasure") or {}).get("retention_seconds")
+    return period
 
 
 def _sealed_in(definition: Json) -> set[str]:

@@ -246,6 +246,7 @@ fn update(arguments: &Update, context: &Context) -> Result<Printed, Failure> {
         note!("{}", Printed::fields(&described(&next), Json::Null).table);
         privacy::note_unsealable(&current, &next.class, rules.records && !is_living);
         register::note_changes(&former, &next, is_living);
+        register::note_changed_period(&former, &next, is_living);
         register::note_retention(&next.class, &next.rules, is_living);
         return version.declare(&client, &next, &keys);
     }

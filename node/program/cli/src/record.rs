@@ -47,7 +47,7 @@ pub(super) enum Command {
     },
     /// Delete a record; its history stays, and its unique values are free again
     Delete(Change),
-    /// As the owner, put records under the editors, the authority and the rule of erasure that their class has now
+    /// As the owner, put records under the editors, the authority and the erasers that their class has now, and under its period of retention if that is longer
     Accept(Accept),
     /// Show the revisions of a record, oldest first
     History {

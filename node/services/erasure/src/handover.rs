@@ -8,18 +8,14 @@
 use std::collections::BTreeMap;
 
 use cairn_base::planted::is_planted;
-use cairn_ledger::{
-    erasure::{Ground, Target},
-    ids::Height,
-    registry::Registry,
-    rules::View,
-};
+use cairn_ledger::{erasure::Target, ids::Height, registry::Registry};
 use cairn_store::StoreError;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Eraser,
     notes::{Expiring, word_of},
+    periods::has_had_period,
 };
 
 /// A page ends after so many ids, or blocks.
@@ -145,12 +141,8 @@ impl Eraser {
             let heights: Vec<_> = blocks.iter().map(|(height, _)| *height).collect();
             let mut file = files.expiring(period, heights[0])?;
             for (height, Expiring { time_ms, transactions }) in blocks {
-                let known = file.entry(height.0).or_default();
-                // An erasure that comes too early would cover nothing.
-                known.time_ms = known.time_ms.max(time_ms.min(latest_ms));
-                known.transactions.extend(transactions);
-                known.transactions.sort_unstable();
-                known.transactions.dedup();
+                let time_ms = time_ms.min(latest_ms);
+                file.entry(height.0).or_default().merge(Expiring { time_ms, transactions });
             }
             files.save_expiring(period, heights[0], &file)?;
             let scan = &mut *self.scan.lock();
@@ -163,7 +155,7 @@ impl Eraser {
         Ok(())
     }
 
-    /// The claimed ids that are committed in that block, with assets whose class has that period.
+    /// The claimed ids that are committed in that block, with assets that have had that period.
     fn checked(
         &self,
         height: Height,
@@ -172,15 +164,11 @@ impl Eraser {
     ) -> Result<Expiring, StoreError> {
         claimed.transactions.sort_unstable_by_key(|(_, id)| *id);
         claimed.transactions.dedup_by_key(|(_, id)| *id);
-        let view = View::default();
-        let has_period = |registry: &mut Registry<'_>, asset| {
-            registry
-                .erasing_class(&view, asset, Ground::Retention)
-                .is_some_and(|it| it.erasure.retention_seconds == Some(period))
-        };
         Registry::with(
             |reads| self.store.view(reads),
-            |registry| claimed.transactions.retain(|(asset, _)| has_period(registry, *asset)),
+            |registry| {
+                claimed.transactions.retain(|(asset, _)| has_had_period(registry, *asset, period))
+            },
         )?;
         let mut transactions = Vec::new();
         for (asset, id) in claimed.transactions {

@@ -23,6 +23,7 @@ mod contents;
 mod handover;
 mod marks;
 mod notes;
+mod periods;
 mod plan;
 mod recheck;
 mod reports;

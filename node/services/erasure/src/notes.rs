@@ -134,6 +134,16 @@ pub(crate) struct Expiring {
     pub(crate) transactions: Vec<(TransactionId, TransactionId)>,
 }
 
+impl Expiring {
+    /// Adds another list of the same block. The later time counts, because an erasure that comes too early covers nothing.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.time_ms = self.time_ms.max(other.time_ms);
+        self.transactions.extend(other.transactions);
+        self.transactions.sort_unstable();
+        self.transactions.dedup();
+    }
+}
+
 /// A file in `expiring/`, by heights.
 pub(crate) type ExpiringFile = BTreeMap<u64, Expiring>;
 

@@ -29,7 +29,7 @@ use cairn_query::{
 use cairn_store::{Spent, StoreError};
 use serde_json::value::RawValue;
 
-use crate::{Eraser, catalog::refused, contents::Contents};
+use crate::{Eraser, catalog::refused, contents::Contents, periods::period_of};
 
 const FIELDS_MAX: usize = 32;
 const SIGNERS_MAX: usize = 32;
@@ -225,8 +225,7 @@ impl Planner<'_> {
         let Some(class) = registry.erasing_class(&view, target.asset, Ground::Issuer) else {
             return Ok(Err("its asset has no class".to_owned()));
         };
-        let retaining = registry.erasing_class(&view, target.asset, Ground::Retention);
-        let period = retaining.and_then(|it| it.erasure.retention_seconds);
+        let period = period_of(registry, target.asset);
         let allowed = class.erasure.by.iter().copied().chain(period.map(|_| Ground::Retention));
         let mut reasons = Vec::new();
         for ground in self.ground.map_or_else(|| allowed.collect(), |it| vec![it]) {
@@ -243,7 +242,11 @@ impl Planner<'_> {
                 before_ms = Some(start_ms + 1);
             }
             let request = Request { ground, signers: self.signers, before_ms, time_ms };
-            if request.check(registry, &view, &target).is_err() {
+            // The rules do not know the longer period that a record has accepted.
+            let is_retained = period
+                .zip(before_ms)
+                .is_some_and(|(seconds, before_ms)| before_ms + 1000 * seconds > time_ms);
+            if is_retained || request.check(registry, &view, &target).is_err() {
                 let is_allowed = match ground == Ground::Retention {
                     true => period.is_some(),
                     false => class.erasure.allows(ground),

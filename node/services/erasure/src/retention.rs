@@ -6,8 +6,11 @@
 //!
 //! The period of a record's revision begins when the next one replaces it. So the notes have each transaction under its
 //! own block, and a noted revision stands for the one before it.
+//!
+//! A block is noted under the period of the CREATE. When that ends, what has a longer period by then is noted under that.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, LazyLock},
     time::Duration,
 };
@@ -36,6 +39,7 @@ use crate::{
     catalog::committed,
     contents::Contents,
     notes::{Expiring, ExpiringFile},
+    periods::{first_period, has_had_period, period_of},
 };
 
 /// A step is a tenth of the period, within these bounds.
@@ -60,7 +64,7 @@ impl Eraser {
     pub(crate) fn note_expiring(&self, block: &Block) -> Result<(), StoreError> {
         let has_periods = self.scan.lock().notes.has_periods;
         if has_periods || committed(block).any(|(_, bytes)| declares_period(bytes)) {
-            let expiring = self.expiring(block)?;
+            let expiring = self.expiring(block, first_period)?;
             let notes = &mut self.scan.lock().notes;
             notes.has_periods = true;
             for (period, ..) in expiring {
@@ -314,16 +318,38 @@ impl Eraser {
         period: u64,
         expiring: &Expiring,
     ) -> Result<Vec<Target>, StoreError> {
+        let time_ms = expiring.time_ms;
         let mut open = Vec::new();
+        let mut postponed = BTreeMap::<_, Vec<_>>::new();
         for &(asset, id) in &expiring.transactions {
-            open.extend(self.open_targets(
-                height,
-                period,
-                expiring.time_ms,
-                Target::new(asset, id),
-            )?);
+            let targets = self.open_targets(height, period, time_ms, Target::new(asset, id))?;
+            if targets.is_empty() {
+                continue;
+            }
+            let present = self.query.in_registry(|registry, _| period_of(registry, asset))?;
+            match present.filter(|it| *it > period) {
+                Some(longer) => postponed.entry(longer).or_default().push((asset, id)),
+                None => open.extend(targets),
+            }
+        }
+        for (longer, transactions) in postponed {
+            self.postpone(height, longer, Expiring { time_ms, transactions })?;
         }
         Ok(open)
+    }
+
+    /// Notes transactions under a longer period. That is on disk before the shorter one forgets them, because their
+    /// block may be pruned.
+    fn postpone(&self, height: Height, period: u64, expiring: Expiring) -> Result<(), StoreError> {
+        let files = self.files.lock();
+        let mut file = files.expiring(period, height)?;
+        file.entry(height.0).or_default().merge(expiring);
+        files.save_expiring(period, height, &file)?;
+        let mut scan = self.scan.lock();
+        scan.next_expiring.remove(&period);
+        scan.notes.add_expiring(&self.catalog, period, height)?;
+        drop(scan);
+        self.write_notes(&files)
     }
 
     /// What expires one period after a noted transaction of the block with this height and time, and no committed erasure
@@ -367,6 +393,8 @@ impl Eraser {
         let own = entry(number)?.map(|it| it.id);
         // An earlier release did not note a deletion without data. Nothing else would erase the revision before it.
         let is_last_noted = match entry(number + 1)?.filter(|it| Some(it.id) == deletion) {
+            // No such release knew acceptances, and this deletion may still be noted under a shorter period.
+            Some(_) if entry_of(&*self.store, Series::Acceptances(record), 1)?.is_some() => false,
             Some(next) => {
                 let height = next.place.height;
                 self.expiring_after(period, Height(height.0 - 1))? != Some(height)
@@ -379,26 +407,30 @@ impl Eraser {
 
     pub(crate) fn expiring_at(&self, height: Height, period: u64) -> Result<Expiring, StoreError> {
         let block = self.query.block_to_copy(height)?;
-        let mut all = self.expiring(&block)?;
-        all.retain(|(its_period, index, _)| {
+        let mut all = self.expiring(&block, |registry, asset| {
+            has_had_period(registry, asset, period).then_some(period)
+        })?;
+        all.retain(|(_, index, _)| {
             let (bytes, outcome) = (&block.body[*index as usize], &block.outcomes[*index as usize]);
-            *its_period == period && self.query.erasable(&block.header, bytes, outcome).is_ok()
+            self.query.erasable(&block.header, bytes, outcome).is_ok()
         });
         let transactions = all.into_iter().map(|(.., it)| (it.asset, it.transaction)).collect();
         Ok(Expiring { time_ms: block.header.time_ms, transactions })
     }
 
-    /// The period and the index of each transaction with data whose class has a period.
-    fn expiring(&self, block: &Block) -> Result<Vec<(u64, u32, Target)>, StoreError> {
-        let view = View::default();
+    /// The period and the index of each transaction with data for whose asset `choose` gives a period.
+    fn expiring(
+        &self,
+        block: &Block,
+        choose: impl Fn(&mut Registry<'_>, TransactionId) -> Option<u64>,
+    ) -> Result<Vec<(u64, u32, Target)>, StoreError> {
         Registry::with(
             |reads| self.store.view(reads),
             |registry| {
                 let found = committed(block).filter_map(|(index, bytes)| {
                     let contents = Contents::of(bytes);
                     let asset = contents.expiring_asset()?;
-                    let class = registry.erasing_class(&view, asset, Ground::Retention)?;
-                    let period = class.erasure.retention_seconds?;
+                    let period = choose(registry, asset)?;
                     Some((period, index, Target::new(asset, contents.id?)))
                 });
                 found.collect()

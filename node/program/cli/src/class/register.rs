@@ -219,6 +219,22 @@ pub(super) fn note_retention(class: &ClassDefinition, rules: &RegisterRules, is_
     }
 }
 
+/// Warns that another period of retention does not reach existing assets by itself.
+pub(super) fn note_changed_period(current: &Definition, next: &Definition, is_living: bool) {
+    let period = |it: &Definition| it.class.erasure.as_ref()?.retention_seconds;
+    if period(current) == period(next) {
+        return;
+    }
+    let remedy = if is_living && next.rules.records {
+        ". A record gets the new one once its owner has run cairn record accept, but never a shorter one than it was created with"
+    } else {
+        ""
+    };
+    note!(
+        "warning: existing assets keep their period of retention, or their lack of one, and validators erase their data accordingly{remedy}"
+    );
+}
+
 /// Says to which assets the changes of a next version apply. `is_living` is true from protocol 5 on.
 pub(super) fn note_changes(current: &Definition, next: &Definition, is_living: bool) {
     let can_accept = is_living && next.rules.records;

@@ -17,7 +17,8 @@ use crate::{
 };
 
 impl Client {
-    /// Puts a record under the powers of its class's current version: its editors, its authority and its rule of erasure.
+    /// Puts a record under the powers of its class's current version: its editors, its authority and who may erase.
+    /// It gets the period of retention too, but never a shorter one than it was created with.
     /// The owner signs. Returns `None` if the record is under them already. It needs protocol 5.
     pub fn accept_rules(
         &self,
