@@ -568,7 +568,8 @@ def test_an_update_does_not_publish_what_was_sealed(client: Client) -> None:
         client.transact(lambda it: it.set(id, data), alice)
     client.update_record(id, 3, {"home": None}, alice)
     client.update_record(id, 4, data, alice, seal=seal)
-    client.update_record(id, 5, {"home": {}}, alice)
+    with pytest.warns(RegisterWarning, match="leaves out `home.street`"):
+        client.update_record(id, 5, {"home": {}}, alice)
     client.update_record(id, 6, data, alice)
     assert client.record(id)["data"] == data
 

@@ -52,8 +52,8 @@ export interface Acceptance {
   metadata?: object | null
 }
 
-/** An update or a deletion whose options are checked and copied. */
-export type Change = Deletion & Partial<Update>
+/** An update or a deletion whose options are checked and copied. Its preparation adds to `warnings`. */
+export type Change = Deletion & Partial<Update> & { warnings?: string[] }
 
 export function checkedDeletion(given: Deletion, further: string[] = []): Change {
   checkOptions(given, ['record', 'revision', 'metadata', 'seal', ...further])
@@ -121,8 +121,11 @@ export function changeRecord(client: Reads, change: Change, signers: Signer[]): 
   let attempts = 0
   const attempt = async () => {
     const last = attempts++ === 0 && !change.keepVersion ? await lastInListing(client, change, owners) : undefined
-    const prepared = last ? prepareAfter(client, last, change) : prepareChange(client, change, owners)
-    return signAndSend(client.http, await prepared, signers)
+    const warnings: string[] = []
+    const noted = { ...change, warnings }
+    const prepared = last ? prepareAfter(client, last, noted) : prepareChange(client, noted, owners)
+    const sent = await signAndSend(client.http, await prepared, signers)
+    return warnings.length > 0 ? { ...sent, warnings } : sent
   }
   // The rival may only have changed the owner, or have taken a claim.
   // If the first key owns the record, another may be its editor.
@@ -205,6 +208,7 @@ async function prepareAfter(
   const content = { asset: { id: record, data }, metadata: { ...metadata } }
   const { version, demands } = await versionFor(client, last, change, content)
   const protection = await Protection.of(client, content, seal, undefined, demands)
+  if (data) change.warnings?.push(...dropped((summary ?? summaryOf({}, former)).sealed, data, revision))
   // The revision may have been erased since the summary was made.
   if (data && (!summary || published(summary.sealed, data, protection))) {
     const present = readsFormer ? former : await dataUnlessPruned(client, record, revision)
@@ -295,6 +299,15 @@ function published(paths: string[], data: object, { readers }: Protection): stri
   const values = fieldsOf({ asset: { data }, metadata: null })
   const isSealed = (path: string) => [...readers.keys()].some((it) => `${path}.`.startsWith(`${it}.`))
   return paths.find((it) => !isSealed(it) && (values.get(it) ?? null) !== null)
+}
+
+/** A warning for each of these sealed fields that the new data lacks. */
+function dropped(paths: string[], data: object, revision: number): string[] {
+  const values = fieldsOf({ asset: { data }, metadata: null })
+  const fields = paths.filter((it) => !values.has(it)).map((it) => it.replace(/^data\./, ''))
+  return fields.map(
+    (it) => `the update leaves out \`${it}\`, which is sealed in revision ${revision}, so the record loses that field`,
+  )
 }
 
 /** The data of a revision with its numbers as they were written, unless each validator that answers has pruned it. */

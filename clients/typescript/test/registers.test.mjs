@@ -405,7 +405,7 @@ test('an update does not publish what was sealed', async () => {
   await assert.rejects(update(3), /^RangeError: `home` was sealed in revision 3/)
   await update(3, { data: { home: null } })
   await update(4, { seal })
-  await update(5, { data: { home: {} } })
+  assert.match((await update(5, { data: { home: {} } })).warnings[0], /leaves out `home\.street`/)
   await update(6)
   assert.deepEqual((await client.record(record)).data, data)
 })

@@ -1,6 +1,7 @@
 """Reads and updates records. `create` makes them, like any asset of a class."""
 
 import secrets
+import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -23,7 +24,16 @@ from .demands import (
     version_of,
 )
 from .effects import Flow, Items, T
-from .errors import CairnError, Insufficient, NotFound, PaymentError, Pruned, Rejected, Transient
+from .errors import (
+    CairnError,
+    Insufficient,
+    NotFound,
+    PaymentError,
+    Pruned,
+    RegisterWarning,
+    Rejected,
+    Transient,
+)
 from .fields import envelopes_of, fields_of
 from .keys import Signer
 from .protection import protection_of
@@ -407,6 +417,10 @@ def _check_still_sealed(last: _Last, values: Json, sealed: Collection[str]) -> N
                 f"`{path.removeprefix('data.')}` was sealed in revision {number}, and this update would "
                 "publish it: seal it again, or remove the field in one revision before you write it in clear"
             )
+        if path not in values:
+            field = path.removeprefix("data.")
+            message = f"the update leaves out `{field}`, which is sealed in revision {number}"
+            warnings.warn(f"{message}, so the record loses that field", RegisterWarning, stacklevel=1)
 
 
 def _unless_pruned(session: Session, id: str, number: int) -> Flow[Data | None]:
