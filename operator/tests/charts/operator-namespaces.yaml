@@ -646,7 +646,11 @@ spec:
         resources: [blockchainclusters, shardedledgers]
   matchConditions:
     - name: made-by-the-chart
-      expression: "[object, oldObject].all(o, has(o.metadata.annotations) && 'cairndb.io/chart-members' in o.metadata.annotations)"
+      expression: "[object, oldObject].exists(o, has(o.metadata.annotations) && 'cairndb.io/chart-members' in o.metadata.annotations)"
+    - name: not-switched-off
+      expression: >-
+        !has(object.metadata.annotations) || !('cairndb.io/chart-members' in object.metadata.annotations) ||
+        object.metadata.annotations['cairndb.io/chart-members'] != 'unchecked'
     - name: a-whole-manifest-is-applied
       expression: >-
         dyn(request).?options.?fieldManager.orValue('').matches('^(helm.*|kubectl|kubectl-client-side-apply|argocd-controller|kustomize-controller)$')
@@ -656,12 +660,14 @@ spec:
       expression: >-
         [object, oldObject].map(o, dyn(o.spec).?template.orValue(o.spec)).map(s, s.?validators.orValue([]) + s.?federation.?members.orValue([]))
     - name: lines
-      expression: "[object, oldObject].map(o, string(o.metadata.annotations['cairndb.io/chart-members']).split('\\n'))"
+      expression: "[object, oldObject].filter(o, has(o.metadata.annotations) && 'cairndb.io/chart-members' in o.metadata.annotations).map(o, string(o.metadata.annotations['cairndb.io/chart-members']).split('\\n'))"
     - name: changed
       expression: >-
         (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
+    # An earlier chart has no annotation, so an apply from or to it may change no validator.
     - name: edited
       expression: >-
+        variables.lines.size() < 2 ? [] :
         (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
         .map(l, l.find('[\\[][^=]*'))
     - name: unedited
@@ -672,7 +678,7 @@ spec:
   validations:
     - expression: variables.unedited.size() == 0
       messageExpression: >-
-        'this manifest would add, remove or change the validator ' + variables.unedited[0] + ', although the values of the chart have no such edit: make spec.validators and spec.federation.members in the values agree with the live object, or change it with kubectl edit'
+        'this manifest would add, remove or change the validator ' + variables.unedited[0] + ', although the values of the chart have no such edit: make spec.validators and spec.federation.members in the values agree with the live object first, or change it with kubectl edit'
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
