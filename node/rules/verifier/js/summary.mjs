@@ -16,7 +16,7 @@ export function summary(receipt) {
     rows.push(['now', 'not known: a receipt does not show a later withdrawal, expiry or freeze'])
   }
   if (receipt.format > 2 && mayHaveDecimals(transaction.operation, terms)) {
-    rows.push(['unit', "these amounts lack their decimal point: if the asset's class has 2 decimals, divide them by 100"])
+    rows.push(['unit', "these amounts lack their decimal point: the asset's class says how many decimals they have"])
   }
   const { parents = [], group, files = [] } = terms
   for (const parent of parents) rows.push(['made from', `asset ${parent}, of which the group retired shares`])

@@ -19,7 +19,7 @@ const MEMBER: &str = "decimals";
 /// The row of a command that shows amounts offline, where it cannot know their decimals.
 pub(crate) const UNIT_UNKNOWN: (&str, &str) = (
     "unit",
-    "these amounts lack their decimal point: if the asset's class has 2 decimals, divide them by 100",
+    "these amounts lack their decimal point: the asset's class says how many decimals they have",
 );
 
 /// What a ledger knows about the amounts of an asset from another federation.
