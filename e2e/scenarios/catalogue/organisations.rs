@@ -31,8 +31,9 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     north.is_explained(scenario)?;
     north.is_served_by(scenario, &["alice", "bob"])?;
     client.wait_for_commits(40, TIMEOUT)?;
-    let power = south.status_when_ready(scenario, "carol")?["voting_power"].take();
-    ensure!(power["erin"].is_null(), "erin joined without the votes of south: {power}");
+    let status = south.status_when_ready(scenario, "carol")?;
+    let voters = status["voting_validators"].as_array().context("the status names no voters")?;
+    ensure!(!voters.contains(&json!("erin")), "erin joined without the votes of south: {status}");
     south.wait_for(scenario, "Ready", "True")?;
 
     scenario.print("--- south agrees");

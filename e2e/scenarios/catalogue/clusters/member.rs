@@ -1,7 +1,7 @@
 //! One organisation: a namespace in one of the clusters, with one validator.
 
 use anyhow::{Context, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     cluster::Cluster,
@@ -75,21 +75,23 @@ impl<'a> Member<'a> {
         Ok(())
     }
 
-    /// Fails unless its ledger is ready and healthy, has exactly these validators, and its validator is connected
-    /// to all others.
+    /// Fails unless its ledger is ready and healthy, and its validator is connected to all others.
+    /// `names` are the validators that must vote, sorted.
     pub(super) fn is_one_of(&self, names: &[&str]) -> anyhow::Result<()> {
         let name = self.name;
         for kind in ["Ready", "NodesHealthy"] {
             let found = self.ledger.condition(&self.place, kind).context(name)?;
             ensure!(found["status"] == "True", "{name}: {found}");
         }
+        let membership = self.object()?["status"]["membership"].take();
+        let count = names.len().to_string();
+        ensure!(membership == count, "the membership of {name} is {membership}");
         let status = self.ledger.status(&self.place, name)?;
-        let power = status["voting_power"].as_object().context("no voting power")?;
+        let voters = &status["voting_validators"];
         ensure!(status["voting"] == true, "{name} does not vote: {status}");
-        ensure!(power.len() == names.len(), "the validators of {name} are {power:?}");
+        ensure!(*voters == json!(names), "{name} sees the votes of {voters}");
         let peers = status["peers"].as_array().context("no peers")?;
         for other in names {
-            ensure!(power.contains_key(*other), "the validators of {name} are {power:?}");
             let is_connected = *other == name || peers.iter().any(|peer| peer == other);
             ensure!(is_connected, "{name} is not connected to {other}");
         }
