@@ -71,14 +71,36 @@ fn mark(rows: &mut [Surveyed<'_>], class: &TargetClass, client: &Client) -> Answ
 
 /// Why the row of a record is not written again.
 fn ending(client: &Client, id: &TransactionId) -> Answer<Option<&'static str>> {
-    if client.asset_state(id)?.withdrawn_by.is_some() {
+    let state = client.asset_state(id)?;
+    if state.withdrawn_by.is_some() {
         return Ok(Some("a record with its unique value was withdrawn, and is not written again"));
     }
     let revisions = client.record_history(id, Query::new()).items().take(REVISIONS_MAX);
-    let is_erased = match revisions.collect::<Answer<Vec<_>>>() {
-        Ok(all) => all.iter().any(|it| it.erased.is_some()),
-        Err(error) if error.is_pruned() => client.report(id)?.is_some_and(|it| it.erased.is_some()),
+    let erasures: Vec<_> = match revisions.collect::<Answer<Vec<_>>>() {
+        Ok(all) => all.into_iter().filter_map(|it| it.erased).collect(),
+        Err(error) if error.is_pruned() => {
+            Vec::from_iter(client.report(id)?.and_then(|it| it.erased))
+        }
         Err(error) => return Err(error),
     };
+    let is_erased = erasures.iter().any(|it| ends_record(it.ground.as_deref(), state.deleted));
     Ok(is_erased.then_some("a record with its unique value was erased, and is not written again"))
+}
+
+/// Whether an erasure on this ground ends a record. Retention also erases the replaced revisions of one that lives on.
+fn ends_record(ground: Option<&str>, is_deleted: bool) -> bool {
+    is_deleted || ground != Some("retention")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retention_ends_only_a_deleted_record() {
+        assert!(!ends_record(Some("retention"), false));
+        assert!(ends_record(Some("retention"), true));
+        assert!(ends_record(Some("owner"), false));
+        assert!(ends_record(None, false), "the validator lacks the erasure");
+    }
 }
