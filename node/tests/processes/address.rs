@@ -121,6 +121,21 @@ fn two_validators_move_one_after_the_other_and_one_returns_empty() {
 }
 
 #[test]
+fn one_of_three_validators_introduces_the_two_that_have_moved() {
+    run_in_simulator!();
+    let mut federation = Federation::found_new("three-move", 3, 3);
+    federation.start_all();
+    federation.nodes[1..].iter_mut().for_each(Node::kill);
+    for node in &mut federation.nodes[1..] {
+        let [port] = free_ports();
+        let own = format!("{} = '127.0.0.1:{port}'", node.name);
+        fs::write(node.directory.join("addresses.toml"), own).unwrap();
+        start_at(node, port);
+    }
+    all_are_connected(&federation.nodes);
+}
+
+#[test]
 fn a_running_validator_dials_an_address_that_is_added_to_its_file() {
     run_in_simulator!();
     let mut federation = Federation::found_new("listed-address", 2, 2);
@@ -145,6 +160,10 @@ fn all_are_connected(nodes: &[Node]) {
 
 fn listen_at(node: &mut Node, port: u16) {
     node.stop();
+    start_at(node, port);
+}
+
+fn start_at(node: &mut Node, port: u16) {
     node.edit_config(|config| config.replace(&format!(":{}\"", node.mesh), &format!(":{port}\"")));
     node.mesh = port;
     node.start_and_serve();

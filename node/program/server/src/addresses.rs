@@ -10,9 +10,9 @@ use std::{
 };
 
 use cairn_base::{text, toml_text::parse_toml};
-use cairn_chain::identity::is_more_than_a_third;
 use cairn_history::History;
-use cairn_mesh::{Addresses, Mesh};
+use cairn_ledger::validator_set::ValidatorSet;
+use cairn_mesh::{Addresses, Mesh, Peer};
 use cairn_observer::ObserverPort;
 use tokio::{task::block_in_place, time::sleep};
 
@@ -106,7 +106,7 @@ impl AddressUpdater {
         let listed = self.file.read();
         self.mesh.update_addresses(listed, &self.remembered);
         let set = &self.history.epoch().set;
-        self.mesh.confirm_addresses(|peers| is_more_than_a_third(set, peers.iter().copied()));
+        self.mesh.confirm_addresses(|peers| is_at_least_a_third(set, peers));
         let announced = self.mesh.announced_addresses();
         let mut newest = self.configured.clone();
         newest.extend(listed.clone());
@@ -119,4 +119,11 @@ impl AddressUpdater {
             self.remembered = announced;
         }
     }
+}
+
+/// Whether these peers have at least a third of the voting power, which tolerated liars never have. So one of three
+/// equal members can introduce the other two.
+fn is_at_least_a_third(set: &ValidatorSet, peers: &[Peer]) -> bool {
+    let validators = peers.iter().filter_map(|peer| set.validators().get(usize::from(*peer)));
+    validators.map(|it| it.power).sum::<u64>() >= set.total_power().div_ceil(3)
 }

@@ -5,7 +5,7 @@
 //! So each validator sends an *announcement* to its peers: its own address, and those that other validators have
 //! given for themselves. An announced address is tried besides the known ones, and never replaces one.
 //!
-//! Another validator's address counts only if more than a third of the voting power reports it. Otherwise one liar
+//! Another validator's address counts only if at least a third of the voting power reports it. Otherwise one liar
 //! could name a proxy of its own, which passes the handshake on, and then delays the frames of two honest validators.
 //!
 //! An announcement is a one-way message on the channel for blocks, where programs that do not know it ignore it:

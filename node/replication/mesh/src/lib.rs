@@ -49,7 +49,7 @@
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
 //! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
-//! | announcement of addresses | Its own address may be any host, which then gets a TLS hello. The address of another validator needs more than a third of the power. Guests have none. |
+//! | announcement of addresses | Its own address may be any host, which then gets a TLS hello. The address of another validator needs at least a third of the power. Guests have none. |
 //! | inquiry | The answers of [`Channel::Blocks`], one at a time. |
 //! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
 
