@@ -270,29 +270,12 @@ fn agree(
     if !all(&|report, founder| report.consensus_key != founder.consensus_key.to_string()) {
         return compare(cluster, observed, genesis);
     }
-    let has_member_keys =
-        all(&|report, founder| report.member_key == founder.member_key.to_string());
-    if has_member_keys && !has_swapped_key(cluster, genesis) {
-        return Ok(None);
-    }
     compare(cluster, observed, genesis).map_err(|mut refusals| {
         let message = format!(
             "only if this member returns to a running chain, set {ANNOTATION_RETURNS} to {chain}"
         );
         refusals.push(mismatch("metadata.annotations", message));
         refusals
-    })
-}
-
-/// Whether the genesis gives a member elsewhere another consensus key than the spec. A document whose author has
-/// replaced the consensus keys of all founders must not pass as a return with each of them.
-fn has_swapped_key(cluster: &BlockchainCluster, genesis: &Genesis) -> bool {
-    let mut members = cluster.spec.federation.iter().flat_map(|federation| &federation.members);
-    members.any(|member| {
-        genesis.validators().iter().any(|founder| {
-            founder.member_key.to_string() == member.member_key
-                && founder.consensus_key.to_string() != member.consensus_key
-        })
     })
 }
 

@@ -95,7 +95,8 @@ fn a_genesis_that_comes_after_the_pod_is_compared_unless_the_member_returns() {
     let (consensus, member) = (founder.consensus_key, founder.member_key);
     #[rustfmt::skip]
     let table = [ // its keys, another consensus key of a1, declared as a return, published
-        ([other, member],     false, false, true,  "a return"),
+        ([other, member],     false, false, false, "a replaced consensus key"),
+        ([other, member],     false, true,  true,  "a return"),
         ([consensus, member], false, false, false, "a founding with other members"),
         ([other, other],      false, false, false, "another member key"),
         ([other, other],      false, true,  true,  "a return after a rotation"),
