@@ -161,4 +161,8 @@ fn validators_wait_for_the_longer_period_that_a_record_has_accepted() {
     until("the longer period ends", || client.has_data(&for_seconds).ok().filter(|it| !it));
     assert!(client.has_data(&for_years).unwrap());
     assert!(client.has_data(&for_ever).unwrap());
+
+    client.accept_rules(&for_ever, &[&office]).unwrap().unwrap();
+    until("the corrected period ends", || client.has_data(&for_ever).ok().filter(|it| !it));
+    assert!(client.has_data(&for_years).unwrap());
 }

@@ -23,7 +23,14 @@ pub(crate) fn first_period(registry: &mut Registry<'_>, asset: TransactionId) ->
     registry.erasing_class(&View::default(), asset, Ground::Retention)?.erasure.retention_seconds
 }
 
-/// Whether an asset has this period, or has had it.
+/// The age at which data that has outlived a period is looked at again: at most a quarter later, or one second. All
+/// periods lead to the same few steps, because each has its own files.
+pub(crate) fn step_after(period: u64) -> u64 {
+    let unit = 1_u64 << period.max(4).ilog2().saturating_sub(2);
+    (period / unit + 1) * unit
+}
+
+/// Whether an asset has or has had this period, or a longer one to which this is a step.
 pub(crate) fn has_had_period(
     registry: &mut Registry<'_>,
     asset: TransactionId,
@@ -37,10 +44,36 @@ pub(crate) fn has_had_period(
     (1..=registry.length(&view, series)).any(|number| {
         let acceptance = registry.get(&view, series.key(number));
         let accepted = acceptance.and_then(|it| registry.named_version(&view, it));
-        accepted.is_some_and(|it| seconds_in(&it) == period)
+        accepted.is_some_and(|it| leads_to(period, seconds_in(&it)))
     })
+}
+
+/// Whether a period above zero is the accepted one, or a step to it.
+fn leads_to(period: u64, accepted: u64) -> bool {
+    period == accepted || (period < accepted && step_after(period - 1) == period)
 }
 
 fn seconds_in(class: &Class) -> u64 {
     class.erasure.retention_seconds.unwrap_or(ENDLESS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_short_steps_lead_to_the_longest_period() {
+        for first in [1, 9, 86_400] {
+            let (mut period, mut steps) = (first, 0);
+            while period < ENDLESS {
+                let next = step_after(period).min(ENDLESS);
+                assert!(period < next && next <= period + (period / 4).max(1), "{period}");
+                assert!(leads_to(next, ENDLESS), "{next}");
+                period = next;
+                steps += 1;
+            }
+            assert!(steps < 128, "{steps}");
+        }
+        assert!(!leads_to(9, ENDLESS) && !leads_to(u64::MAX, ENDLESS));
+    }
 }

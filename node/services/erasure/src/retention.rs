@@ -7,7 +7,8 @@
 //! The period of a record's revision begins when the next one replaces it. So the notes have each transaction under its
 //! own block, and a noted revision stands for the one before it.
 //!
-//! A block is noted under the period of the CREATE. When that ends, what has a longer period by then is noted under that.
+//! A block is noted under the period of the CREATE. When that ends, what has a longer period by then is noted under the
+//! next step towards that, and looked at again then. So a later acceptance of a shorter period takes effect.
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +40,7 @@ use crate::{
     catalog::committed,
     contents::Contents,
     notes::{Expiring, ExpiringFile},
-    periods::{first_period, has_had_period, period_of},
+    periods::{first_period, has_had_period, period_of, step_after},
 };
 
 /// A step is a tenth of the period, within these bounds.
@@ -327,7 +328,7 @@ impl Eraser {
                 continue;
             }
             let present = self.query.in_registry(|registry, _| period_of(registry, asset))?;
-            match present.filter(|it| *it > period) {
+            match present.filter(|it| *it > period).map(|it| it.min(step_after(period))) {
                 Some(longer) => postponed.entry(longer).or_default().push((asset, id)),
                 None => open.extend(targets),
             }
