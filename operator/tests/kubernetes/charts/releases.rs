@@ -37,6 +37,21 @@ impl Release {
         validators.iter().filter_map(|it| it.get("memberKeySecret")).map(key).collect()
     }
 
+    /// Stands in for the kubelets. A patched status of the Deployment would not last, because its controller
+    /// derives that from the pods.
+    fn roll_out(&self, deployment: &str) {
+        let kubectl = |words: &[&str]| installed().kubectl(&[words, &["-n", self.0]].concat());
+        let ready = r#"--patch={"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}"#;
+        let is_complete = (0..90).any(|_| {
+            for pod in kubectl(&["get", "pods", "--output=name"]).unwrap().lines() {
+                // The rollout may have deleted it meanwhile.
+                let _ = kubectl(&["patch", pod, "--subresource=status", ready]);
+            }
+            kubectl(&["rollout", "status", deployment, "--timeout=2s"]).is_ok()
+        });
+        assert!(is_complete, "{}", self.get(deployment)["status"]);
+    }
+
     fn create_claim(&self, name: &str) {
         let claim = json!({
             "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": name },
@@ -159,9 +174,7 @@ fn no_upgrade_or_uninstallation_replaces_the_secret_of_a_gateway() {
     let other = format!("{},gateway.fingerprint=ffffffffffffffff", gateway::LEAST);
     release.apply(&chart, &other).unwrap();
     release.apply(&chart, gateway::LEAST).unwrap();
-    let status = r#"{"status": {"replicas": 2, "readyReplicas": 2, "availableReplicas": 2}}"#;
-    kubectl(&["patch", "deployment/demo-gateway", "--subresource=status", "--patch", status])
-        .unwrap();
+    release.roll_out("deployment/demo-gateway");
     let refusal = release.apply(&chart, &other).unwrap_err();
     assert!(refusal.contains("keep gateway.fingerprint"), "{refusal}");
 
