@@ -1,6 +1,6 @@
 {{- if or .Values.prometheusRule.enabled (.Values.monitoring).enabled }}
 {{- if not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule") }}
-{{- fail "monitoring.enabled or prometheusRule.enabled is true, and the CRD PrometheusRule (monitoring.coreos.com/v1) is not installed: install the Prometheus operator first, or leave it false" }}
+{{- fail "monitoring.enabled or prometheusRule.enabled is true, and the CRD PrometheusRule (monitoring.coreos.com/v1) is not installed: install the Prometheus operator first, or leave it false. `helm template` sees no cluster, and needs --api-versions monitoring.coreos.com/v1/PrometheusRule" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

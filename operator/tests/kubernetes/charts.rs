@@ -137,6 +137,7 @@ fn invalid_values_are_rejected_with_a_valid_example() {
         ("cairn-operator", &["--set", "watchNamespaces={Team}"], "watchNamespaces"),
         ("cairn-operator", &["--set", "logFormat=xml"], "\"json\", \"text\" | 'json', 'text'"),
         ("cairn-operator", &["--set", "serviceMonitor.enabled=true"], "install the Prometheus operator first"),
+        ("cairn-operator", &["--set", "monitoring.enabled=true"], "--api-versions monitoring.coreos.com/v1/"),
         ("cairn-operator", &["--set", "dashboards.enable=true"], "enable"),
         ("cairn-operator", &["--set", "dashboards.labels.grafana_dashboard=1"], "Expected: string | want string"),
         ("cairn-operator", &["--set", "dashboards.namespace=Grafana"], "dashboards.namespace | /dashboards/namespace"),
