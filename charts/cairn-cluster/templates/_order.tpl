@@ -28,3 +28,25 @@ A ledger that exists keeps its order, because the members must agree on a change
 {{- define "cairn-cluster.hasOthers" -}}
 {{- if or (.federation).members (.bootstrap).genesisRef }}true{{ end }}
 {{- end }}
+
+{{/*
+The order also changes by `kubectl`, so `spec` gets the live one unless the values have changed theirs since the last
+upgrade. The arguments are (spec, presentSpec, ledger, root).
+
+Prints the order of the values, if they have one. The annotation cairndb.io/chart-order keeps it for the next upgrade.
+*/}}
+{{- define "cairn-cluster.keepOrder" -}}
+{{- with dig "order" "type" "" (include "cairn-cluster.spec" .root | fromYaml) }}
+  {{- $isSet := not (empty ($.root.Values.spec.order).type) }}
+  {{- /* To set the order that a preset has anyway is a change, too. */}}
+  {{- $note := ternary . (print . " by default") $isSet }}
+  {{- $annotations := ($.ledger.metadata).annotations | default dict }}
+  {{- $isUnchanged := eq $note (get $annotations "cairndb.io/chart-order") }}
+  {{- /* An earlier chart has noted nothing. Then an edit by kubectl wins only over a default. */}}
+  {{- if and $.presentSpec.tikv (not $isSet) (not (hasKey $annotations "cairndb.io/chart-members")) }}
+    {{- $isUnchanged = contains "f:type" (include "cairn-cluster.writtenByOthers" (dict "path" "order" "ledger" $.ledger)) }}
+  {{- end }}
+  {{- if $isUnchanged }}{{ $_ := set $.spec.order "type" (dig "order" "type" "Raft" $.presentSpec) }}{{ end }}
+  {{- $note }}
+{{- end }}
+{{- end }}

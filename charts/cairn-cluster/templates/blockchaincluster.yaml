@@ -33,6 +33,10 @@
 {{- end }}
 {{- $members := include "cairn-cluster.members" (dict "spec" $spec "ledger" $ledger) }}
 {{- include "cairn-cluster.chooseOrder" (dict "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
+{{- $annotations := dict "cairndb.io/chart-members" $members }}
+{{- with include "cairn-cluster.keepOrder" (dict "spec" $spec "presentSpec" $present "ledger" $ledger "root" .) }}
+{{- $_ := set $annotations "cairndb.io/chart-order" . }}
+{{- end }}
 {{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- with .Values.sharding }}
 {{- $spec = set (deepCopy .) "template" $spec }}
@@ -48,5 +52,5 @@ metadata:
     cairndb.io/tikv-release: {{ .Release.Name | quote }}
     {{- end }}
     {{- with .Values.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-  annotations: {{- toYaml (merge (dict "cairndb.io/chart-members" $members) (.Values.annotations | default dict)) | nindent 4 }}
+  annotations: {{- toYaml (merge $annotations (.Values.annotations | default dict)) | nindent 4 }}
 spec: {{- toYaml $spec | nindent 2 }}

@@ -29,6 +29,31 @@ fn a_new_member_gets_raft_and_no_upgrade_changes_the_order_by_itself() {
 }
 
 #[test]
+fn an_upgrade_keeps_a_patched_order_until_the_values_change_theirs() {
+    let (release, chart) = (Release("order-patched"), folder("cairn-cluster"));
+    let order_after = |values: &str| {
+        release.helm(&["upgrade", "demo", &chart, "--reuse-values", values]).unwrap();
+        release.get("bcc/demo")["spec"]["order"]["type"].take()
+    };
+    let patch = |order: &str| {
+        let patch = format!("--patch={}", json!({ "spec": { "order": { "type": order } } }));
+        let line = ["-n", release.0, "patch", "bcc/demo", "--type=merge", &patch];
+        installed().kubectl(&line).unwrap();
+    };
+    release.apply(&chart, EXISTING_TIKV).unwrap();
+    assert_eq!(order_after("--set=spec.order.type=Raft"), "Raft");
+    patch("Direct");
+    assert_eq!(order_after("--set=spec.retention.age=30d"), "Direct");
+
+    release.helm(&["uninstall", "demo", "--wait"]).unwrap();
+    release.apply(&chart, EXISTING_TIKV).unwrap();
+    patch("Direct");
+    for age in ["--set=spec.retention.age=30d", "--set=spec.retention.age=60d"] {
+        assert_eq!(order_after(age), "Direct");
+    }
+}
+
+#[test]
 fn stores_grow_by_the_commands_that_the_upgrade_names_and_never_shrink() {
     let release = Release("growth");
     let resize = |size: &str| {
