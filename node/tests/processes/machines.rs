@@ -77,3 +77,27 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     fs::rename(&wrong, &right).unwrap();
     node.start_and_serve();
 }
+
+#[test]
+fn a_founder_refuses_a_replaced_consensus_key_unless_it_returns() {
+    let scratch = Scratch::new("replaced-key");
+    let shell = Shell::offline(&scratch.0);
+    let run = |line: &str| shell.value(&Vec::from_iter(line.split(' ')));
+    let refuses = |line: &str| shell.fails(1, &Vec::from_iter(line.split(' ')));
+    run("federation init bikes --members 2 --as alice --address alice.example --home alice");
+    let founded = run("federation join bikes.federation --as bob --address bob.example --home bob");
+    let mut forged = fs::read_to_string(scratch.0.join("bikes.federation")).unwrap();
+    let own = cairn_node::keys::read(&scratch.0.join("alice/data/consensus.key")).unwrap();
+    forged = forged.replace(&own.public().to_string(), &shell.key("other.key"));
+    fs::write(scratch.0.join("forged"), forged).unwrap();
+    let refusal = refuses("federation join forged --home alice");
+    assert!(refusal.contains("somebody has changed the file"), "{refusal}");
+    assert!(!scratch.0.join("alice/genesis.json").exists());
+
+    let join = "federation join bikes.federation --home bob";
+    fs::remove_dir_all(scratch.0.join("bob/data")).unwrap();
+    assert_eq!(run(join)["chain_id"], founded["chain_id"]);
+    fs::remove_file(scratch.0.join("bob/genesis.json")).unwrap();
+    assert!(refuses(join).contains("add --returns"));
+    assert_eq!(run(&format!("{join} --returns"))["chain_id"], founded["chain_id"]);
+}

@@ -44,6 +44,10 @@ pub(crate) struct Join {
     /// first
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// You are a founder of a running chain, and have lost your data and genesis.json: accept that the file
+    /// has your former consensus key
+    #[arg(long)]
+    returns: bool,
     #[command(flatten)]
     own: Own,
 }
@@ -71,13 +75,13 @@ pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
             "{path} exists: to take part, use cairn federation join {path}"
         )));
     }
-    take_part(&mut FoundingFile::new(name, *members, *protocol), &path, own)
+    take_part(&mut FoundingFile::new(name, *members, *protocol), &path, own, false)
 }
 
 pub(super) fn join(arguments: &Join) -> Result<Printed, Failure> {
     let (path, copies) = arguments.files.split_first().expect("at least one is required");
     let mut file = FoundingFile::read_merged(path, copies).map_err(Failure::general)?;
-    take_part(&mut file, path, &arguments.own)
+    take_part(&mut file, path, &arguments.own, arguments.returns)
 }
 
 fn named(path: &Path, why: &str) -> Failure {
@@ -85,7 +89,12 @@ fn named(path: &Path, why: &str) -> Failure {
 }
 
 /// Adds this machine's validator to the file, and configures it once the file is complete.
-fn take_part(file: &mut FoundingFile, path: &Path, own: &Own) -> Result<Printed, Failure> {
+fn take_part(
+    file: &mut FoundingFile,
+    path: &Path,
+    own: &Own,
+    returns: bool,
+) -> Result<Printed, Failure> {
     let home = &own.home;
     let unmade = |error: std::io::Error| {
         Failure::general(format!("{} cannot be made: {error}", home.display()))
@@ -96,6 +105,16 @@ fn take_part(file: &mut FoundingFile, path: &Path, own: &Own) -> Result<Printed,
     let known = file.members.iter().find(|(_, entry)| entry.member_key == member_key);
     let name = match (known.map(|(name, _)| name.clone()), &own.validator) {
         (Some(known), wanted) => {
+            // With a genesis it has joined before, and `configure` compares the chains.
+            let is_founding = file.is_complete() && !returns && !home.join("genesis.json").exists();
+            // All founders would see the same chain id, so only this one can notice a replaced key.
+            if is_founding && file.members[&known].consensus_key != consensus_key {
+                return Err(Failure::general(format!(
+                    "{} gives {known} another consensus key than the one in {}. If the chain runs and you have lost your data, add --returns; otherwise somebody has changed the file: tell the other founders, and begin a new one",
+                    path.display(),
+                    home.join("data").display()
+                )));
+            }
             correct(file, &known, wanted.as_deref(), own).map_err(|why| named(path, &why))?
         }
         (None, None) => {
