@@ -54,6 +54,8 @@ pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";
 pub const ANNOTATION_APPROVE: &str = "cairndb.io/approve-update";
 /// On a cluster: the id of the running chain to which its validators return with new volumes.
 pub const ANNOTATION_RETURNS: &str = "cairndb.io/returns";
+/// Annotation of a ledger: the validators that `kubectl cairn` has removed, with commas between them.
+pub const ANNOTATION_REMOVED: &str = "cairndb.io/removed-validators";
 /// Annotation of the cluster, such as `7:carol,dave`: a generation, and the validators elsewhere whose votes its
 /// update does not wait for, although writes then pause.
 pub const ANNOTATION_UPDATE_WITHOUT: &str = "cairndb.io/update-without";

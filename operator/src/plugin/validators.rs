@@ -1,12 +1,18 @@
 //! Stops, starts, adds, moves and removes validators, and asks before that takes the quorum.
 //! Patches are built with `json!`, because they are not whole objects.
 
+use std::{cell::Cell, collections::BTreeSet};
+
 use cairn_ledger::quorum::is_quorum;
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use super::{Addition, Member, Stop, is_confirmed, kubectl::Kubectl, writer::Writer};
+use super::{
+    Addition, Member, Stop, entry::check_current, is_confirmed, kubectl::Kubectl, writer::Writer,
+};
 use crate::{
     crd::{BlockchainCluster, MemberRole, MemberSpec, MemberStatus},
+    names::ANNOTATION_REMOVED,
     observe::cache::cluster_name,
 };
 
@@ -58,19 +64,60 @@ pub(super) fn relocate(
 
 pub(super) fn remove(kubectl: &Kubectl, member: &Member, writer: Writer) -> Result<(), String> {
     let name = &member.validator;
+    let is_repeated = Cell::new(false);
     writer.edit(kubectl, &member.ledger, |cluster| {
         refuse_shard(cluster)?;
         let others: Vec<_> = others(cluster).iter().map(|it| it.name.as_str()).collect();
         let path = match (position(cluster, name), others.iter().position(|it| it == name)) {
             (Ok(at), _) => format!("/spec/validators/{at}"),
             (_, Some(at)) => format!("/spec/federation/members/{at}"),
+            (Err(_), None) if is_removed(cluster, name) => {
+                is_repeated.set(true);
+                return Ok(Vec::new());
+            }
             (Err(why), None) if others.is_empty() => return Err(why),
             (Err(why), None) => return Err(format!("{why}, and elsewhere {}", others.join(", "))),
         };
-        Ok(vec![json!({ "op": "remove", "path": path })])
+        Ok(vec![json!({ "op": "remove", "path": path }), note_removal(cluster, name)])
     })?;
-    announce_vote(member, writer);
+    if is_repeated.get() {
+        writer.say(&format!(
+            "{name} is removed from the list already; kubectl cairn status {} shows whether it still has a vote",
+            member.ledger
+        ));
+    } else {
+        announce_vote(member, writer);
+    }
     Ok(())
+}
+
+/// Whether a name that the spec lacks was deleted from it, and has not been elected again since.
+fn is_removed(cluster: &BlockchainCluster, name: &str) -> bool {
+    let role = reported(cluster).iter().find(|it| it.name == name).map(|it| it.role);
+    let mut conditions = cluster.status.iter().flat_map(|status| &status.conditions);
+    let is_outdated =
+        check_current(cluster).is_ok() && conditions.any(|it| it.reason == "SpecOutdated");
+    let is_elected_again = role.is_some() && is_outdated;
+    role == Some(MemberRole::Removing)
+        || (noted_removals(cluster).contains(name) && !is_elected_again)
+}
+
+fn noted_removals(cluster: &BlockchainCluster) -> BTreeSet<&str> {
+    let names = cluster.annotations().get(ANNOTATION_REMOVED);
+    names.into_iter().flat_map(|it| it.split(',')).collect()
+}
+
+/// After the election neither spec nor status has the name, so only this tells a repetition from a typing error.
+fn note_removal(cluster: &BlockchainCluster, name: &str) -> Value {
+    let mut names = noted_removals(cluster);
+    names.insert(name);
+    let names = Vec::from_iter(names).join(",");
+    if cluster.annotations().is_empty() {
+        let annotations = json!({ ANNOTATION_REMOVED: names });
+        return json!({ "op": "add", "path": "/metadata/annotations", "value": annotations });
+    }
+    let path = format!("/metadata/annotations/{}", ANNOTATION_REMOVED.replace('/', "~1"));
+    json!({ "op": "add", "path": path, "value": names })
 }
 
 pub(super) fn restart(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {

@@ -150,7 +150,13 @@ fn members_found_admit_and_remove_and_an_old_file_undoes_nothing() {
     );
 
     alice.ledger.plugin("members remove alice machine", "").unwrap();
-    alice.ledger.refuses("members remove alice machine", "elsewhere erin");
+    // Before the status has followed, and after the election.
+    for _ in 0..2 {
+        let said = alice.ledger.plugin("members remove alice machine", "").unwrap().0;
+        assert!(said.contains("removed from the list already"), "{said}");
+        alice.report(Some(&chain));
+    }
+    alice.ledger.refuses("members remove alice machines", "elsewhere erin");
     alice.ledger.plugin("members move alice alice new.example", "").unwrap();
     alice.report(Some(&chain));
     alice.run("join bikes.federation");
