@@ -217,7 +217,7 @@ const CLUSTER_DEGRADED: Alert = Alert {
     // These reasons are intended, or wait for an action that the user knows of.
     expression: "
         max by (namespace, reason) (cairn_operator_clusters{
-          reason!~\"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingDeletion|ElectionMissing\"
+          reason!~\"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingTurn|AwaitingDeletion|ElectionMissing\"
         }) > 0
     ",
     cluster_expression: None,

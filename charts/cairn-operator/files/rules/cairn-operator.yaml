@@ -86,7 +86,7 @@ groups:
   - alert: CairnClusterDegraded
     expr: |-
       max by (namespace, reason) (cairn_operator_clusters{
-        reason!~"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingDeletion|ElectionMissing"
+        reason!~"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingTurn|AwaitingDeletion|ElectionMissing"
       }) > 0
     for: 15m
     labels:
