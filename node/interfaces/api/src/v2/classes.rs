@@ -151,7 +151,7 @@ async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     operation_id = "find_unique_values",
     tag = "classes",
     params(
-        ("former" = Option<u32>, Query, description = "With 1, the record that took each value last, also if it is deleted or has another value now; with 2, the one before it, and so on"),
+        ("former" = Option<u32>, Query, description = "With 1, the record that took each value last, also if it is deleted or has another value now; with 2, the one before it, and so on", minimum = 1),
     ),
     request_body = UniqueValues,
     responses(

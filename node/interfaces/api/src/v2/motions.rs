@@ -55,6 +55,10 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
             text: "give either this or freeze_link or replace_authority",
         });
     }
+    let stray = ["keys", "threshold"].into_iter().find(|name| parameters.text(name).is_some());
+    if let Some(name) = stray.filter(|_| replaced.is_none()) {
+        return Err(ApiError::Parameter { name, text: "belongs to replace_authority" });
+    }
     let height = api.query.height();
     followed(api).await?;
     let read = api.read(move |query| {
