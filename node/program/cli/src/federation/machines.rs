@@ -88,6 +88,14 @@ fn named(path: &Path, why: &str) -> Failure {
     Failure::general(cairn_founding::named(path, why))
 }
 
+fn replaced_key(path: &Path, name: &str, home: &Path) -> Failure {
+    Failure::general(format!(
+        "{} gives {name} another consensus key than the one in {}. If the chain runs and you have lost your data, add --returns; otherwise somebody has changed the file: tell the other founders, and begin a new one",
+        path.display(),
+        home.join("data").display()
+    ))
+}
+
 /// Adds this machine's validator to the file, and configures it once the file is complete.
 fn take_part(
     file: &mut FoundingFile,
@@ -109,11 +117,7 @@ fn take_part(
             let is_founding = file.is_complete() && !returns && !home.join("genesis.json").exists();
             // All founders would see the same chain id, so only this one can notice a replaced key.
             if is_founding && file.members[&known].consensus_key != consensus_key {
-                return Err(Failure::general(format!(
-                    "{} gives {known} another consensus key than the one in {}. If the chain runs and you have lost your data, add --returns; otherwise somebody has changed the file: tell the other founders, and begin a new one",
-                    path.display(),
-                    home.join("data").display()
-                )));
+                return Err(replaced_key(path, &known, home));
             }
             correct(file, &known, wanted.as_deref(), own).map_err(|why| named(path, &why))?
         }
