@@ -18,6 +18,7 @@ metadata:
       validators[bob].name="bob"
       validators[carol].name="carol"
       validators[dave].name="dave"
+    cairndb.io/chart-order: TiKV by default
 spec:
   availability:
     antiAffinity: Required
