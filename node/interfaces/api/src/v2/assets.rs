@@ -60,8 +60,8 @@ struct AssetAnswer {
     tag = "assets",
     params(
         ("id" = schema::Id, Path, description = "The asset's id, which is the id of the transaction that created it"),
-        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`, by default 20,000. With 0 the \
-            response costs the same for any number of them", maximum = 20000),
+        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`. The node returns at most 20,000. With 0 the \
+            response costs the same for any number of them"),
         ("as_of" = Option<u64>, Query, description = "The height of the response; by default the latest"),
     ),
     responses((status = 200, description = "The asset", body = AssetNow), NotFound, CommonFailures),
