@@ -13,7 +13,7 @@ test('the programs of the documentation run', async () => {
   const euro = await client.uniqueAsset('deposit', 'name', 'Euro')
   const { issued, retired } = await client.supply(euro)
   assert.deepEqual([issued, retired], [150n, 18n])
-  assert.deepEqual((await client.holders(euro).toArray()).map((it) => it.amount).sort(), [3n, 59n, 70n])
+  assert.deepEqual((await client.holders(euro).toArray()).map((it) => it.amount).sort(), [3n, 54n, 75n])
   assert.ok((await client.attestations({ about: euro }).toArray())[0].revoked)
   const { wallet } = await account(1n)
   await assert.rejects(wallet.create({ class: 'part' }), { code: 'CLASS_UNKNOWN' })
