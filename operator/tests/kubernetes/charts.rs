@@ -128,7 +128,6 @@ fn dashboards_are_complete_and_found_by_grafana() {
 
 #[test]
 fn invalid_values_are_rejected_with_a_valid_example() {
-    // Where Helm 3 and Helm 4 have different words, " | " separates them.
     #[rustfmt::skip]
     let table: &[(&str, &[&str], &str)] = &[
         ("cairn-operator", &["--set", "replica=3"], "replica"),
@@ -158,11 +157,13 @@ fn invalid_values_are_rejected_with_a_valid_example() {
     for (chart, values, expected) in table {
         let refused =
             render(shared(), chart, values).expect_err(&format!("{chart} {values:?} is taken"));
-        assert!(
-            expected.split(" | ").any(|it| refused.contains(it)),
-            "{chart} {values:?}: {refused}"
-        );
+        assert!(has_wording(&refused, expected), "{chart} {values:?}: {refused}");
     }
+}
+
+/// Where Helm 3 and Helm 4 have different words, " | " separates them in `expected`.
+fn has_wording(refusal: &str, expected: &str) -> bool {
+    expected.split(" | ").any(|it| refusal.contains(it))
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The gateway in the chart cairn-cluster.
 
-use super::render;
+use super::{has_wording, render};
 use crate::servers::shared;
 
 /// The values that a gateway needs.
@@ -20,11 +20,11 @@ fn values_with_which_a_gateway_cannot_pay_are_rejected_with_the_remedy() {
     let table = [
         ("gateway.secretName=",                   "run `cairn gateway init`"),
         ("gateway.fingerprint=",                  "run `cairn gateway init`"),
-        ("gateway.fingerprint=abc",               "gateway.fingerprint"),
+        ("gateway.fingerprint=abc",               "gateway.fingerprint | /gateway/fingerprint"),
         ("gateway.keysSecretName=",               "needs credentials for its callers"),
         ("gateway.grants=null",                   "gateway.grants is empty"),
-        ("gateway.grants[0].action={read}",       "action is not allowed"),
-        ("gateway.ledger.caSecret.name=a",        "dependency on key"),
+        ("gateway.grants[0].action={read}",       "action is not allowed | 'action' not allowed"),
+        ("gateway.ledger.caSecret.name=a",        "dependency on key | 'key' required"),
         ("sharding.shards=2",                     "cannot be used with sharding"),
         ("spec.validators[0].name=gateway",       "rename the validator"),
         ("spec.api.keysSecret.name=a",            "set gateway.ledger.apiKeySecret"),
@@ -33,7 +33,7 @@ fn values_with_which_a_gateway_cannot_pay_are_rejected_with_the_remedy() {
     ];
     for (values, expected) in table {
         let refusal = with(values).expect_err(values);
-        assert!(refusal.contains(expected), "{values}: {refusal}");
+        assert!(has_wording(&refusal, expected), "{values}: {refusal}");
     }
 }
 
