@@ -60,8 +60,8 @@ struct AssetAnswer {
     tag = "assets",
     params(
         ("id" = schema::Id, Path, description = "The asset's id, which is the id of the transaction that created it"),
-        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`. The node returns at most 20,000. With 0 the \
-            response costs the same for any number of them"),
+        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`, by default 20,000. With 0 the \
+            response costs the same for any number of them", maximum = 20000),
         ("as_of" = Option<u64>, Query, description = "The height of the response; by default the latest"),
     ),
     responses((status = 200, description = "The asset", body = AssetNow), NotFound, CommonFailures),
@@ -73,8 +73,10 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["holders", "as_of"]).await?;
     let most = api.settings.unspent_outputs_max;
-    let wanted = parameters.read("holders", "a whole number from 0", number)?;
-    let holders = wanted.map_or(most, |it| most.min(it.try_into().unwrap_or(most)));
+    let wanted = parameters.read("holders", "a whole number from 0 to 20000", |text| {
+        usize::try_from(number(text)?).ok().filter(|it| *it <= unspent::OUTPUTS_MAX)
+    })?;
+    let holders = wanted.map_or(most, |it| most.min(it));
     let as_of = as_of(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let answer = api.read(move |query| {
